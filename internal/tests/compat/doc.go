@@ -19,7 +19,7 @@
 //
 // To record a release, run "npm ci" in clients/typescript, and then this in a checkout of it:
 //
-//	COPPICE_ALL=1 COPPICE_RECORD=0.5.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
+//	COPPICE_ALL=1 COPPICE_RECORD=0.6.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
 //
 // COPPICE_RECORD_SOURCE names another checkout to record. Recording refuses a version that has a folder. It runs the
 // scripts of the newest release, and the files in testdata/next/scripts, which add to them or replace them by name.

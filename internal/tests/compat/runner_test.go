@@ -34,6 +34,7 @@ type result struct {
 	code           int
 	stdout, stderr string
 	url            string        // of a server
+	process        *os.Process   // of a server
 	stop           func() result // presses Ctrl-C in a server
 }
 
@@ -109,7 +110,7 @@ func binaries(command, programs string) runner {
 func startServer(t testing.TB, cmd *exec.Cmd) result {
 	t.Helper()
 	url, wait := compat.StartServer(t, cmd)
-	return result{url: url, stop: func() result {
+	return result{url: url, process: cmd.Process, stop: func() result {
 		_ = cmd.Process.Signal(os.Interrupt) // if it has ended, its exit code tells
 		output := wait()
 		return result{code: cmd.ProcessState.ExitCode(), stderr: output}

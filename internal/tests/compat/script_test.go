@@ -31,6 +31,7 @@ import (
 //	http METHOD PATH [HEADER:VALUE]   record the server's response as {"status", "body"}; stdin is the request's body
 //	metrics PATH [HEADER:VALUE]       record the names, types and labels of the server's metrics
 //	certificate                       write cert.pem and key.pem, which requests trust, to $DIR
+//	reload                            send SIGHUP to the server
 //	stop                              press Ctrl-C in the server
 //	cluster                           continue on a coordinator with two empty nodes; $ADMIN_URL is its superuser's
 //	kill-node                         kill the second node
@@ -68,7 +69,7 @@ func parseScript(t testing.TB, name string) []*step {
 		switch verb {
 		case "", "#":
 			comments += line + "\n"
-		case "$", "sql", "load", "write", "query", "http", "metrics", "certificate", "stop", "cluster", "kill-node":
+		case "$", "sql", "load", "write", "query", "http", "metrics", "certificate", "reload", "stop", "cluster", "kill-node":
 			steps = append(steps, &step{i + 1, comments + line + "\n", verb, rest, map[string]string{}, facts{}})
 			comments = ""
 		case "exit", "stdin", "interrupt", "server", "eventually", "match", "stdout", "pin", "set":

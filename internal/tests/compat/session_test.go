@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -90,6 +91,8 @@ func (e *session) do(t testing.TB, s *step) (got result) {
 		e.killNode = e.startCluster(t)
 	case "kill-node":
 		e.killNode()
+	case "reload":
+		require.NoError(t, e.server.process.Signal(syscall.SIGHUP))
 	case "stop":
 		got = e.server.stop()
 	case "$":

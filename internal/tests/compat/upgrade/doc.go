@@ -7,11 +7,13 @@
 //	features/VERSION.sql   what 0.2.0 added, such as pipelines, signals, schedules and tokens
 //	recovery/VERSION.sql   what 0.3.0 added, such as dependencies, failure jobs, reruns, dismissals and a failed "coppice run"
 //	pipelines/VERSION.sql  what 0.4.0 added, such as pipeline files on workers, params, conditions and bulk reruns
+//	periods/VERSION.sql    what 0.5.0 added, such as periods, needs, optional steps, secrets, reloads and kept dedup keys
 //
 // To record them, with pg_dump installed, add the release's new state to a seed function, and run this in this folder:
 //
-//	COPPICE_RECORD=0.5.0 go test -count 1 -run TestRecordDumps
+//	COPPICE_RECORD=0.6.0 go test -count 1 -run TestRecordDumps
 //
-// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, set lastVersion and add the release to TestUpgrades. That runs
-// the programs of the last release beside the current ones, and with COPPICE_ALL set, those of every release.
+// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, name the release in ../last.go, and give the one before it
+// its own cases in TestUpgrades. That runs the programs of the last release beside the current ones, and
+// with COPPICE_ALL set, those of every release.
 package upgrade

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/tests/compat"
 )
 
-// The commits of the releases.
+// The commits of the releases before [compat.LastCommit].
 const (
 	firstRelease  = "d7cabd3"  // 0.1.0
 	secondRelease = "74cbaa4"  // 0.2.0
@@ -21,10 +21,10 @@ const (
 	fourthRelease = "2b108a08" // 0.4.0
 )
 
-const lastVersion = "0.4.0"
+const lastVersion = compat.LastVersion
 
 // programs are the coppice command and the tests' applications, built from the version of the code in source.
-type programs struct{ source, coppice, pipeline, reports string }
+type programs struct{ source, coppice, pipeline, reports, digest string }
 
 // packagePath returns the folder of this package, relative to the repository.
 func packagePath(t *testing.T) string {
@@ -46,7 +46,7 @@ func build(t *testing.T, source string, more ...string) programs {
 	}
 	cmd.Dir = source
 	succeed(t, cmd)
-	return programs{source, filepath.Join(bin, "coppice"), filepath.Join(bin, "cmd"), filepath.Join(bin, "reports")}
+	return programs{source, filepath.Join(bin, "coppice"), filepath.Join(bin, "cmd"), filepath.Join(bin, "reports"), filepath.Join(bin, "digest")}
 }
 
 // buildRelease is like build for a commit, which it takes from the repository's history.

@@ -23,13 +23,17 @@ func TestRecordDumps(t *testing.T) {
 		t.Skip("set COPPICE_RECORD to the version to record")
 	}
 	require.NoFileExists(t, filepath.Join("testdata", version+".sql"), "a release is recorded once")
-	bin := buildRelease(t, cmp.Or(os.Getenv("COPPICE_RECORD_COMMIT"), "HEAD"), "reports", "pipeline/cmd")
+	bin := buildRelease(t, cmp.Or(os.Getenv("COPPICE_RECORD_COMMIT"), "HEAD"), "reports", "pipeline/cmd", "digest")
 	newSite := func() site {
 		s := site{t, testdb.NewWith(t, testdb.Empty{}), bin, plain}
 		s.coppice("migrate up")
 		s.coppice("reaper run")
 		return s
 	}
+	periods := newSite()
+	days, err := json.MarshalIndent(seedPeriods(periods, newPeriodsFolder(t)), "", "  ")
+	require.NoError(t, err)
+	requireEveryPeriod(t, periods.db.Pool)
 	pipelines := newSite()
 	runs, err := json.MarshalIndent(seedPipelines(pipelines, newPipelineFolder(t)), "", "  ")
 	require.NoError(t, err)
@@ -49,6 +53,7 @@ func TestRecordDumps(t *testing.T) {
 		version + ".sql": jobs.dump(), "features/" + version + ".sql": features.dump(), "features/" + version + ".json": string(known) + "\n",
 		"recovery/" + version + ".sql": recovery.dump(), "recovery/" + version + ".json": string(roots) + "\n",
 		"pipelines/" + version + ".sql": pipelines.dump(), "pipelines/" + version + ".json": string(runs) + "\n",
+		"periods/" + version + ".sql": periods.dump(), "periods/" + version + ".json": string(days) + "\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join("testdata", name), []byte(text), 0o644))
 	}
@@ -61,7 +66,7 @@ func (s site) dump() string {
 	require.NoError(s.t, err)
 	sql := succeed(s.t, exec.Command("pg_dump", "--schema", "coppice", "--inserts", "--no-owner", "--no-privileges", s.db.URL))
 	sql = regexp.MustCompile(`(?m)^(\\(un)?restrict|SET transaction_timeout).*\n`).ReplaceAllString(sql, "") // only for psql, or for new servers
-	sql = regexp.MustCompile(`(['@]|\(on )`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(sql, "${1}app-1")
-	sql = regexp.MustCompile(`coppice run \S+/pipeline\.yaml`).ReplaceAllString(sql, "coppice run /app/pipeline.yaml")
-	return strings.ReplaceAll(sql, s.bin.source+"/", "")
+	sql = regexp.MustCompile(`(['"@]|\(on )`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(sql, "${1}app-1")
+	sql = strings.ReplaceAll(sql, s.bin.source+"/", "")
+	return regexp.MustCompile(regexp.QuoteMeta(filepath.Dir(s.bin.source))+`/\d+`).ReplaceAllString(sql, "/app") // the test's other folders
 }

@@ -142,7 +142,8 @@ func seedRun(s site, dir string) {
 }
 
 // moveRun makes a stored "coppice run" that of this host and dir, by giving it the key and the queue that 0.3.0 derives from them.
-// Since 0.4.0, a field of the run's record has hashes of its variables, whose salt depends on them too.
+// Since 0.4.0, a field of the run's record has hashes of its variables, whose salt depends on them too. Since 0.5.0, the record also
+// names the host, and has a digest of the path.
 func moveRun(s site, dir, field string, variables ...string) {
 	host, err := os.Hostname()
 	require.NoError(s.t, err)
@@ -151,6 +152,9 @@ func moveRun(s site, dir, field string, variables ...string) {
 	name := fmt.Sprintf(`run %q %q file ["pipeline.yaml"]`, host, dir)
 	s.exec(fmt.Sprintf(`UPDATE coppice.idempotency_keys SET key = '\x%x', request = '\x%[1]x' WHERE answer ->> 'shape' IS NOT NULL`,
 		sha256.Sum256([]byte("\x00record\x00"+name))))
+	identity := sha256.Sum256(fmt.Appendf(nil, "[%q]", strings.TrimPrefix(name, fmt.Sprintf("run %q ", host))))
+	s.exec(fmt.Sprintf(`UPDATE coppice.idempotency_keys SET answer = replace(replace(answer::text, '"app-1"', '%q'), answer ->> 'identity', '%.12x')::json
+		WHERE answer ->> 'identity' IS NOT NULL`, host, identity))
 	salt := fmt.Appendf(nil, "%.12x", sha256.Sum256(fmt.Appendf(nil, "[%q]", strings.TrimPrefix(name, "run "))))
 	for _, variable := range variables {
 		hash, err := pbkdf2.Key(sha256.New, variable, salt, 20_000, 16)

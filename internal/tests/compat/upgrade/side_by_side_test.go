@@ -24,21 +24,45 @@ import (
 func TestUpgrades(t *testing.T) { //nolint:tparallel // in parallel, the cases would use up the connections of the server
 	testspeed.Slow(t)
 	t.Parallel()
-	applications := []string{"reports"}
+	applications := []string{"reports", "digest"}
 	if os.Getenv("COPPICE_ALL") != "" { // only the cases of older releases need it
 		applications = append(applications, "pipeline/cmd")
 	}
 	current := build(t, compat.Root(t), applications...)
 	t.Run("stored work", func(t *testing.T) { finishStoredWork(t, current) })
-	t.Run("0.4.0", func(t *testing.T) { besideTheFourthRelease(t, current) })
+	t.Run(lastVersion, func(t *testing.T) { besideTheLastRelease(t, current) })
 	for version, run := range map[string]func(*testing.T, programs){
-		"0.1.0": besideTheFirstRelease, "0.2.0": besideTheSecondRelease, "0.3.0": besideTheThirdRelease,
+		"0.1.0": besideTheFirstRelease, "0.2.0": besideTheSecondRelease, "0.3.0": besideTheThirdRelease, "0.4.0": besideTheFourthRelease,
 	} {
 		t.Run(version, func(t *testing.T) {
 			testspeed.Long(t)
 			run(t, current)
 		})
 	}
+}
+
+func besideTheLastRelease(t *testing.T, current programs) {
+	t.Helper()
+	runCases(t, buildRelease(t, compat.LastCommit, "reports"), current, cases{
+		"its programs start and use every feature on the newest schema": sharedFeatures,
+		"its programs keep running through the migration":               sharedPipelines,
+		"its worker undoes trees through the migration":                 sharedSagas,
+		"its worker serves a pipeline file through the migration":       sharedPipelineFiles,
+		"its worker serves needs through the migration":                 sharedNeeds,
+		"neither release takes over a local run behind a pooler":        pooledLocalRuns,
+		"it keeps to limits beside handovers":                           sharedLimits,
+		"what its reaper keeps is kept after the upgrade":               func(old, current site) { keptByTheRelease(old, current, lastVersion) },
+		"its failures on the newest schema are recovered":               sharedRecovery,
+		"the periods of its scheduler are recorded":                     periodsOfAnOlderScheduler,
+		"its runs on the newest schema are finished":                    runsOnTheNewestSchema,
+	})
+}
+
+func runsOnTheNewestSchema(old, current site) {
+	testspeed.Long(old.t)
+	current.coppice("migrate up")
+	f := newPipelineFolder(old.t)
+	finishPipelines(current, seedPipelines(old, f), f)
 }
 
 func besideTheFourthRelease(t *testing.T, current programs) {
@@ -57,12 +81,7 @@ func besideTheFourthRelease(t *testing.T, current programs) {
 		"its failures on the newest schema are recovered":               sharedRecovery,
 		"the periods of its scheduler are recorded":                     periodsOfAnOlderScheduler,
 		"it starts no step before its needs":                            needsBesideAnOlderRelease,
-		"its runs on the newest schema are finished": func(old, current site) {
-			testspeed.Long(old.t)
-			current.coppice("migrate up")
-			f := newPipelineFolder(old.t)
-			finishPipelines(current, seedPipelines(old, f), f)
-		},
+		"its runs on the newest schema are finished":                    runsOnTheNewestSchema,
 	})
 }
 
@@ -137,6 +156,14 @@ func finishStoredWork(t *testing.T, current programs) {
 			moveRun(s, f.dir, "params", "day="+someDay, "region=local")
 			s.coppice("migrate up")
 			finishPipelines(s, k, f)
+		}
+	}
+	for _, dump := range dumpsIn(t, "periods") {
+		all["periods of "+filepath.Base(dump)] = func(_, s site) {
+			k := trees{}
+			load(s, dump, &k)
+			s.coppice("migrate up")
+			finishPeriods(s, k, newPeriodsFolder(s.t))
 		}
 	}
 	runCases(t, programs{}, current, all)
@@ -241,7 +268,7 @@ func slowUnlessLast(t *testing.T, dump string) {
 func TestEveryFeatureThatAReleaseStoredSurvivesMigration(t *testing.T) {
 	t.Parallel()
 	for folder, check := range map[string]func(*testing.T, *pgxpool.Pool){
-		"features": requireEveryFeature, "recovery": requireEveryRecovery, "pipelines": requireEveryPipeline,
+		"features": requireEveryFeature, "recovery": requireEveryRecovery, "pipelines": requireEveryPipeline, "periods": requireEveryPeriod,
 	} {
 		for _, dump := range dumpsIn(t, folder) {
 			t.Run(folder+" of "+filepath.Base(dump), func(t *testing.T) {
