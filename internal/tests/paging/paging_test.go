@@ -55,7 +55,7 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 
 	// retry leaves a bulk retry to the service's reapers, which are killed too, and compares its outcomes with the ledger.
 	letters := dlq.New(client.Store())
-	retry := func(accepts func(row int) bool, want dlq.BulkState, completed, died int64) *dlq.Bulk {
+	retry := func(accepts func(row int) bool, state dlq.BulkState, want dlq.BulkOutcomes) *dlq.Bulk {
 		t.Helper()
 		p.begin(accepts)
 		bulk, err := letters.Start(ctx, dlq.By{Actor: "test"}, dlq.BulkSpec{
@@ -68,16 +68,18 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 		}, timeout, 50*time.Millisecond)
 		bulk, err = letters.Wait(ctx, bulk.ID, nil)
 		require.NoError(t, err)
-		require.Equal(t, want, bulk.State, bulk.Why)
+		require.Equal(t, state, bulk.State, bulk.Why)
 		accepted, refused := p.count()
-		require.Equal(t, []int64{completed, died}, []int64{accepted, refused}, "the ledger")
-		require.Equal(t, dlq.BulkOutcomes{Completed: accepted, Died: refused, Final: true, CountedAt: bulk.Outcomes.CountedAt}, *bulk.Outcomes)
+		require.Equal(t, []int64{want.Completed, want.Died}, []int64{accepted, refused}, "the ledger")
+		want.CountedAt = bulk.Outcomes.CountedAt
+		require.Equal(t, want, *bulk.Outcomes)
 		return bulk
 	}
-	require.Error(t, retry(func(int) bool { return false }, dlq.BulkStopped, 0, 40).Err())
-	// The provider comes back only briefly: the canary's restored jobs complete, but its next page dies.
-	require.Error(t, retry(func(row int) bool { return row <= 4_000 }, dlq.BulkStopped, 40, pageSize).Err())
-	require.NoError(t, retry(func(int) bool { return true }, dlq.BulkDone, recipients-3_640, 0).Err())
+	require.Error(t, retry(func(int) bool { return false }, dlq.BulkStopped, dlq.BulkOutcomes{Died: 40, Final: true}).Err())
+	// The provider comes back only briefly: the canary's restored jobs complete, but its next page dies and stalls the finalizer.
+	require.Error(t, retry(func(row int) bool { return row <= 4_000 }, dlq.BulkStopped,
+		dlq.BulkOutcomes{Completed: 40, Died: pageSize, Live: 1, Stalled: 1}).Err())
+	require.NoError(t, retry(func(int) bool { return true }, dlq.BulkDone, dlq.BulkOutcomes{Completed: recipients - 3_640, Final: true}).Err())
 
 	require.Zero(t, count(`SELECT (SELECT count(*) FROM coppice.jobs) + (SELECT count(*) FROM coppice.dead_jobs)`))
 	require.Equal(t, recipients, count(`SELECT count(*) FROM coppice.history WHERE kind = 'mail'`))
