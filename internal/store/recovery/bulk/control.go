@@ -16,27 +16,23 @@ import (
 )
 
 const (
-	// startBulkSQL writes the operation's row and the audit. The filter is copied verbatim, because nulls in its args
+	startBulkSQL = `INSERT INTO {s}.bulks (kind, state, actor, reason, filter, ids, options, pace, canary_trees, canary_share, canary_ms,
+			stop_share, stop_after, matched, refused, refused_by, refusals, chunk, owner)
+		VALUES ($1::text, $2::text, $3::text, $4::text, $5::json, $6::bigint[], $7::json, $8::double precision, $9::integer,
+			$10::double precision, $11::bigint, $12::double precision, $13::integer, 0, $14::bigint, $15::json, $16::json, $17::integer, $18::text)
+		RETURNING id`
+	// auditBulkSQL completes the new row (bulks_pkey), and audits the start. The filter $3 is copied verbatim, because nulls in its args
 	// are significant.
-	startBulkSQL = `WITH inserted AS (
-			INSERT INTO {s}.bulks (kind, state, actor, reason, filter, ids, options, pace, canary_trees, canary_share, canary_ms,
-				stop_share, stop_after, matched, refused, refused_by, refusals, chunk, owner)
-			VALUES ($1::text, $2::text, $3::text, $4::text, $19::json, $6::bigint[], $7::json, $8::double precision, $9::integer,
-				$10::double precision, $11::bigint, $12::double precision, $13::integer, $14::bigint, $15::bigint, $16::json, $17::json, $18::integer,
-				$20::text)
-			RETURNING id
-		), audited AS (
-			INSERT INTO {s}.audit (action, queue, actor, reason, detail)
-			SELECT 'bulk_start', $5::json ->> 'queue', $3::text, $4::text,
-				(left(json_strip_nulls(json_build_object('bulk', id, 'kind', $1::text, 'matched', $14::bigint,
-				'named', cardinality($6::bigint[]), 'options', coalesce($7::json -> 'guarded', $7::json), 'pace', $8::double precision,
-				'canary_trees', $9::integer, 'stop_share', $12::double precision))::text, -1)
-					|| coalesce(',"filter":' || $5::text, '') || '}')::json FROM inserted
-		)
-		SELECT id FROM inserted`
+	auditBulkSQL = `WITH started AS (UPDATE {s}.bulks SET matched = $2::bigint WHERE id = $1::bigint RETURNING *)
+		INSERT INTO {s}.audit (action, queue, actor, reason, detail)
+		SELECT 'bulk_start', $3::json ->> 'queue', actor, reason,
+			(left(json_strip_nulls(json_build_object('bulk', id, 'kind', kind, 'matched', matched,
+			'named', cardinality(ids), 'options', coalesce(options -> 'guarded', options), 'pace', pace,
+			'canary_trees', canary_trees, 'stop_share', stop_share))::text, -1)
+				|| coalesce(',"filter":' || $3::text, '') || '}')::json FROM started`
 )
 
-// Start starts a bulk operation (docs/internals/dead-letters.md, Bulks). It only counts the matches and writes a row;
+// Start starts a bulk operation (docs/internals/dead-letters.md, Bulks). It only writes a row, and the ids of the matches;
 // [Step], which reapers call, does the work. Jobs that die at or after the start are excluded. The tree of a
 // filter's ParentID is looked up now and stored with the filter. Named entries that are not dead letters are refused
 // immediately.
@@ -95,10 +91,10 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 	if len(p.IDs) > 0 {
 		named, refused, err = deadletter.FindNamed(ctx, db, pgdb.PgxTx(tx), p.IDs)
 		b.Matched = int64(len(named))
-	} else if b.Matched, err = deadletter.CountAtStart(ctx, db, tx, &p.Filter); err == nil {
+	} else if err = deadletter.PinAtStart(ctx, db, tx, &p.Filter); err == nil {
 		filter, stored, err = deadletter.EncodeFilter(tx.Conn(), p.Filter)
 	}
-	if err := cmp.Or(err, deadletter.CheckMatched(b.Matched, p.MaxMatched)); err != nil {
+	if err != nil {
 		return 0, err
 	}
 	b.refuse(refused)
@@ -111,9 +107,9 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 		return 0, err
 	}
 	args := []any{
-		string(p.Kind), string(StateRunning), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)), named, string(options),
+		string(p.Kind), string(StateRunning), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(stored)), named, string(options),
 		pgdb.OrNull(p.Pace), nil, nil, nil, nil, nil, // the canary and the stop condition follow
-		b.Matched, b.Refused, refusedBy, refusals, firstStepSize, pgdb.OrNull(string(stored)), pgdb.OrNull(p.Owner),
+		b.Refused, refusedBy, refusals, firstStepSize, pgdb.OrNull(p.Owner),
 	}
 	if c := p.Canary; c != nil {
 		args[1], args[8], args[9], args[10] = string(StateCanary), c.Trees, c.Share, pgdb.Millis(c.Within)
@@ -123,6 +119,13 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 	}
 	text, args := withID(startBulkSQL, given, args...)
 	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
+	if err == nil && len(p.IDs) == 0 {
+		b.Matched, err = deadletter.StoreMatches(ctx, db, tx, &p.Filter, id)
+	}
+	if err := cmp.Or(err, deadletter.CheckMatched(b.Matched, p.MaxMatched)); err != nil {
+		return 0, err
+	}
+	_, err = tx.Exec(ctx, db.SQL(auditBulkSQL), int64(id), b.Matched, pgdb.OrNull(string(filter)))
 	if err == nil {
 		err = reserveIfNeeded(ctx, db, tx, p, id)
 	}
@@ -193,12 +196,10 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By, action,
 			}
 		}
 		args := append([]any{int64(id), action, by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(lifted)}, more...)
-		if err := tx.QueryRow(ctx, db.SQL(text), args...).Scan(&changed, &exists); err != nil || exists {
-			return err
-		}
-		err = tx.QueryRow(ctx, db.SQL(forJobBulks(text)), args...).Scan(&changed, &exists)
-		if err == nil && !exists {
-			err = tx.QueryRow(ctx, db.SQL(forRerunBulks(text)), args...).Scan(&changed, &exists)
+		for _, onTable := range []string{text, forJobBulks(text), forRerunBulks(text)} {
+			if err = tx.QueryRow(ctx, db.SQL(onTable), args...).Scan(&changed, &exists); err != nil || exists {
+				break
+			}
 		}
 		if err == nil && changed && action == "bulk_cancel" {
 			_, err = tx.Exec(ctx, db.SQL(deleteEntriesSQL), int64(id))
@@ -216,12 +217,14 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By, action,
 
 // purgeBulksSQL examines the oldest bulk operations (bulks_pkey, SKIP LOCKED). An unfinished one stays and does not
 // block the rest of the batch. It takes locks only if a row has expired. It also deletes the child
-// counts that no step consumed (bulk_children_pkey).
+// counts that no step consumed (bulk_children_pkey), and the entries of an operation that an older release ended (job_bulk_entries_pkey).
 const purgeBulksSQL = `WITH old AS MATERIALIZED (
 		SELECT id, finished_at FROM {s}.bulks
 		WHERE (SELECT min(finished_at) FROM (SELECT finished_at FROM {s}.bulks ORDER BY id LIMIT $2::integer) o)
 			< now() - $1::bigint * interval '1 microsecond'
 		ORDER BY id LIMIT $2::integer FOR UPDATE SKIP LOCKED
+	), deleted_entries AS (
+		DELETE FROM {s}.job_bulk_entries WHERE bulk_id = ANY (ARRAY(SELECT id FROM old WHERE finished_at IS NOT NULL))
 	), deleted_counts AS (
 		DELETE FROM {s}.bulk_children WHERE bulk_id = ANY (ARRAY(SELECT id FROM old
 			WHERE finished_at < now() - $1::bigint * interval '1 microsecond'))

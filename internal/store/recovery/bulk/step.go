@@ -151,7 +151,7 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, 
 	}
 	out.Over = b.State.Ended()
 	b.explainVanished()
-	if b.Rerun != nil && b.State == StateStopped {
+	if out.Over {
 		if _, err := tx.Exec(ctx, db.SQL(deleteEntriesSQL), int64(id)); err != nil {
 			return err
 		}

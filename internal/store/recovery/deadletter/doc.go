@@ -35,6 +35,7 @@
 //
 //   - filter*.go: [DeadFilter], its validation and its SQL. error_text.go has the SQL that matches the text of errors.
 //   - request*.go and stored.go: what package bulk reads, restores and deletes with, and how it stores filters and options.
+//   - selected.go: keeps an operation by filter to the dead letters that matched when it began.
 //   - list*.go, search.go, entry.go and groups.go: pages and counts. tallies.go maintains the counts.
 //   - cause*.go: the causes of errors, and their counts.
 //   - edit*.go: [Edit], its patches, and edits of one or many dead letters.

@@ -99,6 +99,8 @@ type DeadFilter struct {
 	overdue       bool    // only kept dead letters whose retention has expired
 	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
 	namedByBulk   BulkID  // only jobs named by this bulk operation; zero: any
+	storedByBulk  BulkID  // only jobs that matched when this bulk operation started; zero: any
+	firstMatches  []int64 // the same for a single call, ascending; only DeadIDs and matchingIDs apply it; nil: any
 	excludedTrees []int64 // leaves out these trees
 	extraTrees    []int64 // also includes these trees, recently detached from RootID or RootIDs
 

@@ -88,16 +88,20 @@ func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
 	})
 }
 
-// PrepareUntilNow is [Prepare], and also narrows f to the jobs that have died so far, and fixes the meaning of its Where.
+// PrepareUntilNow is [Prepare], and also narrows f to the dead letters that match now, and fixes the meaning of its Where.
 func PrepareUntilNow(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
 	if err := Prepare(ctx, db, f); err != nil {
 		return err
 	}
 	now, err := Now(ctx, db)
-	if f.limitToBefore(now); err != nil || len(f.Where) == 0 {
-		return err
+	f.limitToBefore(now)
+	if err == nil && len(f.Where) > 0 {
+		err = db.Read(ctx, func(tx pgx.Tx) error { return f.pinWhere(ctx, db, tx) })
 	}
-	return db.Read(ctx, func(tx pgx.Tx) error { return f.pinWhere(ctx, db, tx) })
+	if err == nil {
+		f.firstMatches, err = Matches(ctx, db, *f)
+	}
+	return err
 }
 
 // resolveCauses resolves the lists of causes that are not yet resolved.

@@ -178,6 +178,7 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(f.notRestoredBy != 0, "d.bulk_id IS DISTINCT FROM ?", int64(f.notRestoredBy))
 	addIf(len(f.excludedTrees) > 0, "d.root_id <> ALL (?::bigint[])", f.excludedTrees)
 	addIf(f.namedByBulk != 0, "d.id = ANY (ARRAY(SELECT unnest(ids) FROM {s}.bulks WHERE id = ?))", int64(f.namedByBulk))
+	addIf(f.storedByBulk != 0, wasStored, int64(f.storedByBulk), int64(f.storedByBulk))
 	addIf(f.Kept != nil, "d.kept = ?", f.Kept != nil && *f.Kept)
 	addIf(f.overdue, "d.kept AND "+PastRetention)
 	return append(all, f.whereConditions()...)
@@ -205,7 +206,7 @@ func (f *DeadFilter) groupLists(prefix string) (all sq.And) {
 // matchingIDs returns which of the given dead letters match f. It uses dead_jobs_pkey and takes no locks.
 func matchingIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f *DeadFilter, ids []int64) (map[int64]bool, error) {
 	byID := *f
-	byID.RootID, byID.IDs = 0, treeIDs(ids) // look up by id, since the tree may be large
+	byID.RootID, byID.IDs = 0, slices.DeleteFunc(treeIDs(ids), f.cameToMatch) // look up by id, since the tree may be large
 	q := byID.withQueueAndTimes(byID.selectFrom("d.id"))
 	if f.IDs != nil {
 		q = q.Where("d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs))

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -112,10 +113,11 @@ func DeadIDs(ctx context.Context, db *pgdb.DB, f DeadFilter, after *DeadKey, lim
 	if err != nil {
 		return nil, nil, fmt.Errorf("list dead letters: %w", err)
 	}
+	next := &last
 	if len(ids) < limit {
-		return ids, nil, nil
+		next = nil
 	}
-	return ids, &last, nil
+	return slices.DeleteFunc(ids, f.cameToMatch), next, nil
 }
 
 // Now returns the database's current time. It serves as the cutoff for iterating over dead letters while other jobs are

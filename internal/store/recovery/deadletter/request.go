@@ -5,9 +5,6 @@ import (
 	"context"
 	"time"
 
-	sq "github.com/Masterminds/squirrel"
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -33,6 +30,9 @@ func (r *Request) entryFilter() *DeadFilter {
 	f := *cmp.Or(r.Filter, &DeadFilter{namedByBulk: r.Bulk})
 	f.limitToBefore(r.StartedAt)
 	f.notRestoredBy, f.extraTrees = r.Bulk, r.DetachedTrees
+	if r.Filter != nil {
+		f.storedByBulk = r.Bulk
+	}
 	return &f
 }
 
@@ -79,7 +79,6 @@ const namedNextSQL = `SELECT d.* FROM {s}.bulks b
 
 // Entries lists entries, oldest first. It uses the same index as [DeadLetters] and takes no locks.
 func (r *Request) Entries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p EntryPage) (list []Entry, err error) {
-	list = make([]Entry, 0, p.Limit)
 	f := r.entryFilter()
 	f.excludedTrees = p.ExcludedTrees
 	switch {
@@ -92,9 +91,7 @@ func (r *Request) Entries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p EntryP
 		err = pgdb.QueryTx(ctx, tx, db.SQL(namedNextSQL), []any{int64(r.Bulk), p.Offset, int32(p.Limit), p.ExcludedTrees}, scanEntryList(&list))
 		return list, err
 	}
-	q := f.selectPage(DeadPage{After: p.After, OldestFirst: true}, p.Limit, "d.id, d.failed_at, "+entryColumns)
-	err = queryBuilt(ctx, db, tx, q, scanEntryList(&list))
-	return list, err
+	return readEntries(ctx, db, tx, f, p)
 }
 
 // reloadEntriesSQL reads by dead_jobs_pkey, without locks.
@@ -133,15 +130,4 @@ func FindNamed(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID) ([]i
 	dead := pgdb.SetOf(named)
 	refused, err := refuseMissing(ctx, db, tx, pgdb.Without(requested, func(id int64) bool { return dead[id] }))
 	return named, refused, err
-}
-
-// CountAtStart counts the matches that died before the transaction began. It fills in the tree of the filter's parent,
-// and fixes the meaning of its Where.
-func CountAtStart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) (n int64, err error) {
-	if err := f.pinWhere(ctx, db, tx); err != nil {
-		return 0, err
-	}
-	count := func() sq.Sqlizer { return f.withQueueAndTimes(f.selectFrom("count(*)")).Where("d.failed_at < now()") }
-	err = readDeadTx(ctx, db, tx, f, false, count, pgdb.ScanValue(&n))
-	return n, err
 }

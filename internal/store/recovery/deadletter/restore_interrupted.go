@@ -166,5 +166,7 @@ func findRejections(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f *DeadFilter,
 	}
 	anyTime := *f // also those that were rejected after the retry began
 	anyTime.IDs, anyTime.FailedBefore = nil, time.Time{}
+	anyTime.storedByBulk = 0
+	anyTime.firstMatches = nil
 	return StillMatching(ctx, db, tx, &anyTime, slices.Sorted(slices.Values(ids)))
 }
