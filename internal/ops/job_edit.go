@@ -34,10 +34,14 @@ func (s *Session) PlanJobEdit(ctx context.Context, sel JobSelection, e Edit) (*P
 		}
 		return node.planJobEdit(ctx, spec)
 	})
-	if err == nil && len(sel.IDs) == 0 {
-		p.leftOut, err = s.UnevaluatedLive(ctx, sel.Filter, store.ScopeJob)
-		p.reportLeftOut()
+	if err != nil || len(sel.IDs) > 0 {
+		return p, err
 	}
+	if err := p.noteShown(ctx, s.liveMatches(sel.Filter)); err != nil {
+		return nil, err
+	}
+	p.leftOut, err = s.UnevaluatedLive(ctx, sel.Filter, store.ScopeJob)
+	p.reportLeftOut()
 	return p, err
 }
 

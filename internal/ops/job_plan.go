@@ -112,6 +112,9 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 	if err == nil {
 		err = s.reviewLive(ctx, f, r.Scope)
 	}
+	if err == nil && len(ids) == 0 {
+		err = p.noteShown(ctx, s.liveMatches(f))
+	}
 	if err == nil && r.refusesParents() && p.Result.Parents > 0 {
 		return nil, &ParentsError{p.Result.Parents}
 	}

@@ -24,6 +24,7 @@ type Plan[R any] struct {
 	count       int64 // what the user confirms
 	confirmed   bool
 	recount     func(context.Context) (int64, error) // for a change that cannot check the count itself
+	checkShown  func(context.Context) error          // set by noteShown
 	change      func(context.Context) error
 	noteApplied func(R, error) error // adds to the error of change what stays applied; may be nil
 	bulkParts   func() []bulk.Part   // of the bulk operation
@@ -38,7 +39,7 @@ func newPlan[R any](s *Session, result R, count int64) *Plan[R] {
 // ExcludeLater binds the change to the time at which its filter was resolved.
 func (p *Plan[R]) ExcludeLater() { p.session.AsOf = p.session.before(p.session.now) }
 
-// Confirm binds the change to the plan's time and count, because a user has agreed to them.
+// Confirm binds the change to the plan's time, count and matches, because a user has agreed to them.
 func (p *Plan[R]) Confirm() {
 	p.ExcludeLater()
 	p.session.MaxMatched, p.confirmed = &p.count, true
@@ -46,6 +47,11 @@ func (p *Plan[R]) Confirm() {
 
 // Apply makes the change, unless this is a dry run. Errors: dlq.ErrTooManyMatches, [*PartialError] and those of the library.
 func (p *Plan[R]) Apply(ctx context.Context) (err error) {
+	if p.confirmed && p.checkShown != nil {
+		if err := p.checkShown(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case p.session.DryRun, p.InBulk && p.Empty:
 		return nil

@@ -169,6 +169,7 @@ func planDead[R any](
 		if err == nil {
 			p.leftOut = sel.LeftOut
 			p.reportLeftOut()
+			err = p.noteShown(ctx, s.deadMatches(sel))
 		}
 		return p, err
 	}

@@ -24,6 +24,7 @@ type Session struct {
 	Scope []string // the only queues whose jobs may supersede the caller's dead letters, or appear in warnings; nil: all
 
 	DryRun            bool // [Plan.Apply] changes nothing
+	Prompts           bool // a person may be asked to confirm a plan, which therefore remembers its matches
 	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
 	ExactFingerprints bool // prefixes are not completed
 	Dismissed         bool // filters select among dismissed entries

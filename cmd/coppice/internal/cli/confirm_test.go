@@ -28,3 +28,26 @@ func TestACommandChangesNothingIfMoreMatchThanWereConfirmed(t *testing.T) {
 	}
 	require.Contains(t, f.run("audit", "--action", "bulk_start,edit,unkeep", "--json").ok(), `"rows": []`)
 }
+
+func TestACommandChangesNothingIfAnotherJobTakesThePlaceOfAConfirmedOne(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for id := 1; id <= 2; id++ {
+		f.insert("dead_jobs", row{"id": id})
+		f.insert("jobs", row{"id": 10 + id, "round": 1})
+	}
+	match := func(ids string) {
+		for _, table := range []string{"jobs", "dead_jobs"} {
+			f.exec(`UPDATE coppice.` + table + ` SET kind = CASE WHEN id IN (` + ids + `) THEN 'a' ELSE 'b' END`)
+		}
+	}
+	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { match("2, 12") }
+	for _, line := range []string{"dlq retry", "dlq delete", "dlq dismiss --why old", "dlq edit --priority 3", "job cancel", "job edit --priority 3"} {
+		match("1, 11")
+		f.runWords(line+" --kind a").fails(1, "1 job has come to match since the plan was shown")
+	}
+	require.Contains(t, f.run("audit", "--json").ok(), `"rows": []`)
+
+	match("1, 2")
+	require.Contains(t, f.runWords("dlq delete --kind a").ok(), "1 dead letter deleted", "a selection may shrink")
+}

@@ -21,7 +21,7 @@ import (
 
 func (a *App) newSession(cmd *cobra.Command, st *store.Store) *ops.Session {
 	dryRun, _ := cmd.Flags().GetBool("dry-run") // false without such a flag
-	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun, AcceptsPartial: true, OnWarning: a.WarnOfFilter}
+	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun, Prompts: a.Asks(), AcceptsPartial: true, OnWarning: a.WarnOfFilter}
 }
 
 // AsUsage returns a usage error if err says that a request is invalid, and otherwise err.
