@@ -18,7 +18,8 @@ const MaxCauses = deadletter.MaxDeadCauses
 //   - Count (int64): the number of dead letters.
 //   - Estimated (bool): whether Count was extrapolated from a sample. [Letters.Count] gives the exact number.
 //   - Trees (int64): the number of trees that they are in. A job without parent and children counts as one.
-//   - MoreTrees (bool): whether only some of them were examined, so that Trees is a lower bound.
+//   - MoreTrees (bool): whether only some of them were examined, so that Trees and Kept are lower bounds.
+//   - Kept (int64): how many of them are exempt from retention.
 //   - Queues, Kinds ([]string), Reasons ([]tree.Reason): those that occur, most frequent first.
 //   - First, Last (time.Time): when the first and the last died. With Estimated, they refer to the sample.
 //   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,8 +30,9 @@ type DeadCause struct {
 	Count     int64         `json:"count"`
 	Estimated bool          `json:"estimated"` // count was extrapolated from a sample
 	Trees     int64         `json:"trees"`
-	MoreTrees bool          `json:"more_trees"` // trees is a lower bound
-	Queues    []string      `json:"queues"`     // most frequent first, like kinds and reasons
+	MoreTrees bool          `json:"more_trees"`     // trees and kept are lower bounds
+	Kept      int64         `json:"kept,omitempty"` // exempt from retention
+	Queues    []string      `json:"queues"`         // most frequent first, like kinds and reasons
 	Kinds     []string      `json:"kinds"`
 	Reasons   []tree.Reason `json:"reasons"`
 	First     time.Time     `json:"first"`
@@ -101,11 +103,19 @@ func NewDeadCauses(b *dlq.Breakdown) DeadCauses {
 	}
 }
 
+// DescribeKept says how many dead letters of a cause are exempt from retention.
+func DescribeKept(c dlq.Cause) string {
+	if c.MoreTrees {
+		return human.Count(c.Kept) + "+ kept"
+	}
+	return human.Count(c.Kept) + " kept"
+}
+
 // NewDeadCause returns the view of a cause.
 func NewDeadCause(c dlq.Cause) DeadCause {
 	return DeadCause{
 		ID: c.ID, Template: c.Template, Status: c.Status, Count: c.Count, Estimated: c.Estimated, Trees: c.Trees, MoreTrees: c.MoreTrees,
 		Queues: c.Queues, Kinds: c.Kinds, Reasons: c.Reasons, First: c.First, Last: c.Last, Sample: c.Sample, Error: c.Error,
-		Headline: c.Headline,
+		Headline: c.Headline, Kept: c.Kept,
 	}
 }

@@ -59,6 +59,7 @@ func mergeCause(parts []deadletter.DeadCause) deadletter.DeadCause {
 	sum := parts[0]
 	for _, c := range parts[1:] {
 		sum.Count, sum.Trees = sum.Count+c.Count, sum.Trees+c.Trees
+		sum.Kept += c.Kept
 		sum.Estimated, sum.MoreTrees = sum.Estimated || c.Estimated, sum.MoreTrees || c.MoreTrees
 		sum.Queues, sum.Kinds, sum.Reasons = appendNew(sum.Queues, c.Queues), appendNew(sum.Kinds, c.Kinds), appendNew(sum.Reasons, c.Reasons)
 		if c.First.Before(sum.First) {

@@ -30,6 +30,7 @@ type sampledGroup struct {
 	Sample      tree.ID
 	Root        int64  // of Sample
 	Error       string // of Sample, redacted
+	Kept        int64  // 1 if Sample is kept
 
 	byPattern *errorClass // remembered by classOf
 }
@@ -47,7 +48,7 @@ func (f *DeadFilter) sampleGroups() sq.Sqlizer {
 		times, member = "g.first, g.last", `(SELECT * FROM {s}.dead_jobs d WHERE d.id = g.sample OFFSET 0)`
 	}
 	return sq.Select("g.queue, g.kind, g.reason, g.fingerprint, g.count, g.random").Column(total).Columns(times,
-		"z.id, z.root_id, coalesce("+jobsql.RedactText("z.error", "g.queue")+", '')").
+		"z.id, z.root_id, coalesce("+jobsql.RedactText("z.error", "g.queue")+", ''), z.kept::integer").
 		PlaceholderFormat(sq.Dollar).
 		PrefixExpr(sq.ConcatExpr("WITH m AS MATERIALIZED (", matches, "),")).
 		Prefix(`g AS MATERIALIZED (SELECT DISTINCT ON (fingerprint, queue, kind, reason) * FROM (

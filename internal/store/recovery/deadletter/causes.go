@@ -46,6 +46,7 @@ type DeadCause struct {
 	FirstAge, LastAge    time.Duration
 	Sample               tree.ID
 	Error, Headline      string
+	Kept                 int64
 }
 
 // DeadCauseList is the result of [DeadCauses]. dlq.Causes documents the fields.
@@ -126,12 +127,13 @@ type groupPart struct {
 	Roots                    []int64
 	First, Last              time.Time
 	Sample                   tree.ID
+	Kept                     int64
 }
 
 // examineGroups selects the parts of the groups from about CauseEntries matches. For whole groups, see groupEnds. Otherwise
 // it reads the matches like [PlanDelete], or scans them for a random sample. It takes no locks.
 func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.SelectBuilder {
-	const columns = groupOfD + ", d.id, d.root_id, d.failed_at, d.error"
+	const columns = groupOfD + ", d.id, d.root_id, d.failed_at, d.error, d.kept"
 	withStatus := []string{}
 	for i := range groups {
 		if class := c.classOf(&groups[i]); class != nil && class.hasStatus {
@@ -147,7 +149,7 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.SelectB
 	}
 	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), errorStatus(), " ELSE '' END")
 	return sq.Select(groupOfD).Column(status).
-		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id)").
+		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id), count(*) FILTER (WHERE d.kept)").
 		FromSelect(rows, "d").GroupBy("1, 2, 3, 4, 5")
 }
 
@@ -228,7 +230,7 @@ func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
 		}
 		own := partsOf[[4]string{g.Fingerprint, g.Queue, g.Kind, string(g.Reason)}]
 		if own == nil {
-			own = []groupPart{{Status: cause.Status(g.Error), Count: 1, Roots: []int64{g.Root}, First: g.First, Last: g.Last, Sample: g.Sample}}
+			own = []groupPart{{Status: cause.Status(g.Error), Count: 1, Roots: []int64{g.Root}, First: g.First, Last: g.Last, Sample: g.Sample, Kept: g.Kept}}
 		}
 		var examined int64
 		for _, p := range own {
@@ -290,6 +292,7 @@ func sumOf(sums map[string]*causeSum, class *errorClass, p groupPart) *causeSum 
 
 func (s *causeSum) add(g *sampledGroup, p groupPart, n float64) {
 	s.count += n
+	s.Kept += p.Kept // not extrapolated: operators keep particular dead letters
 	s.queues[g.Queue] += n
 	s.kinds[g.Kind] += n
 	s.reasons[g.Reason] += n

@@ -58,6 +58,9 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 					t.AddLine("differs in: " + differences[id])
 				}
 			}
+			if byID[id].Kept > 0 {
+				t.AddLine(view.DescribeKept(byID[id]) + ": --kept --cause " + id)
+			}
 			t.addVariants(byID[id], b.Details[id], folded)
 		}
 	}

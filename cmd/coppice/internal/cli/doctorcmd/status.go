@@ -271,6 +271,7 @@ func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string)
 		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees + app.TextIf(slices.Contains(s.DiedAgain, c.ID), ", died again")
 		subjects[i] += app.TextIf(s.SupersededCauses[c.ID] >= c.Count, ", superseded")
 		subjects[i] += app.TextIf(summary.GivenUp(s)[c.ID] >= c.Count, ", given up")
+		subjects[i] += app.TextIf(c.Kept > 0, ", "+view.DescribeKept(c))
 		widest = max(widest, len([]rune(subjects[i])))
 	}
 	digits := len(human.Count(s.Causes[0].Count)) + 1
