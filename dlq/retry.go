@@ -14,7 +14,7 @@ import (
 //   - Detach (bool): restores an orphan, with its descendants, as the root of a new tree. Otherwise it is refused.
 //   - Reopen (bool): brings an orphan's completed ancestors back from the history as waiting finalizers, so that they
 //     recompute their results. It needs their history and their children's. If Detach is also set, orphans whose
-//     ancestors cannot be reopened are detached.
+//     ancestors cannot be reopened are detached. Children that they have fanned out since are not repeated; see [Plan].
 //   - Again (bool): lifts the restore limit; see [RefusedOften].
 //   - AllowUndone (bool): accepts trees whose undo job has ended; see [RefusedUndone] and [RefusedUndoFailed].
 //   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
@@ -93,6 +93,12 @@ type Retried = deadletter.Restored
 //   - UnselectedIDs ([]tree.ID): those, in no order, or a sample of [MaxFilterIDs]. [Letters.Unselected] finds their causes.
 //   - Kept, Rejected (int): how many of Unselected are exempt from retention, and how many are rejected signal steps.
 //   - KeptIDs, RejectedIDs ([]tree.ID): the first 10 of each.
+//   - Unkept (int): kept dead letters that would be restored, selected or not. If they die again, they expire like any other.
+//   - StalledKeys ([]tree.StalledKey): a dedup key of each of the first 10 stalled trees that have been refusing inserts.
+//   - TreesWithStalledKeys (int): the total number of such trees.
+//   - LaterRounds ([]tree.LaterRounds): for up to 10 finalizers that get back a child of an earlier round, the rounds that
+//     would not be repeated, and the rerun that would repeat them.
+//   - FinalizersWithLaterRounds (int): the total number of such finalizers.
 type Plan = deadletter.RestorePlan
 
 // Differences says which of the selected dead letters may need other treatment than the rest. Fields:

@@ -72,6 +72,9 @@ type Explanation struct {
 
 	// Needs is nil unless the job, or the step above it, has needs, waits behind one or blocks other runs.
 	Needs *tree.StepNeeds
+	// StalledKey is the job's dedup key, if a stall keeps that from being freed. For a root, it is the topmost such key in the tree.
+	// Otherwise it is nil.
+	StalledKey *tree.StalledKey
 }
 
 // Obstacle is one reason why a job does not run. Which of the other fields are set depends on Because, whose

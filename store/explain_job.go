@@ -112,6 +112,7 @@ func (x *explainer) waiting() {
 		x.dependencies()
 	}
 	x.stalled()
+	x.stalledKey()
 	x.children()
 	if !j.Sealed && j.Kind == tree.SignalKind {
 		o := Obstacle{Because: BecauseSignal}

@@ -123,6 +123,21 @@ func (x *explainer) stalled() {
 	}
 }
 
+// stalledKey adds the dedup key that a stall keeps from being freed. It follows stalled.
+func (x *explainer) stalledKey() {
+	j := x.job
+	mayHold := j.DedupKey != "" || j.ID == j.RootID
+	waits := j.Blocked || slices.ContainsFunc(x.e.Reasons, func(o Obstacle) bool { return o.Because == BecauseStalled })
+	if !mayHold || !waits {
+		return
+	}
+	keys := collect[tree.StalledKey](x, `SELECT * FROM (`+jobsql.StalledKeys(jobsql.StalledInTrees)+`) k
+		WHERE $2::bigint IN (id, root_id) ORDER BY id LIMIT 1`, []int64{int64(j.RootID)}, int64(j.ID))
+	if len(keys) > 0 {
+		x.e.StalledKey = &keys[0]
+	}
+}
+
 // deadChildren returns up to limit dead children of the given parents (dead_jobs_tree).
 func (x *explainer) deadChildren(root tree.ID, parents []int64, limit int32) []ObstacleJob {
 	return collect[ObstacleJob](x, `

@@ -210,7 +210,8 @@ type sharedProblem struct {
 
 // key is the same for problems that one text can describe. That of a purge names its own finalizers.
 func (p sharedProblem) key() [6]string {
-	if p.PurgeAt != nil || p.Type == summary.PurgedChildren || p.Schedule != "" || p.Workers != nil {
+	namesJobs := p.PurgeAt != nil || p.Type == summary.PurgedChildren || p.Type == summary.StalledKey
+	if namesJobs || p.Schedule != "" || p.Workers != nil {
 		return [6]string{p.Text, p.nodes[0]}
 	}
 	return [6]string{p.Type, p.Cause, p.Queue, p.Kind, p.Limit}

@@ -80,6 +80,14 @@ type Retry struct {
 	InFlight int              `json:"in_flight"` // jobs that repeat an interrupted once-only effect
 	HalfDone []store.HalfDone `json:"half_done"` // the first few
 
+	Unkept int `json:"unkept,omitempty"` // restored jobs that are no longer exempt from retention
+
+	TreesWithStalledKeys int               `json:"trees_with_stalled_keys,omitempty"` // restored trees that have been refusing inserts
+	StalledKeys          []tree.StalledKey `json:"stalled_keys,omitempty"`            // a key of each of the first few
+
+	FinalizersWithLaterRounds int                `json:"finalizers_with_later_rounds,omitempty"` // they get back a child of an earlier round
+	LaterRounds               []tree.LaterRounds `json:"later_rounds,omitempty"`                 // of the first few
+
 	Unselected *Unselected `json:"unselected,omitempty"` // in a plan that restores more than is selected
 
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // of the trees that are cancelled for a missing child
@@ -112,6 +120,8 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 		RunsWaiting: plan.RunsWaiting, WaitingRuns: orEmpty(plan.WaitingRuns),
 		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone), FailureJobs: plan.FailureJobs,
 		ValuesMissing: plan.ValuesMissing, ValuesUnknown: plan.ValuesUnknown, sideEffects: deadletter.SideEffectsOf(plan),
+		Unkept: plan.Unkept, TreesWithStalledKeys: plan.TreesWithStalledKeys, StalledKeys: plan.StalledKeys,
+		FinalizersWithLaterRounds: plan.FinalizersWithLaterRounds, LaterRounds: plan.LaterRounds,
 	}
 	r.SetResult(&plan.Restored)
 	maps.Copy(r.Refused, plan.RefusedBy)

@@ -45,7 +45,10 @@ const (
 	WarnOutdated            = "outdated"
 	WarnStranded            = "stranded"
 	WarnDismissed           = "dismissed"
-	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores
+	WarnUnkept              = "unkept"
+	WarnStalledKey          = "stalled_key"  // one for each of the first few trees, and one for the rest
+	WarnLaterRounds         = "later_rounds" // likewise for finalizers
+	WarnNeedsRerun          = "needs_rerun"  // one for each of the first few trees whose orphans no option restores
 )
 
 // Warning is one line of a retry's plan: something that the user may not want, and the options that change it.

@@ -71,5 +71,7 @@ func (r *Retry) SideEffectWarnings() (out []Warning) {
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	add(WarnDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
 		"superseded jobs are kept as dismissed, because their queues have", " a required archive or a floor")
-	return out
+	add(WarnUnkept, r.Unkept, "kept dead letter loses its", "kept dead letters lose their",
+		` exemption from retention, because a retry ends "keep"; keep any that die again, or they can expire`)
+	return append(out, r.staleWarnings()...)
 }

@@ -20,6 +20,8 @@ type Explanation struct {
 	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
 
 	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it has needs, waits behind one, or is needed by a waiting step
+
+	StalledKey *StalledKeyWarning `json:"stalled_key,omitempty"` // its own or, for a root, the topmost in its tree
 }
 
 // Obstacle is one reason of an [Explanation], with the data that goes with it.
@@ -73,6 +75,9 @@ type ReasonGroup struct {
 func NewExplanation(e *store.Explanation) Explanation {
 	out := Explanation{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State, After: e.After, Blocked: e.Blocked}
 	out.Needs = e.Needs
+	if k := e.StalledKey; k != nil {
+		out.StalledKey = &StalledKeyWarning{*k, describeStalledKey(*k)}
+	}
 	for _, o := range e.Reasons {
 		r := Obstacle{
 			Because: o.Because, Text: describeObstacle(o), Since: o.Since, InSeconds: o.In.Seconds(), Count: o.Count, Max: o.Most,

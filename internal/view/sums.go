@@ -62,6 +62,11 @@ func (r *Retry) Add(o Retry) {
 	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
 	r.ValuesMissing, r.ValuesUnknown = r.ValuesMissing+o.ValuesMissing, r.ValuesUnknown+o.ValuesUnknown
 	r.GivenUp += o.GivenUp
+	r.Unkept += o.Unkept
+	r.TreesWithStalledKeys += o.TreesWithStalledKeys
+	r.StalledKeys = firstOf(fewExamples, r.StalledKeys, o.StalledKeys)
+	r.FinalizersWithLaterRounds += o.FinalizersWithLaterRounds
+	r.LaterRounds = firstOf(fewExamples, r.LaterRounds, o.LaterRounds)
 	r.sideEffects.Add(o.sideEffects)
 	r.orphanAdvice = slices.Concat(r.orphanAdvice, o.orphanAdvice)
 	r.localRuns = firstOf(fewExamples, r.localRuns, o.localRuns)

@@ -32,6 +32,7 @@ const (
 	Purge           = "purge"
 	NoArchive       = "no_archive"
 	PurgedChildren  = "purged_children" // about the past, so it has no gauge
+	StalledKey      = "stalled_key"     // it has no gauge, because that of stalled trees covers it
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
 
 	FailedReload       = "failed_reload"
@@ -126,7 +127,9 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	var unexamined bool
 	beyond := pgdb.Step{SQL: db.SQL(moreJobsSQL), Args: []any{int32(limit)}, Rows: pgdb.ScanRow(&unexamined)}
 	var purged []purgedTrees
-	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged))...); err != nil {
+	var keys []stalledKeys
+	steps := append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged), readStalledKeys(db, queues, limit, &keys))
+	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, steps...); err != nil {
 		return err
 	}
 	if err := addUnhandled(ctx, db, f.missing); err != nil {
@@ -140,7 +143,7 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	for _, m := range f.missing {
 		s.MissingPeriods += m.Count
 	}
-	ListProblems(s, append(f.problems(), pgdb.Column(purged, purgedTrees.problem)...), unexamined)
+	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(purged, purgedTrees.problem), pgdb.Column(keys, stalledKeys.problem)), unexamined)
 	return addChanges(ctx, db, s.Problems, limit)
 }
 

@@ -77,6 +77,14 @@ type RestorePlan struct {
 	KeptIDs       []tree.ID `json:"kept_ids"`
 	Rejected      int       `json:"rejected"`
 	RejectedIDs   []tree.ID `json:"rejected_ids"`
+	// Unkept counts the kept dead letters to be restored, selected or not. A restore ends their exemption from retention.
+	Unkept int `json:"unkept,omitempty"`
+	// StalledKeys lists a key of each of the first 10 trees that have been refusing inserts. TreesWithStalledKeys is their total number.
+	StalledKeys          []tree.StalledKey `json:"stalled_keys,omitempty"`
+	TreesWithStalledKeys int               `json:"trees_with_stalled_keys,omitempty"`
+	// LaterRounds lists the rounds that would not be repeated, for up to 10 finalizers. FinalizersWithLaterRounds is their total number.
+	LaterRounds               []tree.LaterRounds `json:"later_rounds,omitempty"`
+	FinalizersWithLaterRounds int                `json:"finalizers_with_later_rounds,omitempty"`
 
 	sideEffects SideEffects
 }
@@ -127,6 +135,8 @@ func (p *RestorePlan) trim() {
 	p.Superseded = firstN(p.Superseded, planExamples, byID)
 	p.HalfDone = firstN(p.HalfDone, planSample, func(a, b InterruptedStep) int { return cmp.Compare(a.ID, b.ID) })
 	p.Finalizers = firstN(p.Finalizers, planSample, func(a, b RepeatedFinalizer) int { return cmp.Compare(a.ID, b.ID) })
+	p.StalledKeys = firstN(p.StalledKeys, planSample, func(a, b tree.StalledKey) int { return cmp.Compare(a.Tree, b.Tree) })
+	p.LaterRounds = firstN(p.LaterRounds, planSample, func(a, b tree.LaterRounds) int { return cmp.Compare(a.Finalizer, b.Finalizer) })
 	p.HeldTrees = firstN(p.HeldTrees, planExamples, func(a, b HeldTree) int {
 		return cmp.Or(b.Jobs-a.Jobs, cmp.Compare(a.RootID, b.RootID))
 	})

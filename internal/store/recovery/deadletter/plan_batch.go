@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,7 +24,7 @@ import (
 // It takes no locks.
 var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
 		p.parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest(@waiting_parents::bigint[]))) AS open,
@@ -41,6 +42,8 @@ UNION ALL (SELECT 'sample', id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` 
 UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
+UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
+UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (` + cancelledOnRestore("planned", "@skipped") + `) c`)
@@ -171,6 +174,7 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	var id int64
 	var kind, text string
 	var lost []tree.ID
+	var laterRounds []string
 	err = planSQL().query(ctx, p.db, p.tx, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case "totals":
@@ -184,6 +188,10 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 			lost = append(lost, tree.ID(id))
 		case "incomplete":
 			p.plan.sideEffects.Incomplete += n
+		case "kept":
+			p.plan.Unkept += n
+		case "later_rounds":
+			laterRounds = append(laterRounds, text)
 		case "held":
 			held[id] += n
 		case "blocked_group":
@@ -194,9 +202,12 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 		}
 	}), picked, params{
 		"waiting_parents": p.addFinalizers(rs, parents, out), "postponed": p.o.Delay+p.o.Spread > 0,
-		"skipped": pgdb.SortedKeys(rs.skip.jobs), "skipped_children": string(skipped),
+		"skipped": pgdb.SortedKeys(rs.skip.jobs), "skipped_children": string(skipped), "reopened": pgdb.SortedKeys(rs.reopened),
 	})
-	if err != nil {
+	if err := cmp.Or(err, p.addLaterRounds(laterRounds)); err != nil {
+		return err
+	}
+	if err := p.addStalledKeys(ctx, rs); err != nil {
 		return err
 	}
 	p.plan.sideEffects.Add(SideEffects{Interrupted: len(lost), InterruptedJobs: lost})

@@ -95,13 +95,13 @@ func (p *planner) addOldestFirst(ctx context.Context, f *DeadFilter, size int) e
 }
 
 // plainLeaf returns the condition that dead letter d has no children and nothing else that the plan must look at.
-func (p *planner) plainLeaf(withKey bool) string {
+func (p *planner) plainLeaf(withTree bool) string {
 	if p.o.SupersededBy != "" { // any of them may be superseded
 		return `false`
 	}
 	condition := `d.round = 0 AND d.effect IS NULL AND (d.reason <> 'lost' OR d.max_attempts <> 1 OR d.parent_id IS NULL)`
-	if !withKey {
-		condition += ` AND d.dropped_key IS NULL`
+	if !withTree {
+		condition += ` AND d.dropped_key IS NULL AND NOT d.kept`
 	}
 	if p.o.Delay+p.o.Spread > 0 {
 		condition += ` AND d.group_key IS NULL`
@@ -115,7 +115,7 @@ func (p *planner) plainLeaf(withKey bool) string {
 func (p *planner) addByTree(ctx context.Context, matched, size int) error {
 	f := p.o.filter
 	single := fmt.Sprintf(`(%s AND d.parent_id IS NULL AND d.restores < %d AND NOT %s)`, p.plainLeaf(false), MaxRestores, endstate.HasStates("d.id"))
-	withTree := !p.o.Only && !p.o.Detach && !p.o.skips() // then planSQL finds the siblings, and their keys
+	withTree := !p.o.Only && !p.o.Detach && !p.o.skips() // then planSQL finds the siblings, their keys and which are kept
 	q := f.selectFrom("d.id", entryColumns, `CASE WHEN `+p.plainLeaf(withTree)+` THEN coalesce(d.parent_id, 0) ELSE 0 END`)
 	q = f.withQueueAndTimes(q).Where("NOT "+single).OrderBy("d.root_id + 0", "d.id").Prefix("DECLARE plan_entries NO SCROLL CURSOR FOR")
 	if err := queryBuilt(ctx, p.db, p.tx, q, pgdb.DiscardRows); err != nil {

@@ -62,7 +62,8 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 			w.Text = app.Decided(w.Text)
 		}
 		switch w.Type {
-		case view.WarnNeedsRerun, view.WarnBypassed, view.WarnRemovedStep, view.WarnInterrupted, view.WarnOutdated: // they suggest commands
+		case view.WarnNeedsRerun, view.WarnBypassed, view.WarnRemovedStep, view.WarnInterrupted, view.WarnOutdated,
+			view.WarnStalledKey, view.WarnLaterRounds: // they suggest commands
 			w.Text = a.Invocation.Rewrite(w.Text)
 		}
 		add(w.Text+describeRemedy(w, r.DryRun), examples, total, all)

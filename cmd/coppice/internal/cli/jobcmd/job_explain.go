@@ -65,6 +65,9 @@ func formatExplanation(a *app.App, e view.Explanation) string {
 	for _, o := range e.Reasons {
 		fmt.Fprintf(&b, "  %s\n", a.Invocation.Rewrite(o.Text))
 	}
+	if e.StalledKey != nil {
+		fmt.Fprintf(&b, "  %s\n", a.Invocation.Rewrite(e.StalledKey.Text))
+	}
 	for _, line := range a.NeedLines(e.Needs) {
 		fmt.Fprintln(&b, line)
 	}

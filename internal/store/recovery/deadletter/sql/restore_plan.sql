@@ -20,7 +20,7 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.with_descendants AND b.round > 0
 ), planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
 		p.parent_id, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf, CASE WHEN p.max_attempts = 1 AND (p.reason = 'lost' OR (p.reason IN ('fail_fast', 'by_hand') AND p.attempt > 0 AND p.started_at IS NOT NULL)) THEN (starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
 		(SELECT kind FROM "coppice".dead_jobs WHERE id = p.root_id), (SELECT kind FROM "coppice".history WHERE id = p.root_id LIMIT 1), ''), 'pipeline:')) ELSE false END AS lost,
@@ -41,6 +41,17 @@ UNION ALL (SELECT 'sample', id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10
 UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
+UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
+UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (SELECT json_build_object('tree', c.root_id, 'finalizer', c.parent_id, 'first', c.round + 1, 'last', f.round,
+		'rerun_from', CASE WHEN count(*) OVER (PARTITION BY c.root_id) > 1 THEN c.root_id WHEN f.has_checkpoint THEN c.parent_id ELSE c.id END)::text
+	FROM (SELECT root_id, parent_id, min(id) AS id, min(greatest(parent_round, 1)) AS round FROM planned WHERE parent_id IS NOT NULL GROUP BY 1, 2) c
+	CROSS JOIN LATERAL (
+		SELECT round, round_checkpoint IS NOT NULL AS has_checkpoint FROM "coppice".jobs WHERE id = c.parent_id
+		UNION ALL SELECT round, round_checkpoint IS NOT NULL FROM "coppice".dead_jobs WHERE id = c.parent_id
+		UNION ALL SELECT round, round_checkpoint IS NOT NULL FROM "coppice".history
+			WHERE id = c.parent_id AND c.parent_id IN (SELECT unnest($13::bigint[]))
+		LIMIT 1) f
+	WHERE f.round > c.round) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
