@@ -43,12 +43,12 @@ Lines that would show zero are omitted, except for dead letters and workers:
 
 Problems follow, each with the last related change from the audit log: queues without workers,
 unhandled kinds, held and open jobs, backlogs with their cause and time to drain, blocked schedules,
-missing periods, slow steps, failed reloads, pipelines with different files, no worker or a lost
-pause, purges within three days, and missing archives. A problem that many share is shown once.
+missing periods, dropped ticks, slow steps, failed reloads, pipelines with different files, no
+worker or a lost pause, recent and coming purges, and missing archives. Shared ones are shown once.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
 ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, files, held
-and open jobs, unserved queues, slow steps, needs and missing periods. --strict ignores only notes.`,
+and open jobs, unserved queues, slow steps, needs, periods and ticks. --strict ignores only notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
