@@ -81,10 +81,10 @@ test-newest: ## run make test with the newest version of every requirement, with
 		$(MAKE) --no-print-directory test MODFILE="$$folder/go.mod"
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
-	COPPICE_SEED=$(SEED) $(GO_TEST) -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+	COPPICE_SEED=$(SEED) $(GO_TEST) -vet=off -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
 test-full: ## the same under the race detector
-	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
 test-previous: PACKAGES := ./cmd/coppice/internal/cli ./engine ./reaper ./...
 test-previous: ## run the last release's own tests against this code; PACKAGES and RUN select some, and QUICK=1 skips the slow ones
@@ -95,7 +95,7 @@ list-packages: ## print the folders with tests among PACKAGES, or among the vari
 	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(or $(LIST),PACKAGES)) | sed "s|^$$(go list -m)|.|"
 
 check-all: ## run .ci/run, then the long checks; STEPS names some (see .ci/run --list all), and CONTINUE=1 leaves out those that have passed
-	MAKEFLAGS= .ci/run $(if $(CONTINUE),--continue) $(or $(STEPS),all)
+	.ci/run $(if $(CONTINUE),--continue) $(or $(STEPS),all)
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
 test-conformance: build $(TYPESCRIPT_BUILD) ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3

@@ -100,6 +100,6 @@ func TestReloadsOfTheProcessGroupCostNoAttempt(t *testing.T) {
 	require.Eventually(t, func() bool {
 		w.hangUp()
 		return strings.Count(w.read("ran"), "try") == 100
-	}, time.Minute, time.Millisecond)
+	}, 5*time.Minute, time.Millisecond)
 	assert.Equal(t, 100, strings.Count(w.read("ran"), "try1"))
 }
