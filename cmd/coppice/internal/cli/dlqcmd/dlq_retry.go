@@ -35,7 +35,7 @@ const retryCasesHelp = `What a retry does in special cases:
     To skip the effect, see "coppice dlq edit --step-done".`
 
 const bulkRetryHelp = `A bulk operation retries the dead letters that existed when it started, oldest first and once each.
---rate never splits a tree.
+Neither --rate nor --canary splits a tree, so add --only if trees have many dead letters.
 
 --canary retries the oldest few trees first, and continues only if enough of them succeed in time.
 The plan names the causes that these trees do not cover. To leave out jobs that are sure to fail
@@ -83,7 +83,7 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 	app.ExplainFlags(cmd, app.BulkGroup, bulkRetryHelp)
 	flags.Bool("dry-run", false, "show what would be restored, without changing anything")
 	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
-	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused")
+	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused, or gone before its turn")
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
@@ -165,8 +165,9 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 	return names
 }
 
-// retryInBulk runs a planned retry as a bulk operation. If strict is set, refusals fail the command.
+// retryInBulk runs a planned retry as a bulk operation. If strict is set, the command fails if the retry left out any of the plan.
 func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[view.Retry], bulk jobcmd.BulkFlags, strict bool) error {
+	plan := p.Result
 	err := jobcmd.RunBulk(ctx, a, st, p, bulk, func(b dlq.Bulk) error {
 		p.Result.SetBulk(b)
 		return WriteRetry(a, p.Result)
@@ -185,10 +186,19 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 		a.Hint(`warning: %s held and will not run; see "coppice tree release"`,
 			human.Inflect(b.Sums.Held, "restored job is", "restored jobs are"))
 	}
-	if strict && b.Refused+b.Failed > 0 {
+	switch {
+	case strict && b.Err() != nil:
+		return app.ErrReported
+	case strict && fallsShort(b, plan):
+		a.Hint("some of the planned dead letters were purged or otherwise handled before their turn")
 		return app.ErrReported
 	}
 	return nil
+}
+
+// fallsShort reports whether a retry found less than its plan. The operation cannot know what vanished while the prompt was open.
+func fallsShort(b *dlq.Bulk, plan view.Retry) bool {
+	return (plan.Matched != nil && b.Matched < *plan.Matched) || b.Trees+b.Sums.Skipped < int64(plan.Trees)
 }
 
 // retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejected, kept, required or

@@ -29,12 +29,13 @@ On a terminal, the command draws a progress bar. Otherwise it prints a line peri
 --json an object on each change. If an open transaction has locked all the remaining work, it waits
 and reports the tree, the transaction and how to end it.
 
-For a retry, the last line counts the restored jobs by outcome. It is provisional while any is live.
+For a retry, the last line counts by outcome the restored jobs and those that follow from them, such
+as the next rounds of their finalizers. It is provisional while any is live.
 --wait waits until all have ended, or the rest are held, stalled or awaiting a signal.
 
 Ctrl-C stops watching; any reaper continues the operation. The exit code is 0 if the operation is
 done, and 1 if it stopped, was cancelled, or had all its entries refused. With --wait, it is also 1
-unless every restored job completed.`,
+unless all these jobs completed.`,
 		Example: "  coppice bulk watch 3\n  coppice bulk watch 3 --wait --json",
 		Args:    app.Operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -134,6 +135,9 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 	}
 	if o != nil && o.Awaiting > 0 {
 		a.Hint(`to answer the signals, see "coppice signal list"; for unmet needs, see "coppice status"`)
+	}
+	if o != nil && o.Live == 0 && !o.Final {
+		a.Hint(`finalizers above the restored jobs have yet to run, and may add jobs; see "coppice tree list"`)
 	}
 	if !wait && (o == nil || o.Live > o.Held+o.Stalled+o.Awaiting) {
 		a.Hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
