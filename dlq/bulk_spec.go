@@ -32,7 +32,12 @@ const (
 )
 
 // Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. If no other trees are
-// left, the operation waits for their outcome only while a worker can run their jobs. Fields:
+// left, the operation waits for their outcome only while a worker can run their jobs.
+//
+// A tree is restored all at once, so a canary of 5 restores all 349 dead children of one tree, whatever the pace. For large trees, set
+// the option Only, with which the canary and the pace take single dead letters. [Letters.PlanCanary] gives both sizes.
+//
+// Fields:
 //
 //   - Trees (int): how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters.
 //   - Share (float64): the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every

@@ -74,7 +74,7 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 	if err != nil {
 		return nil, err
 	}
-	p.Result.SetCanary(canary)
+	p.Result.SetCanary(canary, spec.Canary.Trees)
 	return p, nil
 }
 

@@ -35,6 +35,7 @@ const (
 	WarnCanary        = "canary"  // examples: canary
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
 
+	WarnCanarySize          = "canary_size"
 	WarnUnselectedCancelled = "unselected_cancelled"
 	WarnMissingResults      = "missing_results"
 	WarnOtherParams         = "other_params"
@@ -65,11 +66,15 @@ type Warning struct {
 	Sampled     int           `json:"sampled,omitempty"`     // the counts cover only this many dead letters, and are lower bounds
 }
 
-// CanaryPlan is what a canary would not try, because it takes the oldest dead letters.
+// CanaryPlan is the size of a canary, and what it would not try because it takes the oldest dead letters.
 type CanaryPlan struct {
 	Causes      int         `json:"causes"`        // in the selection
 	Missed      []DeadCause `json:"missed_causes"` // largest first
 	MissedKinds []string    `json:"missed_kinds"`
+
+	Size         int `json:"size"`           // as requested: trees or, with the option only, dead letters
+	Jobs         int `json:"jobs"`           // the dead letters that it would restore
+	JobsWithOnly int `json:"jobs_with_only"` // the same with the option only
 }
 
 // SetLocalRuns adds the commands that must be repeated for the restored jobs of "coppice run" to run.
@@ -80,10 +85,30 @@ func (r *Retry) SetLocalRuns(commands []string) {
 	}
 }
 
-// SetCanary adds the plan of the retry's canary.
-func (r *Retry) SetCanary(plan *dlq.CanaryPlan) {
-	r.Canary = &CanaryPlan{Causes: plan.Causes, Missed: List(plan.Missed, NewDeadCause), MissedKinds: orEmpty(plan.MissedKinds)}
+// SetCanary adds the plan of the retry's canary, which was requested with the given size.
+func (r *Retry) SetCanary(plan *dlq.CanaryPlan, size int) {
+	r.Canary = &CanaryPlan{
+		Causes: plan.Causes, Missed: List(plan.Missed, NewDeadCause), MissedKinds: orEmpty(plan.MissedKinds),
+		Size: size, Jobs: plan.Jobs, JobsWithOnly: plan.JobsWithOnly,
+	}
 	r.summarize()
+}
+
+// sizeWarning gives the real size of a canary that is much larger than the number that the user chose. A dead child with its dead
+// parent is no surprise, so twice that number passes.
+func (c *CanaryPlan) sizeWarning() []Warning {
+	if c == nil || c.Jobs <= 2*c.Size {
+		return nil
+	}
+	w := Warning{Type: WarnCanarySize, Count: c.Jobs, Options: []string{}}
+	w.Text = fmt.Sprintf("the canary of %s restores %s jobs", human.Count(c.Size), human.Count(c.Jobs))
+	if c.JobsWithOnly < c.Jobs {
+		w.Text += ", because a tree returns all at once, whatever the rate; taking single dead letters makes it " + human.Count(c.JobsWithOnly)
+		w.Options = []string{"only"}
+	} else {
+		w.Text += ", whatever the rate, because a dead parent, or one that tolerates deaths, gets them back together"
+	}
+	return []Warning{w}
 }
 
 // warning describes what the canary misses, if anything.
@@ -188,5 +213,6 @@ func (r *Retry) warnings() []Warning {
 		"jobs have no value to compare with newer jobs, and are retried")
 	add(WarnValuesUnknown, r.ValuesUnknown, "job is retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them",
 		"jobs are retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them")
+	out = append(out, r.Canary.sizeWarning()...)
 	return append(out, r.Canary.warning()...)
 }

@@ -19,9 +19,12 @@ type CanaryPlan struct {
 	Causes      int
 	Missed      []deadletter.DeadCause
 	MissedKinds []string
+
+	Jobs         int
+	JobsWithOnly int
 }
 
-// PlanCanary reports which causes and kinds of a bulk retry's selection its canary would not try. It looks for the canary
+// PlanCanary reports the size of a bulk retry's canary, and the causes and kinds that it would not try. It looks for the canary
 // among the oldest deadletter.MaxRestoreEntries entries, and reads the causes like [deadletter.DeadCauses]. It takes no locks.
 func PlanCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error) {
 	return PlanCanaries(ctx, []Part{{DB: db, Dead: spec}})
@@ -35,20 +38,21 @@ func PlanCanaries(ctx context.Context, parts []Part) (*CanaryPlan, error) {
 	if parts[0].Dead.Canary == nil {
 		return nil, errors.New("coppice: the bulk operation has no canary")
 	}
+	plan := &CanaryPlan{}
 	var all []deadletter.DeadCause
 	causes, kinds := map[string]bool{}, map[string]bool{}
 	trees := divideCanary(parts)
 	for i, part := range parts {
 		spec := part.Dead
 		spec.Canary = &Canary{Trees: trees[i]}
-		found, err := markTried(ctx, part.DB, spec, causes, kinds)
+		found, err := plan.addPart(ctx, part.DB, spec, causes, kinds)
 		if err != nil {
 			return nil, fmt.Errorf("plan a canary: %w", part.Node.Wrap(err))
 		}
 		all = append(all, found...)
 	}
 	all = mergeCauses(all)
-	plan := &CanaryPlan{Causes: len(all)}
+	plan.Causes = len(all)
 	for _, c := range all {
 		if !causes[c.ID] {
 			plan.Missed = append(plan.Missed, c)
@@ -72,8 +76,9 @@ func mergeCauses(causes []deadletter.DeadCause) (merged []deadletter.DeadCause) 
 	return merged
 }
 
-// markTried adds the causes and kinds that a canary would try to the sets, and returns all causes of the selection.
-func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[string]bool) ([]deadletter.DeadCause, error) {
+// addPart adds the size of one node's canary to the plan, and the causes and kinds that it would try to the sets. It returns all
+// causes of the selection.
+func (p *CanaryPlan) addPart(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[string]bool) ([]deadletter.DeadCause, error) {
 	if len(spec.IDs) > 0 {
 		spec.Filter.IDs = spec.IDs
 	}
@@ -84,19 +89,17 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 	if err != nil {
 		return nil, err
 	}
-	entries, roots, err := canaryMembers(ctx, db, spec, false)
-	if err == nil && len(entries)+len(roots) == 0 {
-		entries, roots, err = canaryMembers(ctx, db, spec, true)
+	members, jobs, err := selectCanary(ctx, db, spec)
+	p.Jobs += jobs
+	if err == nil && !spec.Options.Only && jobs > spec.Canary.Trees {
+		spec.Options.Only = true
+		_, jobs, err = selectCanary(ctx, db, spec)
 	}
 	if err != nil {
 		return nil, err
 	}
-	alone, withTrees := spec.Filter, spec.Filter
-	alone.IDs, withTrees.RootID, withTrees.RootIDs = entries, 0, roots
-	for i, f := range []deadletter.DeadFilter{alone, withTrees} {
-		if len([][]tree.ID{entries, roots}[i]) == 0 {
-			continue
-		}
+	p.JobsWithOnly += jobs
+	for _, f := range members {
 		tried, err := deadletter.DeadCauses(ctx, db, f, 0)
 		if err != nil {
 			return nil, err
@@ -109,6 +112,57 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 		}
 	}
 	return all.Causes, nil
+}
+
+// selectCanary returns filters for the entries of a canary, and the number of jobs that it would restore.
+func selectCanary(ctx context.Context, db *pgdb.DB, spec Spec) (members []deadletter.DeadFilter, jobs int, err error) {
+	entries, roots, err := canaryMembers(ctx, db, spec, false)
+	if err == nil && len(entries)+len(roots) == 0 {
+		entries, roots, err = canaryMembers(ctx, db, spec, true)
+	}
+	if err == nil && spec.Options.Only {
+		entries, err = withJoining(ctx, db, spec, entries)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(entries) > 0 {
+		alone := spec.Filter
+		alone.IDs = entries[:min(len(entries), MaxIDs)]
+		jobs = len(entries) - len(alone.IDs) // a filter cannot name these, so each counts as one job
+		members = append(members, alone)
+	}
+	if len(roots) > 0 {
+		withTrees := spec.Filter
+		withTrees.RootID = 0
+		withTrees.RootIDs = roots
+		members = append(members, withTrees)
+	}
+	for _, f := range members {
+		plan, _, err := deadletter.PlanMatching(ctx, db, f, spec.Options)
+		if err != nil {
+			return nil, 0, err
+		}
+		jobs += plan.Jobs
+	}
+	return members, jobs, nil
+}
+
+// withJoining returns the entries that a canary with Only takes, given the oldest ones. The children of a finalizer that tolerates
+// deaths return together, so a step may take many more than it asked for. The canary is then full, and takes no further step.
+func withJoining(ctx context.Context, db *pgdb.DB, spec Spec, oldest []tree.ID) (taken []tree.ID, err error) {
+	first := bulkRow{Bulk: Bulk{Pace: spec.Pace}, stepSize: firstStepSize}
+	for len(oldest) > 0 && len(taken) < spec.Canary.Trees {
+		taken = append(taken, oldest[:min(len(oldest), first.batchSize(), spec.Canary.Trees-len(taken))]...)
+		joining, err := deadletter.Joining(ctx, db, &spec.Filter, taken, spec.Options)
+		if err != nil {
+			return nil, err
+		}
+		taken = append(taken, joining...)
+		isTaken := pgdb.SetOf(taken)
+		oldest = pgdb.Without(oldest, func(id tree.ID) bool { return isTaken[id] })
+	}
+	return taken, nil
 }
 
 // canaryMembers returns what the canary would restore: entries without the rest of their trees, and whole trees. As in a

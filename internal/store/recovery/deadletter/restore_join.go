@@ -5,8 +5,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // A retry by filter with Only proceeds in steps or pages. A finalizer that tolerates dead children could complete
@@ -86,6 +89,21 @@ func joinEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		e.roots, e.byTree = e.filter(roots, func(id int64) bool { return !added[id] || !e.overLimit(id) })
 	}
 	return e, added, err
+}
+
+// Joining returns the other matches of a prepared filter that a step with Only would restore together with the given entries.
+// It takes no locks.
+func Joining(ctx context.Context, db *pgdb.DB, f *DeadFilter, entries []tree.ID, o RestoreOptions) (joining []tree.ID, err error) {
+	err = db.Read(ctx, func(tx pgx.Tx) error {
+		stranded, _, err := findStranded(ctx, db, pgdb.PgxTx(tx), pgdb.Bigints(entries), o)
+		if err != nil || len(stranded) == 0 {
+			return err
+		}
+		found, err := matchingIDs(ctx, db, pgdb.PgxTx(tx), f, stranded)
+		joining = treeIDs(pgdb.SortedKeys(found))
+		return err
+	})
+	return joining, err
 }
 
 // pathNode is an entry or an ancestor of one.
