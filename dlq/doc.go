@@ -74,6 +74,9 @@
 // [Letters.RequireArchive] makes them archive those first, and [Letters.SetFloor] sets a minimum retention. [Letters.Keep]
 // exempts individual dead letters, and [Letters.Export] writes out a copy.
 //
+// These methods are for operators' tools. SetRetention rejects zero: use [Letters.KeepForEver]. A program declares its queues'
+// retention in the Config.Retention of package engine/service instead, so that a restart keeps an operator's change.
+//
 // # Limits
 //
 //   - [MaxEntries]: 10,000 ids in a call; use a filter for more
