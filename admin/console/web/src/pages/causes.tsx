@@ -67,6 +67,8 @@ export function CauseText({ causes, params }: { causes: Cause[]; params: DeadPar
       </a>,
     ]);
   const trees = Math.max(...causes.map((cause) => cause.trees));
+  const kept = sum(causes.map((cause) => cause.kept ?? 0));
+  const sampled = causes.some((cause) => cause.more_trees);
   return (
     <div class="cause">
       {link(causes)}
@@ -74,6 +76,7 @@ export function CauseText({ causes, params }: { causes: Cause[]; params: DeadPar
       <div class="muted small wrap">
         {filters("kind")} · {filters("queue")} · {filters("reason")} ·{" "}
         <span class="nowrap">{plural(trees, "tree", "trees", causes.length > 1 || causes[0]?.more_trees)}</span>
+        {kept > 0 && <span class="nowrap">{` · ${count(kept, sampled)} kept`}</span>}
       </div>
       <Variants causes={causes} params={params} />
       <Versions causes={causes} params={params} />

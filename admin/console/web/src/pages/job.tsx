@@ -151,6 +151,7 @@ export function Explanation({ id }: { id: string }) {
             <Obstacle reason={reason} /> {reason.cause && <a href={href(`/jobs/${reason.cause}`)}>Open the dead letter</a>}
           </p>
         ))}
+        {data?.stalled_key && <p>{capitalize(data.stalled_key.text)}</p>}
       </Notice>
     )
   );

@@ -31,6 +31,7 @@ import { LimitDialog } from "./limits";
 import { LiveDialog } from "./live-dialog";
 import { matching } from "./live-selection";
 import { ConcurrencyDialog, RetentionDialog } from "./queues";
+import { RerunTreeButton } from "./rerun";
 import { scheduleLink } from "./schedule-dialog";
 import { Remedy, WaiveButton } from "./step-needs";
 
@@ -121,6 +122,13 @@ function NeedFinding({ problem }: { problem: Problem }) {
 function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree, workers } }: { problem: Problem }) {
   const [operator, admin] = [useCan("operate"), useCan("administer")];
   if (type === "uneven_settings") return <Button href={href("/audit")}>Show the audit log</Button>;
+  if (tree && type === "stalled_key")
+    return (
+      <>
+        <RerunTreeButton tree={tree} />
+        <Button href={href(`/trees/${tree}`)}>Show the tree</Button>
+      </>
+    );
   if (workers) return <Button href={href("/workers")}>Show workers</Button>;
   if (type === "failed_reload") return null; // the reader may not list workers
   if (schedule && type === "missing_periods") return <Button href={scheduleLink(schedule)}>Show missing periods</Button>;

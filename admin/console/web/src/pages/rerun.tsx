@@ -99,6 +99,12 @@ export function useRoot(job: Job | undefined): Job | undefined {
   return job?.parent ? root.data : job;
 }
 
+/** Reruns all of a tree that is known only by its id. */
+export function RerunTreeButton({ tree }: { tree: number }) {
+  const root = useQuery("/jobs/{id}", { id: tree, failures: 0 }, { every: 10 }).data;
+  return root ? <RerunButton job={root} root={root} /> : null;
+}
+
 /** Reruns a tree from this job, or all of it if the job is its root. The tree must have ended, or be stalled: then the rerun replaces it. */
 export function RerunButton({ job, root }: { job: Job; root: Job | undefined }) {
   const operator = useCan("operate");

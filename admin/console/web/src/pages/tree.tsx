@@ -46,6 +46,7 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
   const live = job.place === "live";
   const dead = useQuery("/jobs/{id}", blocker ? { id: blocker, failures: 0 } : null, { every: 10 }).data;
   const reasons = useQuery("/trees/{id}/explain", live && !blocker ? { id: job.id, jobs: 1 } : null, { every: 10 }).data?.reasons ?? [];
+  const stalledKey = useQuery("/jobs/{id}/explain", blocker ? { id: job.id } : null, { every: 10 }).data?.stalled_key;
   if (!blocker)
     return (
       reasons.length > 0 && (
@@ -71,6 +72,7 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
           Go to the failed job
         </Button>
       </div>
+      {stalledKey && <p>{capitalize(stalledKey.text)}</p>}
     </Notice>
   );
 }
