@@ -118,8 +118,9 @@ func keyedChildren(batch ...*insertion) []member {
 // parentBulk is the bulk retry that counts the new children of a row of jobs, or 0. A job that a retry has restored, released or gained
 // has its bulk_id. A finalizer that stayed live above such a job has none, although its next round is the retry's doing too, so it is looked
 // up (bulk_finalizers_job). If a canary has stopped and a second retry goes on with the same tree, the later one gets the children.
+// The ordered range rules out the primary key, which looks as cheap while the table is empty.
 const parentBulk = `greatest(0, bulk_id, CASE WHEN round > 0 THEN (
-		SELECT f.bulk_id FROM {s}.bulk_finalizers f WHERE f.job_id = id ORDER BY f.bulk_id DESC LIMIT 1) END)`
+		SELECT f.bulk_id FROM {s}.bulk_finalizers f WHERE f.job_id BETWEEN id AND id ORDER BY f.job_id DESC, f.bulk_id DESC LIMIT 1) END)`
 
 // assignToBulkSQL assigns new jobs ($2) to a bulk retry ($1) and records their number, because those that complete may leave no
 // history. They are judged while its canary or stop condition is active. It only reads the operation's rows, because a transaction
