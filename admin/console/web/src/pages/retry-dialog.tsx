@@ -207,10 +207,11 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
   const offerOrphans = offered.has("detach") || offered.has("reopen") || form.orphans !== "leave";
   const changes = plan ? plan.jobs + plan.skipped : 0;
   const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
-  const canary = usePreview([planned, form.canary.enabled, form.canary.trees], async (signal) =>
+  const canary = usePreview([planned, form.canary.enabled, form.canary.trees, form.rate], async (signal) =>
     form.canary.enabled ? send("post", "/dead-letters/retry", { ...body(), dry_run: true }, { signal }) : null,
   );
   const missed = canary.current && canary.data?.warnings.find((warning) => warning.type === "canary");
+  const large = canary.current && canary.data?.warnings.find((warning) => warning.type === "canary_size");
   const run = async (reason?: string) => {
     const counted = confirmed(plan?.more ? { as_of: plan.as_of } : plan);
     return outcome(await send("post", "/dead-letters/retry", { ...body(), ...counted, reason }));
@@ -326,6 +327,12 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
               {form.stop && <Field label="Failure threshold (%)" {...bind("stopPercent")} />}
             </div>
           </div>
+          {large && (
+            <Notice tone="warn">
+              {capitalize(large.text)}
+              {large.options.includes("only") && ". To do so, choose “Only the selected jobs”."}
+            </Notice>
+          )}
           {missed && <Notice tone="warn">{capitalize(missed.text)}</Notice>}
         </fieldset>
       )}
