@@ -28,7 +28,6 @@ type unfinishedRun struct {
 	Reason          schedule.SkipReason
 	Job             tree.ID // the run, or the job that was in its way
 	EndedBy         string  // the last action in the audit log that can have ended the run
-	Followed        bool    // a later run has started or is queued
 }
 
 // unfinishedRunsSQL reads the first entries of schedules_pkey, and the runs of each back to its last completed one (schedule_runs_pkey,
@@ -41,8 +40,7 @@ const unfinishedRunsSQL = `SELECT s.name, s.queues[1], r.through_at, r.ticks, r.
 			AND (root_id > r.job_id) IS TRUE LIMIT 1)) IS NULL
 	THEN (SELECT action FROM {s}.audit WHERE root_id BETWEEN r.job_id AND r.job_id AND (action IN ('deadline', 'purge', 'dismiss', 'delete')
 		OR action = 'cancel' AND actor <> 'coppice') AND (p.state = 'dead' OR at <= p.ended_at) IS NOT FALSE
-		ORDER BY root_id DESC, id DESC LIMIT 1) END, ''),
-	bool_or(r.state <> 'skipped') OVER (PARTITION BY s.name ORDER BY r.id DESC)
+		ORDER BY root_id DESC, id DESC LIMIT 1) END, '')
 FROM (SELECT name, queues, params FROM {s}.schedules
 	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 CROSS JOIN LATERAL (SELECT * FROM {s}.schedule_runs WHERE schedule = s.name AND id > coalesce((
@@ -52,8 +50,8 @@ CROSS JOIN LATERAL (SELECT * FROM {s}.schedule_runs WHERE schedule = s.name AND 
 LEFT JOIN LATERAL (SELECT state, starts_at, ended_at FROM {s}.period_runs WHERE root_id = r.job_id AND r.started_at IS NOT NULL OFFSET 0) p ON true
 WHERE (s.params::text ~ '"(date|time)":') IS NOT TRUE ORDER BY s.name, r.id DESC`
 
-// dropped returns why the work was dropped, as a code and for people. Both are empty if it may yet be done, if an operator or the overlap
-// policy decided against it, or if a dead letter still shows it.
+// dropped returns why the work was dropped, as a code and for people. Both are empty if it may yet be done, if an operator or the schedule's
+// policy for overlaps or missed ticks decided against it, or if a dead letter still shows it.
 func (r unfinishedRun) dropped() (cause, text string) {
 	switch {
 	case r.EndedBy == causePurge:
@@ -65,8 +63,6 @@ func (r unfinishedRun) dropped() (cause, text string) {
 		return string(r.Reason), fmt.Sprintf("job %d still held its dedup key", r.Job)
 	case r.Reason == schedule.SkipParams:
 		return string(r.Reason), "its params did not fit the definition"
-	case r.Reason == schedule.SkipMissed && !r.Followed: // by default, the latest tick runs at once in place of the others
-		return string(r.Reason), "no scheduler handled it in time"
 	}
 	return "", ""
 }

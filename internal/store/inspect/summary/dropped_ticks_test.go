@@ -125,12 +125,22 @@ func TestDroppedRunsAreAProblemUnlessAnOperatorEndedThem(t *testing.T) {
 	require.Empty(t, n.dropped())
 }
 
-func TestDroppedMissedTicksAreMadeUpByATrigger(t *testing.T) {
+func TestDroppedTicksAreMadeUpByATrigger(t *testing.T) {
+	t.Parallel()
+	n := newNights(t, schedule.Definition{}, keepsItsKey)
+	n.pass(1)
+	n.complete()
+	n.pass(1)
+	require.Equal(t, "1 duplicate", n.dropped())
+	n.Exec(`DELETE FROM coppice.kept_keys`)
+	require.NoError(t, storetest.ErrorOf(n.scheduler.TriggerWith(t.Context(), "sync", schedule.TriggerOptions{}, storetest.Actor())))
+	n.complete()
+	require.Empty(t, n.dropped())
+}
+
+func TestTicksThatTheMissedPolicySkipsAreNotDropped(t *testing.T) {
 	t.Parallel()
 	n := newNights(t, schedule.Definition{Missed: schedule.MissedSkip}, singleJob)
 	n.pass(2)
-	require.Equal(t, "2 missed", n.dropped())
-	require.NoError(t, storetest.ErrorOf(n.scheduler.TriggerWith(t.Context(), "sync", schedule.TriggerOptions{}, storetest.Actor())))
-	n.complete()
 	require.Empty(t, n.dropped())
 }
