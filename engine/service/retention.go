@@ -79,7 +79,8 @@ func checkRetention(byQueue map[string]Retention) error {
 // declareRetention stores the queues' retention on every node. A node that missed a change would purge by the old period when it
 // returns. So while one is down, a service starts only if it changes nothing.
 func (s *Service) declareRetention(ctx context.Context) error {
-	if len(s.retention) == 0 {
+	byQueue := *s.retention
+	if len(byQueue) == 0 {
 		return nil
 	}
 	all, err := cluster.Nodes(ctx, pgdb.Of(s.client.Store()))
@@ -98,10 +99,10 @@ func (s *Service) declareRetention(ctx context.Context) error {
 	if len(up) == 0 {
 		return down
 	}
-	for _, queue := range slices.Sorted(maps.Keys(s.retention)) {
+	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
 		var declared retention.Declared
 		for _, node := range up {
-			if declared, err = retention.DeclareQueue(ctx, node.DB, queue, s.retention[queue].policy(), down != nil); err != nil {
+			if declared, err = retention.DeclareQueue(ctx, node.DB, queue, byQueue[queue].policy(), down != nil); err != nil {
 				return node.Wrap(err)
 			}
 			if declared.Changed && down != nil {

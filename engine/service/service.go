@@ -34,7 +34,7 @@ type Service struct {
 	client    *engine.Client
 	worker    *engine.Worker
 	scheduler *schedule.Scheduler
-	retention map[string]Retention
+	retention *map[string]Retention // a pointer keeps the type comparable
 
 	reaping sync.Mutex     // protects reaper once the service has started
 	reaper  *reaper.Reaper // nil: none
@@ -63,7 +63,7 @@ func New(config Config) (*Service, error) {
 		startTimeout: cmp.Or(config.StartTimeout, DefaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
 	}
 	s.reloadHandle = reload.NewHandle(s.reload)
-	s.retention = maps.Clone(config.Retention)
+	s.retention = new(maps.Clone(config.Retention))
 	s.rescue = config.Reaper.Rescue
 	var poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr error
 	s.pool, poolErr = config.openPool()
@@ -89,7 +89,7 @@ func New(config Config) (*Service, error) {
 	if config.Migrate && poolErr == nil {
 		s.migrator, migratorErr = migrations.ForPool(s.pool, s.client.Store().Schema())
 	}
-	if err := errors.Join(poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr, checkRetention(s.retention)); err != nil {
+	if err := errors.Join(poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr, checkRetention(config.Retention)); err != nil {
 		s.closePool()
 		return nil, err
 	}
