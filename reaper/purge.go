@@ -90,12 +90,15 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, archived bool, dr
 // warnIfBehind reports what a pass has left in a queue because of its limit. A nightly pass may never catch up, and warns each night.
 // One that runs every minute warns once an hour, until it has caught up.
 func (r *Reaper) warnIfBehind(ctx context.Context, queue string) error {
-	if at, ok := r.warnedOfBacklog.Load(queue); ok && time.Since(at.(time.Time)) < time.Hour {
+	stored, _ := r.warnedOfBacklog.Load(queue)
+	warnedAt, warned := stored.(time.Time)
+	if warned && time.Since(warnedAt) < time.Hour {
 		return nil
 	}
 	left, err := deadletter.LeftOver(ctx, r.db, queue)
 	if left > 0 {
-		r.warnedOfBacklog.Store(queue, time.Now())
+		warnedAt = time.Now()
+		r.warnedOfBacklog.Store(queue, warnedAt)
 		r.config.Logger.Warn("coppice: the purge of dead letters is behind; to catch up, purge more often, call Reaper.Drain, "+
 			"or run coppice reaper run --drain", "queue", queue, "limit_per_pass", deadletter.PurgeLimit, "left_at_least", left)
 	}

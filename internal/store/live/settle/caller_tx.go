@@ -97,7 +97,8 @@ func CompleteTx(
 // needs to learn whether that has committed. From now on, the server ends the session if the transaction is idle for maxIdle.
 func BeginFanOutTx(ctx context.Context, tx pgdb.Tx, f jobsql.Fence, round int, maxIdle time.Duration) (*Completion, error) {
 	done := &Completion{outcome: Outcome{Fence: f, Round: round}, fansOut: true}
-	return done, pgdb.QueryTx(ctx, tx, limitIdleSQL, []any{pgdb.MillisUp(maxIdle)}, pgdb.ScanTxRow((*int64)(&done.xid), new(string)))
+	err := pgdb.QueryTx(ctx, tx, limitIdleSQL, []any{pgdb.MillisUp(maxIdle)}, pgdb.ScanTxRow((*int64)(&done.xid), new(string)))
+	return done, err
 }
 
 // TxID returns the id of the top-level transaction.
