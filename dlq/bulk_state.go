@@ -49,7 +49,7 @@ type Bulk = bulk.Bulk
 //   - all jobs that are added after the restore, in any round and at any depth, to one of these or to a finalizer above them.
 //
 // Each counts once, however many attempts and rounds it takes, and whether or not its queue keeps history. A finalizer that stayed
-// live above the restored jobs is in Live while workers can advance it, and in Died if it dies, but never in Completed or Cancelled.
+// live above the restored jobs is in Live once workers can advance it, and in Died if it dies, but never in Completed or Cancelled.
 // Other jobs that were live at the restore do not count, nor do their children. If a later bulk retry restores jobs below the same
 // finalizer, the rounds after that are its own.
 //
