@@ -245,6 +245,8 @@ export interface JobInfo {
   subject?: string;
   /** of the application, in its last attempt */
   version?: string;
+  /** such as children that its handler returned too late; the latest ten, newest first */
+  warnings?: string[];
   worker?: number;
 }
 

@@ -212,6 +212,7 @@ class JobInfo(_JobInfo, total=False):
     steps: Any
     subject: str
     version: str
+    warnings: Sequence[str]
     worker: int
 
 
