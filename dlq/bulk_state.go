@@ -7,8 +7,9 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 //
 // Its Err method returns an error if the operation has left part of its selection undone: it stopped or was cancelled, entries were
 // refused or rejected by the database, or a retry found that some had been purged or otherwise handled before their turn. If any
-// were refused, the error wraps a [*RefusedError] with the first few. Like the Err method of [Retried], it does not say whether the
-// restored jobs succeed. Outcomes does.
+// were refused, the error wraps a [*RefusedError] with the first few. It also returns an error if the Outcomes exceed the limit of
+// Stop, although nothing was left to hold back. Otherwise, like the Err method of [Retried], it does not say whether the restored jobs
+// succeed. Outcomes does.
 //
 // Fields:
 //

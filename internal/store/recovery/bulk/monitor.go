@@ -63,15 +63,24 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 		return children > 0, nil
 	}
 	died, ended := b.Died+b.others.died, max(b.Died, b.Jobs+b.Sums.Reopened+b.carried.Children-live)+b.others.ended
-	if ended < int64(b.Stop.After) || float64(died) <= b.Stop.Share*float64(ended) {
+	why := b.Stop.exceededBy(died, ended)
+	if why == "" {
 		return children > 0, nil
 	}
 	b.State = StateStopped
-	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", died, ended, b.Stop.Share*100)
+	b.Why = why
 	if b.carried.Children > 0 {
 		b.Why += "; new children of restored jobs are counted too, as are later rounds"
 	}
 	return true, nil
+}
+
+// exceededBy says how the deaths exceed the limit, or returns "" if they do not.
+func (s *Stop) exceededBy(died, ended int64) string {
+	if ended < int64(s.After) || float64(died) <= s.Share*float64(ended) {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", died, ended, s.Share*100)
 }
 
 // maxCanaryAncestors bounds the live finalizers that a canary watches, since every step writes the list. The lowest

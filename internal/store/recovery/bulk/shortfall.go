@@ -7,7 +7,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
-// Err returns an error if the operation has left part of its selection undone. dlq.Bulk documents the cases. b may be nil.
+// Err returns an error if the operation has left part of its selection undone, or would have stopped.
+// dlq.Bulk documents the cases. b may be nil.
 func (b *Bulk) Err() error {
 	if b == nil {
 		return nil
@@ -19,6 +20,12 @@ func (b *Bulk) Err() error {
 		reasons = append(reasons, "it stopped: "+b.Why)
 	case StateCancelled:
 		reasons = append(reasons, "it was cancelled")
+	case StateDone: // without a pace, everything is restored before the first job has ended
+		if o := b.Outcomes; o != nil && b.Stop != nil {
+			if why := b.Stop.exceededBy(o.Died, o.Completed+o.Died+o.Cancelled); why != "" {
+				reasons = append(reasons, "it had restored everything before it could stop: "+why)
+			}
+		}
 	}
 	if n := b.vanished(); n > 0 {
 		reasons = append(reasons, describeVanished(n))

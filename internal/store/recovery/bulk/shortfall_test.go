@@ -21,12 +21,14 @@ func TestErrSaysWhatWasLeftUndone(t *testing.T) {
 		"restored along":  {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Sums: bulk.Sums{Along: 2}},
 		"with ancestors":  {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Options: store.RestoreOptions{Only: true}},
 		"superseded":      {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Sums: bulk.Sums{Skipped: 3}},
+		"a few deaths":    {State: done, Stop: &bulk.Stop{Share: 0.2}, Outcomes: &bulk.Outcomes{Completed: 8, Died: 2}},
 		"already deleted": {Kind: bulk.KindDelete, State: done, Matched: 3},
 	} {
 		require.NoError(t, b.Err(), name)
 	}
 	for want, b := range map[string]*bulk.Bulk{
 		"it was cancelled": {State: bulk.StateCancelled},
+		"36 of 48":         {State: done, Stop: &bulk.Stop{Share: 0.2}, Outcomes: &bulk.Outcomes{Completed: 12, Died: 36}},
 		"job 7: too large": {State: done, Failed: 1, Failures: []bulk.Failure{{ID: 7, Error: "too large"}}},
 		"at least 3 of":    {Kind: retry, State: done, Matched: 3, Done: 3},
 		"at least 2 of":    {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 50},
