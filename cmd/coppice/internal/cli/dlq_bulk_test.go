@@ -79,10 +79,9 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 func TestBulkWatchRunsTheOperationToCompletion(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.startBulk(2500, store.BulkSpec{Kind: store.BulkDelete})
-	f.exec(`UPDATE {s}.dead_jobs SET id = id + 10000, root_id = root_id + 10000`)
 	f.insert("jobs", row{"id": 9000, "state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"})
-	f.exec(`UPDATE {s}.dead_jobs SET parent_id = 9000, root_id = 9000 WHERE id = 10002`)
+	f.exec(`INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args) VALUES (9001, 9000, 9000, 'dead', 'k', 'q', 'fatal', '1')`)
+	f.startBulk(2499, store.BulkSpec{Kind: store.BulkDelete})
 	var done []int64
 	out := f.run("dlq", "bulk", "watch", "1", "--json").ok()
 	for _, line := range lines(out) {
