@@ -28,11 +28,15 @@ type unfinishedRun struct {
 	Reason          schedule.SkipReason
 	Job             tree.ID // the run, or the job that was in its way
 	EndedBy         string  // the last action in the audit log that can have ended the run
+	KeyWasKept      bool    // the job that held its dedup key had completed before the tick
 }
 
 // unfinishedRunsSQL reads the first entries of schedules_pkey, and the runs of each back to its last completed one (schedule_runs_pkey,
 // period_runs_pkey). For a run that has ended, it uses audit_tree, and looks in period_runs_period for a rerun that has completed. It
 // takes no locks.
+//
+// It also looks up the holder of a duplicate's key (jobs_pkey, history_id). One that was still live at the tick does the tick's work, which
+// is what the key is for. If its history has expired, only a schedule with dedup_for is likely to have met a completed one.
 const unfinishedRunsSQL = `SELECT s.name, s.queues[1], r.through_at, r.ticks, r.cause, coalesce(p.state, r.state), coalesce(r.reason, ''),
 	coalesce(r.job_id, 0), coalesce(CASE WHEN coalesce(p.state, r.state) IN ('cancelled', 'dead', 'ended') AND coalesce(
 		(SELECT true FROM {s}.period_runs WHERE schedule = s.name AND starts_at = p.starts_at AND state = 'completed' LIMIT 1),
@@ -40,8 +44,10 @@ const unfinishedRunsSQL = `SELECT s.name, s.queues[1], r.through_at, r.ticks, r.
 			AND (root_id > r.job_id) IS TRUE LIMIT 1)) IS NULL
 	THEN (SELECT action FROM {s}.audit WHERE root_id BETWEEN r.job_id AND r.job_id AND (action IN ('deadline', 'purge', 'dismiss', 'delete')
 		OR action = 'cancel' AND actor <> 'coppice') AND (p.state = 'dead' OR at <= p.ended_at) IS NOT FALSE
-		ORDER BY root_id DESC, id DESC LIMIT 1) END, '')
-FROM (SELECT name, queues, params FROM {s}.schedules
+		ORDER BY root_id DESC, id DESC LIMIT 1) END, ''),
+	CASE WHEN r.reason = 'duplicate' THEN coalesce((SELECT false FROM {s}.jobs WHERE id = r.job_id),
+		(SELECT finished_at < r.through_at FROM {s}.history WHERE id = r.job_id LIMIT 1), strpos(s.job::text, '"dedup_for"') > 0) ELSE false END
+FROM (SELECT name, queues, params, job FROM {s}.schedules
 	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 CROSS JOIN LATERAL (SELECT * FROM {s}.schedule_runs WHERE schedule = s.name AND id > coalesce((
 		SELECT id FROM {s}.schedule_runs c WHERE schedule = s.name AND started_at IS NOT NULL
@@ -59,8 +65,8 @@ func (r unfinishedRun) dropped() (cause, text string) {
 	case r.EndedBy == causeDeadline && r.State != schedule.RunDead:
 		return causeDeadline, fmt.Sprintf("a deadline cancelled run %d", r.Job)
 	case r.Cause != schedule.CauseTick: // whoever asked for the run was told that it was skipped
-	case r.Reason == schedule.SkipDuplicate:
-		return string(r.Reason), fmt.Sprintf("job %d still held its dedup key", r.Job)
+	case r.KeyWasKept:
+		return string(r.Reason), fmt.Sprintf("job %d had completed earlier, but still kept its dedup key", r.Job)
 	case r.Reason == schedule.SkipParams:
 		return string(r.Reason), "its params did not fit the definition"
 	}

@@ -144,3 +144,17 @@ func TestTicksThatTheMissedPolicySkipsAreNotDropped(t *testing.T) {
 	n.pass(2)
 	require.Empty(t, n.dropped())
 }
+
+func TestATickIsNotDroppedIfALiveJobHoldsItsKey(t *testing.T) {
+	t.Parallel()
+	n := newNights(t, schedule.Definition{}, `{"kind": "task", "queue": "q", "dedup_key": "k"}`)
+	n.MustInsert(storetest.Tasks(1, tree.Queue("q"), tree.Dedup("k"))...)
+	n.pass(1)
+	require.Equal(t, 1, n.QueryInt(`SELECT count(*) FROM coppice.schedule_runs WHERE reason = 'duplicate'`))
+	require.Empty(t, n.dropped())
+	n.complete()
+	n.Exec(`UPDATE coppice.history SET finished_at = finished_at + interval '24 hours'`) // only the schedule's clock has advanced
+	require.Empty(t, n.dropped())
+	n.Exec(`DELETE FROM coppice.history`)
+	require.Empty(t, n.dropped())
+}
