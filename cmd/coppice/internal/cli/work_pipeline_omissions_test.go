@@ -122,7 +122,7 @@ func TestStatusNotesATreeThatAPurgeLetComplete(t *testing.T) {
 		SELECT setval('{s}.job_ids', 100)`)
 	f.run("reaper", "run", "--drain").ok()
 	f.run("work", "--queue", "q", "--kind", "k", "--until-idle", "--", "true").ok()
-	const note = "1 tree of queue q completed without dead letters that retention had purged (ids: 1)"
+	const note = "1 tree of queue q completed with work missing, because retention purged dead children (ids: 1)"
 	require.Equal(t, exitFailed, f.run("status", "--strict").code)
 	require.Contains(t, f.run("tree", "list", "--incomplete").ok(), "without some of its work")
 	status := f.run("status", "--exit-code").ok()

@@ -34,7 +34,7 @@ func TestTreesThatAPurgeResumedAreIncompleteAndAProblemForADay(t *testing.T) {
 	k.AgeDead("2 hours")
 	require.Equal(t, 3, k.MustPurgeDead(tree.DefaultQueue))
 	live := read(t, k.Store, summary.MaxRows).Problems
-	require.Equal(t, "2 trees of queue parents continued without dead letters that retention had purged (ids: 120, 110)", live[len(live)-1].Text)
+	require.Equal(t, "2 trees of queue parents continued with work missing, because retention purged dead children (ids: 120, 110)", live[len(live)-1].Text)
 
 	finalize(4)
 	requireProblems(t, k, "purged_children/ parents 2 true")
@@ -51,4 +51,30 @@ func TestTreesThatAPurgeResumedAreIncompleteAndAProblemForADay(t *testing.T) {
 	listed, _, err := k.Trees(t.Context(), store.TreeFilter{Incomplete: true})
 	require.NoError(t, err)
 	require.Len(t, listed, 3)
+}
+
+func TestAResumedTreeIsAProblemWithoutItsHistoryUntilARerunCompletes(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	fanOut := func() {
+		c := k.MustClaim(w, "parents", 1)[0]
+		require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, c.Fence, k.MustFanOut(storetest.Tasks(1)...))))
+	}
+	k.MustInsert(storetest.ParentOf(1, "parents", tree.OnDead(tree.Proceed)))
+	roots := k.MustInsert(storetest.Tasks(2, tree.Queue("parents"))...)
+	fanOut()
+	fanOut()
+	k.Kill(w, tree.DefaultQueue, 3)
+	k.CompleteNext(w, "parents", 1) // the first tree ends before the purge
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.AgeDead("2 hours")
+	k.MustPurgeDead(tree.DefaultQueue)
+	k.CompleteNext(w, "parents", 2)
+	k.Exec(`DELETE FROM coppice.history WHERE root_id <> $1`, roots[0])
+	requireProblems(t, k, "purged_children/ parents 2 true")
+
+	require.NoError(t, storetest.ErrorOf(k.RerunTree(t.Context(), roots[0], store.RerunOptions{}, storetest.Actor())))
+	k.CompleteNext(w, "parents", 1)
+	requireProblems(t, k, "purged_children/ parents 1 true")
 }

@@ -42,7 +42,8 @@ var (
 	// removeSQL removes the dead letters @ids with their errors, logs and their children's results. For those whose parent
 	// remains (@with_parent), it keeps the child key so that a fan-out does not recreate them. It lowers the dead counts of
 	// @parents by @removed_children, and unblocks those with nothing left to wait for. It uses the primary keys and
-	// job_errors_job; all jobs are already locked.
+	// job_errors_job; all jobs are already locked. A purge notes the queue of a live root (jobs_pkey), because the status
+	// reports that tree even if it leaves no history.
 	removeSQL = sync.OnceValue(func() statement {
 		return named(`WITH deleted AS (
 			DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
@@ -58,8 +59,11 @@ var (
 				AND (id IN (SELECT unnest(@with_parent::bigint[]))) IS TRUE
 		), ` + LeaveParentsSQL("removed", `@parents::bigint[], @removed_children::integer[]`) + `, audited AS (
 			INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
-			SELECT root_id, @action::text, queue, @actor::text, @reason::text, json_build_object('jobs', json_agg(id ORDER BY id))
-			FROM deleted GROUP BY root_id, queue
+			SELECT root_id, @action::text, queue, @actor::text, @reason::text, coalesce(
+				CASE WHEN @action::text = 'purge' AND first <> d.root_id THEN (
+					SELECT json_build_object('jobs', d.ids, 'root_queue', r.queue) FROM {s}.jobs r WHERE r.id = d.root_id) END,
+				json_build_object('jobs', ids))
+			FROM (SELECT root_id, queue, min(id) AS first, json_agg(id ORDER BY id) AS ids FROM deleted GROUP BY root_id, queue) d
 		)
 		SELECT count(*) FROM deleted`)
 	})

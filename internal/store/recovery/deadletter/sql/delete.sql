@@ -24,7 +24,10 @@ WITH deleted AS (
 			FROM unnest($3::bigint[], $4::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
 		), audited AS (
 			INSERT INTO "coppice".audit (root_id, action, queue, actor, reason, detail)
-			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
-			FROM deleted GROUP BY root_id, queue
+			SELECT root_id, $5::text, queue, $6::text, $7::text, coalesce(
+				CASE WHEN $5::text = 'purge' AND first <> d.root_id THEN (
+					SELECT json_build_object('jobs', d.ids, 'root_queue', r.queue) FROM "coppice".jobs r WHERE r.id = d.root_id) END,
+				json_build_object('jobs', ids))
+			FROM (SELECT root_id, queue, min(id) AS first, json_agg(id ORDER BY id) AS ids FROM deleted GROUP BY root_id, queue) d
 		)
 		SELECT count(*) FROM deleted
