@@ -45,6 +45,7 @@ func TestTheRerunThatAStalledKeySuggestsPublishesNewData(t *testing.T) {
 	}
 	require.Contains(t, fmt.Sprint(f.callAPI("/dead-letters/plan", `{"filter": {"all": true}, "quick": true}`)["warnings"]), fact)
 
+	require.Contains(t, f.do("%s --dry-run", rerun), "if it has marked their rows as queued")
 	f.runWords(rerun + " --yes").ok()
 	work("new", "cat > "+published)
 	got, err := os.ReadFile(published)

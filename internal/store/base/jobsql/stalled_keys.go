@@ -41,5 +41,5 @@ func DescribeStalledKey(k tree.StalledKey) string {
 }
 
 // StalledKeyAdvice compares the two ways to end such a stall.
-const StalledKeyAdvice = "a retry continues with the old data; " +
-	"a rerun frees the key and starts again with the same args, so repeat any insert that had other args"
+const StalledKeyAdvice = "a retry continues with the old data, which is right for a tree that pages through rows and marks them; " +
+	"a rerun frees the key, cancels the dead letters and repeats even completed jobs, with the same args, so repeat any insert that had other args"
