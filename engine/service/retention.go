@@ -109,6 +109,9 @@ func (s *Service) declareRetention(ctx context.Context) error {
 				return fmt.Errorf("a change for queue %q needs every node: %w", queue, down)
 			}
 		}
+		for _, command := range declared.Shortened {
+			s.logger.Warn("coppice: a newly declared retention has replaced a longer one that an operator had set", "queue", queue, "to_restore", command)
+		}
 		for _, u := range declared.Unapplied {
 			s.logger.Warn("coppice: a queue keeps its current retention instead of the declared one",
 				"queue", queue, "current", u.Current, "reason", string(u.Why), "to_apply", u.Command)

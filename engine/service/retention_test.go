@@ -47,7 +47,7 @@ func TestRestartKeepsTheRetentionThatAnOperatorExtended(t *testing.T) {
 		`current="--dead 70d" reason="it was set outside the configuration" to_apply="coppice queue retention default --dead 7d --schema coppice"`)
 	require.Equal(t, 1, left())
 
-	restartWith(t, k, service.Retention{Dead: 2 * oneWeek})
+	require.Contains(t, restartWith(t, k, service.Retention{Dead: 2 * oneWeek}), `to_restore="coppice queue retention default --dead 70d`)
 	require.Contains(t, restartWith(t, k, service.Retention{Dead: oneWeek}), "a later version declared a longer period")
 	require.Equal(t, 1, left())
 

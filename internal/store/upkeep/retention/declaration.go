@@ -14,6 +14,8 @@ import (
 type declarations struct {
 	Values  []time.Duration `json:"values"`  // in the order of their first appearance
 	Applied time.Duration   `json:"applied"` // if the queue has another value, someone has changed it since
+	// Offered is the earlier value that a service last failed to apply. An operator who sets it confirms a rollback.
+	Offered *time.Duration `json:"offered,omitempty"`
 }
 
 // Verdict says what becomes of a declared value.
@@ -37,14 +39,20 @@ func (d declarations) declare(value, current time.Duration, wasSet bool) (declar
 		}
 		return next, applies
 	}
+	if d.Offered != nil && *d.Offered == current {
+		d.Applied = current
+		d.Offered = nil
+	}
 	switch {
 	case value == current:
+		d.Offered = nil
 		// If an operator has confirmed a rollback by setting the earlier, shorter value, the next deployment may extend it again.
 		// An operator's extension stays the operator's, even if an earlier version happens to declare the same.
 		d.Applied = min(d.Applied, value)
 	case current != d.Applied:
 		return d, overridden
 	case value < current && rank < len(d.Values)-1:
+		d.Offered = &value
 		return d, superseded
 	default:
 		d.Applied = value

@@ -22,6 +22,7 @@ func TestDeclarationsAndOperatorsTakeTurns(t *testing.T) {
 		"an operator between two versions":    "7>7 30>30 =90 7>90 30>90",
 		"an extension to the earlier value":   "30>30 7>7 =30 30>30 7>30",
 		"a confirmed rollback":                "7>7 30>30 7>30 =7 7>7 30>30",
+		"the same without a restart":          "7>7 30>30 7>30 =7 30>30 =7 30>7",
 		"an operator who returns to the code": "30>30 7>7 =90 =7 30>30",
 	} {
 		var record declarations

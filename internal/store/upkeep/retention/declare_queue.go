@@ -69,10 +69,16 @@ func (s queueSetting) text() string {
 	}
 }
 
+// command returns the command that gives a queue this setting.
+func (s queueSetting) command(db *pgdb.DB, queue string) string {
+	return fmt.Sprintf("coppice queue retention %s %s %s --schema %s", shell.Quote(queue), s.flag, s.text(), shell.Quote(db.Schema()))
+}
+
 // Declared is the result of [DeclareQueue].
 type Declared struct {
 	Changed   bool // a setting of the queue
 	Unapplied []Unapplied
+	Shortened []string // for each longer setting of an operator that a new value has replaced, the command that restores it
 }
 
 // Unapplied describes a declared setting that the queue does not have.
@@ -128,19 +134,23 @@ func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, wan
 				return out, err
 			}
 		}
+		byOperator := len(records[s.action].Values) > 0 && records[s.action].Applied != current.effective()
 		record, verdict := records[s.action].declare(s.effective(), current.effective(), wasSet)
 		records[s.action] = record
 		switch {
 		case verdict != applies:
 			out.Unapplied = append(out.Unapplied, Unapplied{
 				Current: s.flag + " " + current.text(), Why: verdict,
-				Command: fmt.Sprintf("coppice queue retention %s %s %s --schema %s", shell.Quote(queue), s.flag, s.text(), shell.Quote(db.Schema())),
+				Command: s.command(db, queue),
 			})
 		case s.effective() != current.effective():
 			if err := s.store(ctx, db, tx, queue); err != nil {
 				return out, err
 			}
 			out.Changed = true
+			if byOperator && s.effective() < current.effective() {
+				out.Shortened = append(out.Shortened, current.command(db, queue))
+			}
 		}
 	}
 	encoded, _ := json.Marshal(records) // it has only numbers
