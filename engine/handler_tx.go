@@ -161,6 +161,9 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 		if late != nil {
 			r.warnOfIgnored(a, ignoredAfterCommit(late, "fanned out"), r.logs.ignoredReturns)
 		}
+		if found := done.end.fanOut.Found; found > 0 {
+			r.warnOfIgnored(a, ignoredForKeys(found), r.logs.ignoredReturns)
+		}
 		r.fanOuts.committed(a, done.end)
 		return true
 	}

@@ -31,7 +31,13 @@ func ignoredAfterCommit(err error, did string) ignoredReturn {
 			err:     joinedText(err, nil),
 		}
 	}
-	return ignoredReturn{warning: "a handler " + describeReturn(find[controlError](err)) + " " + after + ", which had no effect", err: errorText(err)}
+	return ignoredReturn{warning: "a handler " + describeReturn(find[controlError](err)) + " " + after + "; that commit stands, and this was ignored", err: errorText(err)}
+}
+
+// ignoredForKeys describes the children that a committed FanOutTx has left out. A handler that returns FanOut may repeat its children
+// on purpose. But one that marks a row as queued for the second time expects a second job.
+func ignoredForKeys(children int) ignoredReturn {
+	return ignoredReturn{warning: "a transaction with FanOutTx committed, but " + notCreated(children) + ", because an earlier round used the same tree.Key"}
 }
 
 // ignoredInJoin describes the errors and children that lose to the first control error in err, if there are any.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -23,7 +24,7 @@ func TestIgnoredChildrenAndErrorsAreOnTheJobsRecord(t *testing.T) {
 		"after its transaction had completed the job, so 2 children were not created": func(ctx context.Context, job *engine.JobInfo) (any, error) {
 			return nil, errors.Join(k.commit(ctx, job, 1), engine.FanOut(child(), child()))
 		},
-		"a handler failed after its transaction had fanned out, which had no effect: panic: late": func(ctx context.Context, job *engine.JobInfo) (any, error) {
+		"had fanned out; that commit stands, and this was ignored: panic: late": func(ctx context.Context, job *engine.JobInfo) (any, error) {
 			_ = k.fanOut(ctx, job, child())
 			panic("late")
 		},
@@ -53,4 +54,22 @@ func TestIgnoredChildrenAndErrorsAreOnTheJobsRecord(t *testing.T) {
 	}
 	require.Equal(t, len(jobs), one[int](k.fixture, `SELECT count(*) FROM coppice.audit WHERE action = 'warning'`))
 	require.Contains(t, k.warnings.String(), "part of what a handler returned was ignored")
+}
+
+func TestAKeyOfAnEarlierPageIsOnTheJobsRecord(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
+	row := func(key string) *tree.Node { return tree.New(task{}, tree.Key(key)) }
+	k.onRoll(func(ctx context.Context, job *engine.Job[roll], _ *engine.Children) (any, error) {
+		if job.Round > 1 {
+			return nil, nil
+		}
+		return nil, pgx.BeginFunc(ctx, k.db.Pool, func(tx pgx.Tx) error { return engine.FanOutTx(ctx, tx, row("a"), row("b")) })
+	})
+	worker := k.work(engine.WorkerConfig{})
+	id := k.insert(tree.New(roll{}).Add(row("a"))).ID
+	require.Equal(t, 2, k.await(id, tree.Completed).Completed)
+	require.NoError(t, worker.Stop(t.Context()))
+	require.Contains(t, one[string](k, `SELECT reason FROM coppice.audit WHERE job_id = $1`, id), "1 child was not created")
 }
