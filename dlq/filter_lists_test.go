@@ -132,6 +132,7 @@ func TestStoredFiltersWorkAcrossReleases(t *testing.T) {
 	stored, err := json.Marshal(releasedFilter{Queue: "q2", FailedAfter: time.Unix(1, 0), Args: []byte(`{"a":null}`)})
 	require.NoError(t, err)
 	f.exec(`UPDATE coppice.bulks SET filter = $1::text::json`, string(stored))
+	f.exec(`DELETE FROM coppice.job_bulk_entries`) // earlier releases store no matches
 	_, err = f.Run(ctx, b.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{11, 13}, f.matching(dlq.Filter{}))

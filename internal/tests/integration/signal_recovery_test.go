@@ -120,7 +120,7 @@ func TestWaitingForARetryEndsAtSignalsAndNamesThem(t *testing.T) {
 	require.NoError(t, err)
 	stored, err := k.Bulk(ctx, id)
 	require.NoError(t, err)
-	require.EqualValues(t, 2, stored.Outcomes.Awaiting)
+	require.EqualValues(t, 6, stored.Outcomes.Awaiting, "two restored jobs, each with a new child and its step")
 	require.Contains(t, fmt.Sprint(stored.Outcomes), step)
 }
 
