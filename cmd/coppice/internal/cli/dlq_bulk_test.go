@@ -111,6 +111,7 @@ func TestBulkRetryWarnsOfAStopThatCannotApply(t *testing.T) {
 	const warning = "--stop applies only after"
 	require.Contains(t, f.run("dlq", "retry", "--all", "--stop", "20%", "--dry-run").err, warning+" 100 jobs have ended")
 	require.NotContains(t, f.run("dlq", "retry", "--all", "--stop", "20%", "--stop-after", "1", "--dry-run").err, warning)
+	require.Contains(t, f.run("dlq", "retry", "--all", "--stop", "20%", "--stop-after", "1", "--dry-run").err, "without --rate")
 }
 
 // A trigger rejects every restore.

@@ -233,7 +233,7 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 		b.forgetCanaryOutcomes()
 		return 0, nil
 	case len(failed) > len(trees)-need:
-		b.Why = fmt.Sprintf("canary failed: %d of %d trees succeeded (%d required); %d failed, including %d",
+		b.Why = fmt.Sprintf("canary failed: %d of %d trees succeeded (%d required); %d failed, including tree %d",
 			len(succeeded), len(trees), need, len(failed), failed[0])
 	case needsMore:
 		b.widenCanary()
@@ -243,7 +243,7 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 		b.Why = "the canary took the whole selection, and its outcome is not known: " + cmp.Or(waitsFor, "no worker can run its jobs now")
 		return 0, nil
 	case remaining <= 0:
-		b.Why = fmt.Sprintf("canary timed out after %v: %d of %d trees succeeded (%d required); %d unfinished, including %d",
+		b.Why = fmt.Sprintf("canary timed out after %v: %d of %d trees succeeded (%d required); %d unfinished, including tree %d",
 			b.Canary.Within, len(succeeded), len(trees), need, len(trees)-len(succeeded)-len(failed), oneLive)
 		if waitsFor != "" {
 			b.Why += "; " + waitsFor

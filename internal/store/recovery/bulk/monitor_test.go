@@ -59,7 +59,7 @@ func TestBulkStopsWhenCanaryFails(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "canary failed: 0 of 3 trees succeeded (2 required); 2 failed, including "+ids[0].String(), got.Why)
+	require.Equal(t, "canary failed: 0 of 3 trees succeeded (2 required); 2 failed, including tree "+ids[0].String(), got.Why)
 	require.Zero(t, got.Wait)
 	require.EqualValues(t, 3, got.Jobs)
 	require.Equal(t, got.Why, k.QueryText(`SELECT reason FROM coppice.audit WHERE action = 'bulk_stop'`))
@@ -82,7 +82,7 @@ func TestBulkStopsWhenCanaryTimesOut(t *testing.T) {
 	advanceClock(k, b.ID, 31*time.Minute)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(),
+	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including tree "+ids[1].String(),
 		got.Why)
 }
 

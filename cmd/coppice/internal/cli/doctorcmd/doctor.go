@@ -57,8 +57,7 @@ with that summary. This does not affect the exit code.
 
 Notes do not affect the exit code either, but may explain why jobs are not running: silent workers,
 paused queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper,
-overdue or failing schedules, long transactions, disabled autovacuum, or a non-UTF-8 encoding.
-A note also warns if your own goose would find Coppice's versions by the search path.`,
+overdue or failing schedules, long transactions, disabled autovacuum, encoding or search path.`,
 		Example: `  coppice doctor
   coppice doctor --repair --why "a DELETE by hand"
   coppice doctor --history --rows 1000 --json`,

@@ -102,11 +102,15 @@ func (b *BulkFlags) Check(cmd *cobra.Command, o dlq.Options) error {
 	return app.AsUsage(cmd, ops.CheckBulk(b.Spec(o)))
 }
 
-// WarnOfUnreachableStop warns if a retry has too few jobs for its stop condition to apply.
+// WarnOfUnreachableStop warns if a retry has too few jobs, or too little time, for its stop condition to apply.
 func (b *BulkFlags) WarnOfUnreachableStop(a *app.App, jobs int) {
-	if b.stopSet && jobs > 0 && jobs <= b.stop.After && !a.Flags.JSON {
+	switch {
+	case !b.stopSet || jobs == 0 || a.Flags.JSON:
+	case jobs <= b.stop.After:
 		a.Hint("warning: --stop applies only after %s ended, and this retry restores %d; lower --stop-after and set --rate, or use --canary",
 			human.Inflect(b.stop.After, "job has", "jobs have"), jobs)
+	case b.Rate == 0:
+		a.Hint("warning: without --rate, all jobs may be restored before the first one dies, which leaves nothing for --stop to hold back")
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-const waitHelp = "wait for the restored jobs to end, and fail unless all complete"
+const waitHelp = "wait for the restored jobs and later rounds; fail unless all complete"
 
 func bulkWatch(a *app.App) *cobra.Command {
 	var wait bool
@@ -115,7 +115,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 		return bulkExitError(b, wait)
 	}
 	if wait && (b.Outcomes == nil || !b.Outcomes.Final) {
-		a.Hint("waiting for the restored jobs to end; Ctrl-C stops waiting")
+		a.Hint("waiting for the restored jobs to end, and for the finalizers above them; Ctrl-C stops waiting")
 		if b, err = dlq.New(st).Wait(ctx, b.ID, nil); err != nil {
 			return err
 		}
