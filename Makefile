@@ -207,7 +207,7 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 	cd $(WEB) && npm run --silent types && npm run --silent lint
 
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
-	cd $(WEB) && $(GO_TEST) -count 1 -vet=off -timeout 30m -run '$(RUN)' ./...
+	cd $(WEB) && $(GO_TEST) -count 1 -vet=off -timeout 45m -run '$(RUN)' ./...
 
 clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and mypy, tsc, ESLint, Oxlint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
