@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestDeclaringAKeyThatOutlastsATickWarns(t *testing.T) {
+func TestDeclaringAKeyThatOutlastsATickWarns(t *testing.T) { //nolint:tparallel // the subtests share a database
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){"in Go": func(f *fixture) {
 		var log strings.Builder

@@ -18,8 +18,8 @@ import (
 
 // Periods of a [Retention] that have a special meaning.
 const (
-	Forever   time.Duration = retention.Forever // for Dead: dead letters are never purged
-	NoHistory time.Duration = -1                // for History: finished jobs are not kept
+	Forever   time.Duration = 1<<63 - 1 // for Dead: dead letters are never purged
+	NoHistory time.Duration = -1        // for History: finished jobs are not kept
 )
 
 // Retention declares how long a queue keeps its jobs. Periods range from one second to [tree.MaxDuration]. A field that is zero declares

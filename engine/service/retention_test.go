@@ -23,7 +23,7 @@ func restartWith(t *testing.T, k *storetest.Fixture, r service.Retention) string
 	t.Helper()
 	var log logs
 	svc := newService(t, service.Config{
-		Pool: k.Store.Pool(), NoReaper: true, Client: engine.ClientConfig{Logger: log.logger()},
+		Pool: k.Pool(), NoReaper: true, Client: engine.ClientConfig{Logger: log.logger()},
 		Retention: map[string]service.Retention{tree.DefaultQueue: r},
 	})
 	require.NoError(t, svc.Run(t.Context(), func(context.Context) error { return nil }))

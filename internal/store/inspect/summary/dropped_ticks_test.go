@@ -36,8 +36,8 @@ func newNights(t *testing.T, def schedule.Definition, job string) nights {
 	return n
 }
 
-func (n nights) pass(days time.Duration) {
-	require.NoError(n.T, rows.SkipTime(n.T.Context(), pgdb.Of(n.Store), days*24*time.Hour))
+func (n nights) pass(days int) {
+	require.NoError(n.T, rows.SkipTime(n.T.Context(), pgdb.Of(n.Store), time.Duration(days)*24*time.Hour))
 	require.NoError(n.T, storetest.ErrorOf(n.scheduler.RunDue(n.T.Context())))
 }
 
@@ -98,7 +98,7 @@ func TestDroppedTicksWithADateParamAreOnlyMissingPeriods(t *testing.T) {
 func TestDroppedRunsAreAProblemUnlessAnOperatorEndedThem(t *testing.T) {
 	t.Parallel()
 	n := newNights(t, schedule.Definition{}, `{"kind": "task", "queue": "q", "deadline": "1h"}`)
-	client, err := engine.NewClient(n.Store.Pool(), engine.ClientConfig{})
+	client, err := engine.NewClient(n.Pool(), engine.ClientConfig{})
 	require.NoError(t, err)
 	n.pass(1)
 	_, err = client.Cancel(t.Context(), tree.ID(n.QueryInt(`SELECT id FROM coppice.jobs`)), engine.ScopeTree, storetest.Actor())
