@@ -17,10 +17,11 @@ import (
 // quotedFailure matches the error of a job that was stopped because another died, up to the other's error.
 var quotedFailure = regexp.MustCompile(`job \d+ died in queue ("(?:[^"\\]|\\.)*"): `)
 
-// conceal removes from a response what the redacted store leaves in: the errors and failure jobs of queues that the caller may
+// conceal removes from a response what the redacted store leaves in: the errors, findings and failure jobs of queues that the caller may
 // not use, and the search terms of stored filters that cover a hidden queue. response is a pointer.
 func (c *call) conceal(ctx context.Context, response any) error {
 	var searches []func(hidden []string) // nearly always empty, which saves a query
+	var findings []*tree.Finding
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {
 		switch v.Kind() {
@@ -40,6 +41,9 @@ func (c *call) conceal(ctx context.Context, response any) error {
 			}
 			if c.limited() {
 				c.concealFailureJobs(v.Addr().Interface())
+				if f, ok := v.Addr().Interface().(*tree.Finding); ok {
+					findings = append(findings, f)
+				}
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
 				searches = append(searches, func(hidden []string) {
@@ -55,7 +59,9 @@ func (c *call) conceal(ctx context.Context, response any) error {
 			}
 		}
 	}
-	if walk(reflect.ValueOf(response)); searches == nil {
+	walk(reflect.ValueOf(response))
+	c.concealFindings(ctx, findings)
+	if searches == nil {
 		return nil
 	}
 	hidden, err := c.ops.HiddenQueues(ctx)

@@ -68,6 +68,8 @@ func schemaNamer() func(reflect.Type, string) string {
 			return "Bulk" + name
 		case t == reflect.TypeFor[tree.Failure]():
 			return "TreeFailure"
+		case t == reflect.TypeFor[tree.Finding]():
+			return "ActionFinding"
 		case t == reflect.TypeFor[treedoc.Job]():
 			return "JobDefinition"
 		case t == reflect.TypeFor[store.DeadFilter]():

@@ -105,7 +105,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 			return partial, nil
 		}
 		if err != nil {
-			return nil, c.withNode(c.withLine(s.problemFor(ctx, op, err)))
+			return nil, c.withNode(c.withLine(s.problemFor(ctx, op, c.concealStrict(ctx, err))))
 		}
 		return out.(*output), nil
 	})

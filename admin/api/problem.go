@@ -48,6 +48,7 @@ const (
 	problemUnknownSignal   problemType = "unknown-signal"
 	problemSignalRefused   problemType = "signal-refused"
 	problemRerunRefused    problemType = "rerun-refused"
+	problemStrict          problemType = "strict"
 	problemMoveRefused     problemType = "move-refused"
 	problemIncomplete      problemType = "incomplete-results"
 	problemDuplicate       problemType = "duplicate-job"
@@ -87,7 +88,7 @@ func problemStatuses() map[problemType]int {
 		problemNotLive: 409, problemNotRunning: 409, problemRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
-		problemScheduleExists: 409, problemScheduleState: 409,
+		problemScheduleExists: 409, problemScheduleState: 409, problemStrict: 409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
 		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemMoveRefused: 409, problemIncomplete: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
@@ -114,6 +115,8 @@ type problem struct {
 	Applied int `json:"applied,omitempty" doc:"The jobs that an action changed before it failed. They stay changed."`
 
 	Outcomes []view.SettledJob `json:"outcomes,omitempty" doc:"Of a settle whose claims are all stale."`
+
+	Findings []tree.Finding `json:"findings,omitempty" doc:"Those that made a strict request fail."`
 }
 
 // fieldError is one invalid part of a request.
@@ -196,6 +199,11 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return p
 	}
 	if p, ok := errors.AsType[*problem](err); ok {
+		return p
+	}
+	if strict, ok := errors.AsType[*tree.StrictError](err); ok {
+		p := problemStrict.errorf("%v", strict)
+		p.Findings = strict.Findings
 		return p
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {

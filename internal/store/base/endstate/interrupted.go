@@ -26,12 +26,12 @@ func interrupted(job, stopped string) string {
 	return `CASE WHEN ` + job + `.max_attempts = 1 AND (` + stopped + `) THEN ` + jobsql.InPipelineFile(job) + ` ELSE false END`
 }
 
-// interruptedSQL lists those jobs in the trees $1. It uses history_tree and dead_jobs_tree, without locks.
-func interruptedSQL() string {
-	return `SELECT j.* FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
-		SELECT id, kind FROM {s}.history h WHERE root_id = u.root AND parent_id IS NOT NULL
+// InterruptedJobs returns a query for those jobs in the trees $1. It uses history_tree and dead_jobs_tree, without locks.
+func InterruptedJobs() string {
+	return `SELECT j.*, u.root FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+		SELECT id, kind, started_at FROM {s}.history h WHERE root_id = u.root AND parent_id IS NOT NULL
 			AND ` + interrupted("h", `h.state = 'cancelled' AND h.closing IS NOT NULL AND `+hasStarted("h")) + `
-		UNION ALL SELECT id, kind FROM {s}.dead_jobs d WHERE root_id = u.root AND ` + DiedInterrupted("d") + ` OFFSET 0) j
+		UNION ALL SELECT id, kind, started_at FROM {s}.dead_jobs d WHERE root_id = u.root AND ` + DiedInterrupted("d") + ` OFFSET 0) j
 	ORDER BY 1`
 }
 
@@ -41,7 +41,7 @@ func WarnOfInterrupted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tre
 	var id tree.ID
 	var kind string
 	var names []string
-	err := pgdb.QueryTx(ctx, tx, db.SQL(interruptedSQL()), []any{pgdb.Bigints(roots)}, pgdb.ScanEach([]any{&id, &kind}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(`SELECT id, kind FROM (`+InterruptedJobs()+`) i`), []any{pgdb.Bigints(roots)}, pgdb.ScanEach([]any{&id, &kind}, func() {
 		if runs(id, kind) {
 			names = append(names, fmt.Sprintf("job %d (%s)", id, kind))
 		}

@@ -34,6 +34,8 @@ type App struct {
 	spanning   *ops.Session // see SessionOfAll; nil: none
 
 	Archiver reaper.Archiver // see AddArchiveFlag; nil: none
+
+	warnedOf []string // the texts of the findings that were written
 }
 
 // Execute runs the command that args name in the tree that newRoot builds, prints its error if it fails, and returns

@@ -18,6 +18,7 @@ type CommonFlags struct {
 	Node                int // 0: all
 	Reveal              bool
 	JSON                bool
+	Strict              bool
 	Yes                 bool
 	Verbose             bool     // all examples of a plan
 	By                  store.By // the actor and reason for the audit log

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// concealFindings leaves only the code of a finding that names a schedule which the caller cannot read. The finding stays, because it
+// still makes a strict request fail.
+func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding) {
+	hidden := map[string]bool{"": false}
+	isHidden := func(ref tree.StepRef) bool {
+		if _, known := hidden[ref.Schedule]; !known {
+			s, err := c.scheduler().Get(ctx, ref.Schedule)
+			hidden[ref.Schedule] = !errors.Is(err, schedule.ErrNotFound) && (err != nil || c.checkSchedule(s.Queues) != nil)
+		}
+		return hidden[ref.Schedule]
+	}
+	for _, f := range findings {
+		if slices.ContainsFunc(f.Steps, isHidden) || isHidden(tree.StepRef{Schedule: f.Remedy.Schedule}) {
+			*f = tree.Finding{
+				Code: f.Code, Steps: []tree.StepRef{{Schedule: jobsql.Hidden}},
+				Text: "the finding " + string(f.Code) + " concerns a schedule that these credentials do not cover",
+			}
+		}
+	}
+}
+
+// concealStrict conceals the findings in the error of a strict request.
+func (c *call) concealStrict(ctx context.Context, err error) error {
+	if strict, ok := errors.AsType[*tree.StrictError](err); ok {
+		if err := c.conceal(ctx, strict); err != nil {
+			return err
+		}
+	}
+	return err
+}

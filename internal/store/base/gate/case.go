@@ -1,0 +1,194 @@
+package gate
+
+import (
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// runCase is an intent with the facts of its period. Nothing else goes into its findings.
+type runCase struct {
+	Intent
+	index int // among the intents
+
+	schedule schedule
+	record   period.Record
+	runs     []*run // oldest first; they include the selected one
+	askedBy  string // what has asked for a run of the period that has no tree yet; "": nothing
+
+	outdated      map[string]bool           // the steps of the period that are outdated
+	outdatedNeeds map[string][]tree.StepRef // by step: what it needs that is outdated, and that the action does not repeat
+
+	actions   map[string]Action   // set by completeSteps
+	overruled []standing.Decision // set by decided
+}
+
+// schedule is what the gate uses of a schedule.
+type schedule struct {
+	paused   bool
+	pausedBy string
+	changed  bool // since it was created
+	steps    []Step
+	needs    map[string][]tree.Need
+}
+
+// run is a tree that did the work of a period, or may have.
+type run struct {
+	root, original tree.ID // a tree and its reruns have the same original
+	otherParams    bool    // it only may be the period's work
+	state          period.State
+	startedAt      time.Time
+	endedAt        time.Time
+	steps          []recordedStep // the root, if it has no others
+	byName         map[string]int
+
+	decisions   []standing.Decision
+	interrupted []interruption
+}
+
+// recordedStep is a step of a run.
+type recordedStep struct {
+	period.Step
+	inputs []string
+}
+
+// interruption is a job with one attempt that was stopped while its program ran.
+type interruption struct {
+	job        tree.ID
+	kind, step string
+	at         time.Time
+}
+
+func (r *run) add(s recordedStep) {
+	if r.byName == nil {
+		r.byName = map[string]int{}
+	}
+	r.byName[s.Name] = len(r.steps)
+	r.steps = append(r.steps, s)
+}
+
+// step returns the record of a step, which has no state if the run lacks it.
+func (r *run) step(name string) recordedStep {
+	if i, ok := r.byName[name]; ok {
+		return r.steps[i]
+	}
+	return recordedStep{}
+}
+
+// didWork reports whether the step really ran and completed in its tree.
+func (s recordedStep) didWork() bool {
+	return s.State == period.Completed && !s.Reused && !s.ByOperator
+}
+
+// selected returns the selected run. Without one, the intent starts from a run in which nothing has happened.
+func (c *runCase) selected() *run {
+	if i := slices.IndexFunc(c.runs, func(r *run) bool { return r.root == c.Tree }); i >= 0 {
+		return c.runs[i]
+	}
+	return &run{}
+}
+
+// isSameWork reports whether a run is certainly the work of the intent. With other params, only a tree and its reruns are.
+func (c *runCase) isSameWork(r *run) bool {
+	if r.otherParams || c.Period.Kind == "" {
+		return r.original == c.selected().original
+	}
+	return true
+}
+
+// completeSteps adds the steps and the inputs that the intent leaves to the gate.
+func (c *runCase) completeSteps() {
+	all := slices.Clone(c.schedule.steps)
+	if !c.FromDefinition {
+		all = nil
+		for _, s := range c.selected().steps {
+			all = append(all, Step{Name: s.Name, Action: Reuse, Inputs: s.inputs})
+		}
+	}
+	position := map[string]int{}
+	for i, s := range all {
+		position[s.Name] = i
+	}
+	for _, s := range c.Steps {
+		i, known := position[s.Name]
+		switch {
+		case !known:
+			position[s.Name] = len(all)
+			all = append(all, s)
+		case len(s.Inputs) == 0:
+			all[i].Action = s.Action
+		default:
+			all[i] = s
+		}
+	}
+	if len(all) == 0 || (len(c.Steps) == 0 && all[0].Name == "") { // the root does all the work
+		all = []Step{{Action: Run}}
+	}
+	c.Steps = all
+	c.actions = map[string]Action{}
+	for _, s := range all {
+		c.actions[s.Name] = s.Action
+	}
+	if c.Path.isInPlace() {
+		c.releaseWaiting()
+	}
+}
+
+// releaseWaiting runs the waiting steps that follow one which runs or is settled. A retry of one job can release a whole pipeline.
+func (c *runCase) releaseWaiting() {
+	followers := map[string][]string{}
+	var ending []string
+	for _, s := range c.Steps {
+		for _, input := range s.Inputs {
+			followers[input] = append(followers[input], s.Name)
+		}
+		if s.Action == Run || s.Action == Settle {
+			ending = append(ending, s.Name)
+		}
+	}
+	own := c.selected()
+	for i := 0; i < len(ending); i++ {
+		for _, name := range followers[ending[i]] {
+			if c.actions[name] == Reuse && own.step(name).State == period.Pending {
+				c.actions[name] = Run
+				ending = append(ending, name)
+			}
+		}
+	}
+}
+
+// running returns the steps that run.
+func (c *runCase) running() []Step {
+	return slices.DeleteFunc(slices.Clone(c.Steps), func(s Step) bool { return c.actions[s.Name] != Run })
+}
+
+// runningThat returns the names of the steps that run and meet a condition.
+func (c *runCase) runningThat(match func(step string) bool) (names []string) {
+	for _, s := range c.Steps {
+		if c.actions[s.Name] == Run && match(s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// lastStart returns when a step last started for the same work, in any run but one.
+func (c *runCase) lastStart(step string, except *run) (last time.Time) {
+	for _, r := range c.runs {
+		if r == except || !c.isSameWork(r) {
+			continue
+		}
+		if s := r.step(step); !s.Reused && s.StartedAt.After(last) {
+			last = s.StartedAt
+		}
+	}
+	return last
+}
+
+// leavesJob reports whether the intent is known not to repeat a job of a run, even if it repeats others of the same step.
+func (c *runCase) leavesJob(r *run, job tree.ID) bool {
+	return r.root == c.Tree && c.Repeats != nil && !c.Repeats(job)
+}

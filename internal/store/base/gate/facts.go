@@ -1,0 +1,300 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// reader reads the facts of all intents together. None of its statements takes a lock.
+type reader struct {
+	db      *pgdb.DB
+	tx      pgdb.Tx
+	cases   []*runCase
+	runs    map[tree.ID]*run
+	stopped []tree.ID // the runs in which a job may have been decided about or interrupted
+}
+
+// readCases returns a case for each intent that concerns a schedule. It completes the schedules and periods of the intents.
+func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) ([]*runCase, error) {
+	r := &reader{db: db, tx: tx, runs: map[tree.ID]*run{}}
+	if err := r.locate(ctx, intents); err != nil || len(r.cases) == 0 {
+		return nil, err
+	}
+	for _, read := range []func(context.Context) error{r.readSchedules, r.readRecords, r.readRuns, r.readSteps, r.readStops} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range r.cases {
+		c.completeSteps()
+	}
+	return r.cases, r.readOutdated(ctx)
+}
+
+func (r *reader) query(ctx context.Context, text string, args, targets []any, each func()) error {
+	return pgdb.QueryTx(ctx, r.tx, r.db.SQL(text), args, pgdb.ScanEach(targets, each))
+}
+
+// orZero returns an expression for a time that is Go's zero if it is NULL.
+func orZero(at string) string { return `coalesce(` + at + `, '0001-01-01 00:00Z')` }
+
+// locateSQL uses period_runs_pkey.
+var locateSQL = `SELECT u.i - 1, r.schedule, coalesce(r.kind, ''), ` + orZero("r.starts_at") + `, coalesce(r.position, 0),
+		coalesce(r.value, r.named_value, ''), r.tick
+	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, i) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r`
+
+func (r *reader) locate(ctx context.Context, intents []Intent) (err error) {
+	if slices.ContainsFunc(intents, func(in Intent) bool { return in.Schedule == "" }) {
+		var i int
+		var name string
+		var p period.Period
+		roots := pgdb.Column(intents, func(in Intent) int64 { return int64(in.Tree) })
+		err = r.query(ctx, locateSQL, []any{roots}, []any{&i, &name, &p.Kind, &p.Start, &p.Position, &p.Value, &p.Tick}, func() {
+			if intents[i].Schedule == "" {
+				p.Start = p.Start.UTC()
+				intents[i].Schedule = name
+				intents[i].Period = p
+			}
+		})
+	}
+	for i, in := range intents {
+		if in.Schedule != "" {
+			r.cases = append(r.cases, &runCase{Intent: in, index: i})
+		}
+	}
+	return err
+}
+
+// schedulesSQL uses schedules_pkey.
+const schedulesSQL = `SELECT name, paused_at IS NOT NULL, coalesce(paused_by, ''), updated_at > created_at, job::text
+	FROM {s}.schedules WHERE name = ANY ($1::text[])`
+
+func (r *reader) readSchedules(ctx context.Context) error {
+	byName := map[string]schedule{}
+	var name, document string
+	var s schedule
+	names := pgdb.SortedUnique(pgdb.Column(r.cases, func(c *runCase) string { return c.Schedule }))
+	err := r.query(ctx, schedulesSQL, []any{names}, []any{&name, &s.paused, &s.pausedBy, &s.changed, &document}, func() {
+		byName[name] = s.withDefinition(document)
+	})
+	for _, c := range r.cases {
+		c.schedule = byName[c.Schedule]
+	}
+	return err
+}
+
+func (s schedule) withDefinition(document string) schedule {
+	_, plan, err := treedoc.PlanJob([]byte(document))
+	if err != nil { // a newer release wrote it, which must not prevent a retry
+		s.changed = false
+		return s
+	}
+	s.steps = StepsOf(plan, 0)
+	s.needs = map[string][]tree.Need{}
+	for i := range plan.Specs {
+		if spec := &plan.Specs[i]; spec.Parent == 0 {
+			s.needs[cmp.Or(spec.ChildKey, spec.Kind)] = spec.Needs()
+		}
+	}
+	return s
+}
+
+// StepsOf returns the steps of the root with an index in a plan, all of which run.
+func StepsOf(plan *tree.Plan, root int) (steps []Step) {
+	for i := root + 1; i < len(plan.Specs) && plan.Specs[i].Root == root; i++ {
+		if s := &plan.Specs[i]; s.Parent == root {
+			steps = append(steps, Step{Name: cmp.Or(s.ChildKey, s.Kind), Inputs: s.After()})
+		}
+	}
+	return steps
+}
+
+// eachCase is the FROM item for the arguments that caseArgs returns.
+const eachCase = `unnest($1::text[], $2::text[], $3::timestamptz[], $4::integer[], $5::text[], $6::bigint[])
+	WITH ORDINALITY AS u(schedule, kind, starts_at, position, value, root, i)`
+
+func (r *reader) caseArgs() []any {
+	return []any{
+		pgdb.Column(r.cases, func(c *runCase) string { return c.Schedule }),
+		pgdb.Column(r.cases, func(c *runCase) string { return string(c.Period.Kind) }),
+		pgdb.Column(r.cases, func(c *runCase) time.Time { return c.Period.Start }),
+		pgdb.Column(r.cases, func(c *runCase) int32 { return int32(c.Period.Position) }),
+		pgdb.Column(r.cases, func(c *runCase) string { return c.Period.Value }),
+		pgdb.Column(r.cases, func(c *runCase) int64 { return int64(c.Tree) }),
+	}
+}
+
+// ofCase returns a query for the rows of periods or period_runs that have the period of the case u. If that has only a value, it reads
+// the schedule's part of the index.
+func ofCase(table string) string {
+	return `SELECT * FROM {s}.` + table + ` t WHERE (t.schedule, t.starts_at, t.position, t.kind) = (u.schedule, u.starts_at, u.position, u.kind)
+		UNION ALL SELECT * FROM {s}.` + table + ` WHERE u.kind = '' AND schedule = u.schedule AND value = u.value`
+}
+
+// recordsSQL uses periods_pkey.
+var recordsSQL = `SELECT u.i - 1, p.state, coalesce(p.root_id, 0), ` + orZero("p.given_up_at") + `, coalesce(p.given_up_by, ''),
+		coalesce(p.given_up_why, '')
+	FROM ` + eachCase + ` CROSS JOIN LATERAL (` + ofCase("periods") + ` ORDER BY given_up_at, position DESC LIMIT 1) p`
+
+func (r *reader) readRecords(ctx context.Context) error {
+	var i int
+	var p period.Record
+	return r.query(ctx, recordsSQL, r.caseArgs(), []any{&i, &p.State, &p.Root, &p.GivenUpAt, &p.GivenUpBy, &p.GivenUpWhy}, func() {
+		r.cases[i].record = p
+		if p.State == period.Queued {
+			r.cases[i].askedBy = "its queued tick"
+		}
+	})
+}
+
+// runsSQL lists the runs of each case's period, and those that name its value with other params. It uses period_runs_period and the
+// primary keys.
+var runsSQL = `SELECT u.i - 1, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id), r.kind IS NULL,
+		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
+	FROM ` + eachCase + ` CROSS JOIN LATERAL (` + ofCase("period_runs") + `
+		UNION SELECT * FROM {s}.period_runs WHERE schedule = u.schedule AND starts_at IS NULL AND named_value = u.value
+		UNION SELECT * FROM {s}.period_runs WHERE root_id = u.root) r
+	ORDER BY 1, 2`
+
+func (r *reader) readRuns(ctx context.Context) error {
+	var i int
+	var row run
+	var stopped bool
+	targets := []any{&i, &row.root, &row.original, &row.otherParams, &row.state, &row.startedAt, &row.endedAt, &stopped}
+	return r.query(ctx, runsSQL, r.caseArgs(), targets, func() {
+		if r.runs[row.root] == nil {
+			r.runs[row.root] = new(row)
+			if stopped {
+				r.stopped = append(r.stopped, row.root)
+			}
+		}
+		r.cases[i].runs = append(r.cases[i].runs, r.runs[row.root])
+	})
+}
+
+// stepsSQL uses period_steps_pkey.
+var stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, ` + orZero("started_at") + `, ` + orZero("ended_at") + `,
+	coalesce(dependencies, '[]') FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) ORDER BY root_id, job_id`
+
+func (r *reader) readSteps(ctx context.Context) error {
+	var s period.Step
+	var inputs string
+	targets := []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, &s.StartedAt, &s.EndedAt, &inputs}
+	err := r.query(ctx, stepsSQL, []any{pgdb.Bigints(slices.Sorted(maps.Keys(r.runs)))}, targets, func() {
+		step := recordedStep{Step: s}
+		_ = json.Unmarshal([]byte(inputs), &step.inputs) // the insert has checked them
+		r.runs[s.Root].add(step)
+	})
+	for _, run := range r.runs {
+		if len(run.steps) == 0 {
+			run.add(recordedStep{Step: period.Step{Job: run.root, State: run.state, StartedAt: run.startedAt, EndedAt: run.endedAt}})
+		}
+	}
+	return err
+}
+
+var interruptedSQL = `SELECT i.root, i.id, i.kind, ` + standing.StepOfJob("i.root", "i.id") + `, coalesce(i.started_at, now())
+	FROM (` + endstate.InterruptedJobs() + `) i ORDER BY i.id`
+
+// readStops reads the decisions and the interrupted jobs.
+func (r *reader) readStops(ctx context.Context) error {
+	decisions, err := standing.ReadDecisions(ctx, r.db, r.tx, r.stopped...)
+	if err != nil || len(r.stopped) == 0 {
+		return err
+	}
+	for _, d := range decisions {
+		r.runs[d.Tree].decisions = append(r.runs[d.Tree].decisions, d)
+	}
+	var root tree.ID
+	var i interruption
+	return r.query(ctx, interruptedSQL, []any{pgdb.Bigints(r.stopped)}, []any{&root, &i.job, &i.kind, &i.step, &i.at}, func() {
+		r.runs[root].interrupted = append(r.runs[root].interrupted, i)
+	})
+}
+
+// outdatedSteps returns the names of all outdated steps, by the current trees of their periods.
+func (r *reader) outdatedSteps(ctx context.Context) (map[tree.ID][]string, error) {
+	found := map[tree.ID][]string{}
+	var root tree.ID
+	var name string
+	return found, r.query(ctx, `SELECT DISTINCT s.root_id, s.name `+needs.FromOutdated, nil, []any{&root, &name}, func() {
+		found[root] = append(found[root], name)
+	})
+}
+
+// place identifies a period among those of all schedules.
+type place struct {
+	schedule string
+	period.Key
+}
+
+// readOutdated finds the outdated steps of each period, and those that its running steps need.
+func (r *reader) readOutdated(ctx context.Context) error {
+	outdated, err := r.outdatedSteps(ctx)
+	if err != nil || len(outdated) == 0 {
+		return err
+	}
+	byPlace := map[place][]*runCase{}
+	var declared []needs.Declared
+	for _, c := range r.cases {
+		c.outdated = pgdb.SetOf(outdated[c.record.Root])
+		if c.Period.Kind == "" {
+			c.outdated = pgdb.SetOf(outdated[c.Tree])
+		}
+		c.outdatedNeeds = map[string][]tree.StepRef{}
+		at := place{c.Schedule, c.Period.Key}
+		byPlace[at] = append(byPlace[at], c)
+		declared = append(declared, c.declaredNeeds()...)
+	}
+	if len(declared) == 0 {
+		return nil
+	}
+	runs, err := period.OfTrees(ctx, r.db, r.tx, slices.Sorted(maps.Keys(outdated)))
+	if err != nil {
+		return err
+	}
+	staying := map[place][]tree.StepRef{}
+	for root, run := range runs {
+		at := place{run.Schedule, run.Key}
+		for _, step := range outdated[root] {
+			if !slices.ContainsFunc(byPlace[at], func(c *runCase) bool { return c.actions[step] == Run }) {
+				staying[at] = append(staying[at], tree.StepRef{Schedule: run.Schedule, Period: run.Value, Step: step, Tree: root})
+			}
+		}
+	}
+	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, needed period.Key) {
+		for _, ref := range staying[place{d.Need.Schedule, needed}] {
+			for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
+				if c.Period.Value == d.Period.Value && (d.Need.Step == "" || d.Need.Step == ref.Step) {
+					c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], ref)
+				}
+			}
+		}
+	})
+}
+
+// declaredNeeds returns the needs of the steps that run.
+func (c *runCase) declaredNeeds() (declared []needs.Declared) {
+	for _, s := range c.running() {
+		for _, need := range c.schedule.needs[s.Name] {
+			if need.Previous {
+				need.Schedule = c.Schedule
+				need.Step = s.Name
+			}
+			declared = append(declared, needs.Declared{Schedule: c.Schedule, Step: s.Name, Period: c.Period, Need: need})
+		}
+	}
+	return declared
+}

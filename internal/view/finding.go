@@ -1,0 +1,24 @@
+package view
+
+import (
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DescribeFinding returns the text of a finding, followed by the command of its remedy.
+func DescribeFinding(f tree.Finding) string {
+	args := f.Remedy.Command()
+	if args == nil {
+		return f.Text
+	}
+	for i, arg := range args {
+		args[i] = shell.Quote(arg)
+	}
+	verb := "consider"
+	if f.Remedy.Action == tree.RemedyInspect {
+		verb = "see"
+	}
+	return f.Text + "; " + verb + ` "coppice ` + strings.Join(args, " ") + `"`
+}

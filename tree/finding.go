@@ -1,0 +1,115 @@
+package tree
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Finding is something that an action would do to earlier work, and that its caller may not expect. For example, a trigger of last
+// Monday would send a mail that an operator has dismissed. The action still goes ahead, unless it has the option Strict.
+// What the caller plainly asked for is no finding, so an ordinary retry, rerun or backfill has none.
+type Finding struct {
+	Code   FindingCode `json:"code" doc:"A stable word, such as decided, interrupted or outdated_input. Later releases may add codes."`
+	Steps  []StepRef   `json:"steps,omitempty" doc:"The steps or runs concerned, each with the tree in which it was found."`
+	Count  int         `json:"count,omitempty" doc:"How many jobs or trees it concerns, if it sums up several."`
+	Text   string      `json:"text" doc:"For people. Its wording may change."`
+	Remedy Remedy      `json:"remedy,omitzero" doc:"What to do first or instead, if one action helps."`
+}
+
+// FindingCode says what kind of finding it is.
+type FindingCode string
+
+// The codes that all ways of running work again share. Each comment says what the action would do.
+const (
+	FindingDecided           FindingCode = "decided"            // overrule a dismissal, a completion by hand, a cancellation or a give-up
+	FindingInterrupted       FindingCode = "interrupted"        // repeat a step that may have half happened
+	FindingOutdatedInput     FindingCode = "outdated_input"     // run or release a step on outdated work
+	FindingAbsentInput       FindingCode = "absent_input"       // run a step whose input is skipped or has expired
+	FindingDoneElsewhere     FindingCode = "done_elsewhere"     // repeat what a run other than the selected one has done, or may have
+	FindingPending           FindingCode = "pending"            // add a second unfinished run of a period
+	FindingPaused            FindingCode = "paused"             // start work in a paused schedule
+	FindingChangedDefinition FindingCode = "changed_definition" // run an old tree whose steps or dependencies differ from its schedule's
+	FindingMixedDates        FindingCode = "mixed_dates"        // run another period than today's, with other dates counted from today
+)
+
+// Remedy is an action that resolves a finding or avoids it. A finding without one has an empty Action.
+type Remedy struct {
+	Action     RemedyAction `json:"action,omitempty" doc:"Such as backfill, rerun, retry, resume or inspect."`
+	Schedule   string       `json:"schedule,omitempty" doc:"The schedule to backfill or resume."`
+	Periods    []string     `json:"periods,omitempty" doc:"The periods to backfill."`
+	Tree       ID           `json:"tree,omitempty" doc:"The tree to rerun, retry or inspect."`
+	From       string       `json:"from,omitempty" doc:"The key or ID of the job from which the rerun starts."`
+	Skip       []string     `json:"skip,omitempty" doc:"The steps that the backfill or rerun leaves out."`
+	Rerun      bool         `json:"rerun,omitempty" doc:"The backfill includes periods that have run."`
+	Replace    bool         `json:"replace,omitempty" doc:"The rerun cancels what is left of the tree."`
+	Downstream bool         `json:"downstream,omitempty" doc:"The backfill or rerun also repeats what was built on the work."`
+	Options    []string     `json:"options,omitempty" doc:"Options of the same request that avoid the finding, such as only or reopen."`
+}
+
+// RemedyAction is what a [Remedy] does.
+type RemedyAction string
+
+// The actions of remedies.
+const (
+	RemedyBackfill RemedyAction = "backfill" // run periods of a schedule
+	RemedyRerun    RemedyAction = "rerun"    // rerun a tree
+	RemedyRetry    RemedyAction = "retry"    // retry the dead letters of a tree
+	RemedyResume   RemedyAction = "resume"   // resume a schedule
+	RemedyInspect  RemedyAction = "inspect"  // look at a tree, because only a person can tell what is right
+)
+
+// Command returns the arguments of the coppice command that applies the remedy, or nil if there is none.
+func (r Remedy) Command() []string {
+	var args []string
+	switch r.Action {
+	case RemedyBackfill:
+		args = []string{"schedule", "backfill", r.Schedule, "--period", strings.Join(r.Periods, ",")}
+	case RemedyRerun:
+		args = []string{"tree", "rerun", r.Tree.String()}
+	case RemedyRetry:
+		return []string{"dlq", "retry", "--tree", r.Tree.String()}
+	case RemedyResume:
+		return []string{"schedule", "resume", r.Schedule}
+	case RemedyInspect:
+		return []string{"tree", "show", r.Tree.String()}
+	default:
+		return nil
+	}
+	addIf := func(isSet bool, flag ...string) {
+		if isSet {
+			args = append(args, flag...)
+		}
+	}
+	addIf(r.From != "", "--from", r.From)
+	addIf(r.Rerun, "--rerun")
+	addIf(r.Replace, "--replace")
+	addIf(r.Downstream, "--downstream")
+	for _, step := range r.Skip {
+		args = append(args, "--skip", step)
+	}
+	return args
+}
+
+// ErrStrict matches every [StrictError], with errors.Is.
+var ErrStrict = errors.New("coppice: strict")
+
+// StrictError is the failure of an action with the option Strict. If it has findings, the action has changed nothing.
+type StrictError struct {
+	Findings []Finding
+	LeftOut  string // the selected work that the action leaves out, such as "2 periods"; "": none
+}
+
+func (e *StrictError) Error() string {
+	if len(e.Findings) == 0 {
+		return "coppice: strict: selected work is left out: " + e.LeftOut
+	}
+	text := "coppice: strict: no changes made: " + e.Findings[0].Text
+	if more := len(e.Findings) - 1; more > 0 {
+		text += fmt.Sprintf(" (and %d more)", more)
+	}
+	return text
+}
+
+// Is makes every StrictError match ErrStrict.
+func (e *StrictError) Is(target error) bool { return target == ErrStrict }
