@@ -17,9 +17,15 @@ const purgeLimit = 5_000
 const isUnfinished = `(SELECT true FROM {s}.jobs WHERE id = p.root_id UNION ALL SELECT true FROM {s}.dead_jobs WHERE root_id = p.root_id
 	UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE root_id = p.root_id LIMIT 1) IS TRUE`
 
-// mayExpire is true unless something can still change period p. A backfill in progress would omit the rest of its range if the
-// range of expired periods grew over it.
-const mayExpire = `p.state <> 'queued' AND NOT ` + isUnfinished + `
+// isStillNeeded is true while a step that needs period p may yet start, if only after a retry. A quarterly report that waits for its last
+// day would otherwise lose the first ones, and wait forever. It uses need_edges_upstream and the primary keys.
+const isStillNeeded = `(SELECT true FROM {s}.need_edges e WHERE e.upstream = p.schedule AND e.starts_at = p.starts_at AND (
+	SELECT true FROM {s}.jobs WHERE id = e.job_id UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = e.job_id
+	UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE id = e.job_id LIMIT 1) LIMIT 1) IS TRUE`
+
+// mayExpire is true unless something can still change period p, or needs it. A backfill in progress would omit the rest of its range
+// if the range of expired periods grew over it.
+const mayExpire = `p.state <> 'queued' AND NOT ` + isUnfinished + ` AND NOT ` + isStillNeeded + `
 	AND (SELECT backfill IS NOT NULL AND backfill -> 'finished_at' IS NULL FROM {s}.schedules WHERE name = p.schedule) IS NOT TRUE`
 
 // purgeSQL deletes up to $1 periods that have not changed for $2 microseconds (periods_changed), and as many beyond the latest $3 of
