@@ -26,7 +26,7 @@ func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) {
 			n.add("up", schedule.Definition{}, stepNamed("load"))
 			n.add("s", schedule.Definition{}, stepNamed("first", needing("up", "load")), stepNamed("sum", `"after": ["first"]`, needing("up", "load")))
 			n.runNights(1, 1, "load")
-			n.succeeds(n.TriggerWith(n.t.Context(), "s", schedule.TriggerOptions{}, ann()))
+			n.succeeds(n.TriggerWith(n.t.Context(), "s", schedule.TriggerOptions{Overlap: schedule.OverlapAllow}, ann()))
 			n.runScheduler()
 			n.completeDead()
 			n.runAll()

@@ -64,8 +64,7 @@ BEGIN
     newer := newer OR (NOT met AND e.used_at IS NOT NULL); -- the work that the step used is gone
   END IF;
   IF met THEN
-    met := NOT EXISTS (SELECT FROM need_repeats r WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind)
-      AND (e.step IN ('', r.step) OR r.step = ''));
+    met := NOT EXISTS (SELECT FROM pending_requests(schema_name, e, true));
   END IF;
   IF met AND ended IS NOT NULL THEN
     IF (SELECT job_id FROM need_edges WHERE outdated_at IS NOT NULL AND job_id > root ORDER BY job_id LIMIT 1) -- usually saves the call
@@ -205,9 +204,14 @@ BEGIN
   END IF;
   WITH decided AS MATERIALIZED ( -- the unmet edge with the shortest timeout; the latest period is the most likely to be unmet
     SELECT u.id, w.* FROM unnest(steps) AS u(id) LEFT JOIN LATERAL (
-      SELECT true AS waits, (e).timeout_ms * interval '1 millisecond' AS timeout FROM (
+      SELECT true AS waits, e, (e).timeout_ms * interval '1 millisecond' AS timeout FROM (
         SELECT e FROM need_edges e WHERE job_id = u.id AND waived_at IS NULL ORDER BY timeout_ms, number DESC OFFSET 0) ordered
       WHERE NOT (need_state(schema_name, e)).met LIMIT 1) w ON true
+  ), watched AS ( -- a request can end without a change to any run, and only a downstream repair then has a trigger
+    INSERT INTO need_checks (root_id, due_at) SELECT root_id, clock_timestamp() + interval '30 seconds' FROM (
+      SELECT DISTINCT (SELECT root_id FROM need_steps WHERE job_id = d.id) FROM decided d
+      WHERE CASE WHEN d.waits THEN EXISTS (SELECT FROM pending_requests(schema_name, d.e, true) WHERE source <> 'downstream') END) r
+    WHERE root_id NOT IN (SELECT root_id FROM need_checks WHERE due_at > statement_timestamp() AND root_id IS NOT NULL)
   ), changed AS (
     UPDATE need_steps s SET released_at = CASE WHEN d.waits IS NULL THEN clock_timestamp() END,
       waiting_since = CASE WHEN d.waits THEN coalesce(s.waiting_since, now()) END, timeout_at = coalesce(s.waiting_since, now()) + d.timeout

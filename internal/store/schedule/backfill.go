@@ -153,6 +153,7 @@ func (s *locked) cancelBackfill(ctx context.Context, by jobsql.By) error {
 			b.namePeriods(t)
 		}
 	}
+	s.withdrew = true
 	b.Cancelled = true
 	b.finish(s.now)
 	return s.audit(ctx, by, "schedule_backfill_cancel", "ticks", b.Ticks, "done", b.Done)

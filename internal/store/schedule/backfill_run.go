@@ -93,6 +93,7 @@ func (s *step) startBackfill(ctx context.Context) error {
 		}
 	}
 	if b.Omitted != omitted {
+		s.withdrew = true
 		b.namePeriods(t)
 	}
 	if isFinished() {

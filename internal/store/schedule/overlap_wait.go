@@ -37,7 +37,10 @@ func (s *locked) nextQueued() *run {
 		return r
 	}
 	for _, r := range s.runs {
-		if r.waitsInOrder() && (r.Cause != CauseTick || !s.paused()) && !s.isBehindIdleRun(r.ScheduledAt, r.Cause) {
+		if !r.waitsInOrder() || r.yieldsToIdlePeer() {
+			continue
+		}
+		if (r.Cause != CauseTick || !s.paused()) && !s.isBehindIdleRun(r.ScheduledAt, r.Cause) {
 			return r
 		}
 	}
@@ -47,10 +50,11 @@ func (s *locked) nextQueued() *run {
 // isSpared reports whether OverlapCancel passes a run by. An undo job that waits must finish first, as one that runs must.
 func (r *run) isSpared() bool { return r.held && !r.undoing }
 
-// obstacles returns the runs that must end before r starts, oldest first. A run under OverlapCancel goes ahead of the retried runs
+// obstacles returns the runs that must end before r starts. A run under OverlapCancel goes ahead of the retried runs
 // that wait, because it would otherwise cancel each of them at its turn.
 func (s *locked) obstacles(r *run) []*run {
-	return slices.DeleteFunc(s.inProgress(), func(other *run) bool { return r.overlap == OverlapCancel && other.isSpared() })
+	busy := slices.DeleteFunc(s.inProgress(), func(other *run) bool { return r.overlap == OverlapCancel && other.isSpared() })
+	return append(busy, r.idlePeers...)
 }
 
 // adaptBacklog applies a new definition to the queued ticks. It skips those for which that definition would not wait. If the

@@ -1,12 +1,14 @@
 package schedule
 
 import (
+	"context"
+
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 )
 
-// queuedPeriod is the period of a tick that was queued under an earlier expression or zone, and is otherwise zero. In another zone the
-// tick may fall on another day, so it would repeat that day and lose its own.
+// queuedPeriod is the period of a tick that was queued under an earlier expression or zone. In another zone the tick may fall on
+// another day, so it would repeat that day and lose its own. A trigger has one too; for any other run it is zero.
 type queuedPeriod struct {
 	value    string
 	position int
@@ -35,8 +37,21 @@ func (s *locked) keepQueuedPeriods(old *timing) {
 	}
 }
 
-// useQueuedPeriod gives a run that starts the period that it has kept, if that is of the schedule's kind.
+// noteRequestedPeriod stores the period of a trigger, which is pending from now on. The database could not tell it from the params,
+// since they may be encrypted.
+func (s *locked) noteRequestedPeriod(ctx context.Context, r *run) error {
+	p, err := s.periodOf(ctx, r)
+	if p.Kind != "" && p.Kind != period.ByTick {
+		r.queuedFor = queuedPeriod{p.Value, p.Position}
+	}
+	return err
+}
+
+// useQueuedPeriod gives a tick that starts the period that it has kept, if that is of the schedule's kind.
 func (s *locked) useQueuedPeriod(r *run) {
+	if r.Cause != CauseTick {
+		return
+	}
 	kind := period.KindOf(s.Params)
 	if p := period.Named(kind, r.queuedFor.value); !p.Start.IsZero() && kind != period.ByTick {
 		p.Position = r.queuedFor.position

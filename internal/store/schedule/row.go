@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -103,6 +105,10 @@ type locked struct {
 	timing    *timing // nil if this host cannot parse the expression or the zone
 	timingErr error
 	added     newRecords
+	withdrew  bool // a trigger, or some of a backfill, will not run after all
+
+	idleRuns        []*run // see overlap_period.go
+	hasReadIdleRuns bool
 
 	// What the pending ticks wait for, if not for their time.
 	ticksBlocked, backfillBlocked bool
@@ -222,6 +228,10 @@ func (s *locked) plan() {
 		}
 		consider(s.now.Add(min(max(age/4, minWatch), maxWatch)))
 	}
+	if slices.ContainsFunc(s.runs, (*run).isQueuedBehindIdlePeer) {
+		s.watching = true
+		consider(s.now.Add(maxWatch))
+	}
 	if s.retriesWait() {
 		s.watching = true
 		consider(s.now.Add(retryWatch))
@@ -266,6 +276,11 @@ func (s *locked) save(ctx context.Context) error {
 	}
 	if err := s.saveRecords(ctx); err != nil {
 		return err
+	}
+	if s.withdrew {
+		if err := standing.RequestWithdrawn(ctx, s.db, s.tx); err != nil {
+			return err
+		}
 	}
 	return s.saveRuns(ctx)
 }

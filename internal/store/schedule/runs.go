@@ -39,7 +39,8 @@ type run struct {
 	unexamined bool      // it would be idle, or have work, if a scheduler had examined its needs
 	resumedAt  time.Time // when its turn began after a wait for needs; zero: it has not waited
 
-	givesWay bool // see removed_steps.go; only a step sets it
+	givesWay  bool   // see removed_steps.go; only a step sets it
+	idlePeers []*run // the idle runs whose work it would repeat; likewise
 
 	period    *period.Period // nil: that of its tick or params
 	queuedFor queuedPeriod
@@ -141,6 +142,7 @@ func (s *locked) record(r *run, state RunState) {
 // skip records that a run does not start. Consecutive ticks that are skipped for one reason share a record.
 func (s *locked) skip(r *run, reason SkipReason, obstacle tree.ID) {
 	s.noteNotStarted(r, period.Skipped, reason)
+	s.withdrew = s.withdrew || r.Cause != CauseTick
 	if s.TicksSkipped += r.Ticks; reason == SkipMissed {
 		s.TicksMissed += r.Ticks
 	}

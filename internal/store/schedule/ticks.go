@@ -17,6 +17,9 @@ func (s *step) startWaiting(ctx context.Context) error {
 	if err := s.readOrderLimits(ctx); err != nil {
 		return err
 	}
+	if err := s.reviewQueuedTriggers(ctx); err != nil {
+		return err
+	}
 	for r := s.nextQueued(); r != nil && !s.unserved && s.hasBudget(); r = s.nextQueued() {
 		if len(s.obstacles(r)) > 0 && (r.Cause != CauseTick || s.Overlap != OverlapAllow) {
 			break
@@ -81,6 +84,13 @@ func (s *step) hasBudget() bool {
 func (s *step) offer(ctx context.Context, r *run) error {
 	if skipped, err := s.skipSecondTick(ctx, r); err != nil || skipped {
 		return err
+	}
+	if err := s.findIdlePeers(ctx, r); err != nil {
+		return err
+	}
+	if r.yieldsToIdlePeer() {
+		s.yieldToIdlePeer(r)
+		return nil
 	}
 	if s.awaitsSuccessor(r) {
 		r.overlap = OverlapWait

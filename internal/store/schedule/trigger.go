@@ -30,6 +30,9 @@ func (r *Runner) Trigger(ctx context.Context, name string, overlap OverlapPolicy
 			return err
 		}
 		triggered.overlap, triggered.changed = cmp.Or(overlap, s.Overlap), true
+		if err := s.noteRequestedPeriod(ctx, triggered); err != nil {
+			return err
+		}
 		detail := []any{"overlap", triggered.overlap}
 		if len(given) > 0 {
 			detail = append(detail, "params", slices.Sorted(maps.Keys(given)))

@@ -15,19 +15,15 @@ const ActionTimeout = "need_timeout"
 const lockRootsSQL = `SELECT FROM {s}.jobs WHERE id = ANY ($1::bigint[]) ORDER BY id FOR NO KEY UPDATE`
 
 // endSQL marks steps of the runs $1 as terminating: those whose timeout has passed, and those whose run has no record, which could
-// never be released. An operator's hold restarts the timeout instead. It uses the primary keys, need_steps_run and jobs_blocked.
-const endSQL = `WITH late AS MATERIALIZED (
-		SELECT job_id, (SELECT hold_below FROM {s}.jobs WHERE id = s.job_id) AS held FROM {s}.need_steps s
-		WHERE root_id = ANY ($1::bigint[]) AND (timeout_at <= now()) IS TRUE
-	), cleared AS (
-		UPDATE {s}.need_steps s SET waiting_since = CASE WHEN l.held THEN now() END,
-			timeout_at = CASE WHEN l.held THEN now() + greatest(timeout_at - waiting_since, '1 second') END
-		FROM late l WHERE s.job_id = ANY (ARRAY[l.job_id])
+// never be released. It uses the primary keys, need_steps_run and jobs_blocked.
+const endSQL = `WITH late AS (
+		UPDATE {s}.need_steps SET waiting_since = NULL, timeout_at = NULL
+		WHERE root_id = ANY ($1::bigint[]) AND (timeout_at <= now()) IS TRUE RETURNING job_id
 	), ending AS MATERIALIZED (
 		SELECT job_id, '` + string(tree.ReasonNeedTimeout) + `' AS outcome, '` + ActionTimeout + `' AS action, (
 			SELECT concat('a need was not met in time: ', chr(96), upstream, ':' || nullif(step, ''), ' for ' || value, ' (' || problem || ')', chr(96))
 			FROM {s}.need_edges e WHERE job_id = l.job_id AND ` + Unmet + ` ORDER BY timeout_ms, number LIMIT 1) AS why
-		FROM late l WHERE NOT held
+		FROM late l
 		UNION ALL SELECT j.id, 'cancelled', 'cancel', 'its needs cannot be met, because its schedule was deleted or did not start this run'
 		FROM (SELECT root FROM unnest($1::bigint[]) AS root WHERE (SELECT true FROM {s}.period_runs WHERE root_id = root) IS NULL OFFSET 0) u
 		CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE ` + jobsql.BlockedBelow + `u.root AND ` + jobsql.HasNeeds + ` OFFSET 0) j
@@ -58,6 +54,9 @@ func (b Batch) Release(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (ending []i
 				return nil, err
 			}
 		}
+	}
+	if err := excuseDelays(ctx, db, tx, b.Roots); err != nil {
+		return nil, err
 	}
 	ending, err = db.QueryIDsTx(ctx, tx, endSQL, b.Roots)
 	return pgdb.SortedUnique(ending), err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -109,8 +110,8 @@ func (u *unmetRow) describe(partial bool) cause {
 	switch {
 	case u.queues == nil:
 		return ofPeriod(becauseUnknownSchedule, "is not a schedule", "schedule", "list")
-	case u.bulk != 0:
-		return ofStep(becauseRepeat, "is to be repeated by a bulk operation", "bulk", "show", strconv.FormatInt(u.bulk, 10))
+	case u.request.Source != "":
+		return u.describeRequest()
 	case state == "pending" || state == "running":
 		return ofStep(becauseRunning, "has not ended", "job", "explain", u.Job.String())
 	case (state == "dead" || state == "stalled") && (partial || cluster.NumberOf(u.Job) != cluster.NumberOf(tree.ID(u.waiting[0]))):
@@ -135,6 +136,22 @@ func (u *unmetRow) describe(partial bool) cause {
 		return u.describeUnstarted()
 	}
 	return u.describeEnded()
+}
+
+// describeRequest explains a need whose work has been asked for, and has no tree yet.
+func (u *unmetRow) describeRequest() cause {
+	bulk := strconv.FormatInt(u.request.Bulk, 10)
+	switch {
+	case u.request.Source == standing.PendingBulkRerun && u.request.Paused: // a paused downstream repair is reported with what it leaves outdated
+		return ofStep(becausePaused, "is to be repeated by bulk operation "+bulk+", which is paused", "bulk", "resume", bulk)
+	case u.request.Bulk != 0:
+		return ofStep(becauseRepeat, "is to be repeated by a bulk operation", "bulk", "show", bulk)
+	case u.request.Paused:
+		return ofPeriod(becausePaused, "is to be run by a backfill, which is paused with its schedule", "schedule", "resume", u.Schedule)
+	case u.Tree == 0:
+		return ofPeriod(becauseQueued, "has not run, and a "+string(u.request.Source)+" is in progress", "schedule", "show", u.Schedule)
+	}
+	return ofStep(becauseRepeat, "is to be repeated by a "+string(u.request.Source), "schedule", "show", u.Schedule)
 }
 
 // describeEnded explains a need that the run of its period has not met, and will not meet.

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -120,8 +121,8 @@ type unmetRow struct {
 	state, reason, stepState string // of the record; "": there is none
 	givenUp                  bool
 	run                      obstacles
-	bulk                     int64   // the operation that is going to repeat it
-	ahead                    tree.ID // a stalled run behind which its own waits
+	request                  standing.PendingWork // that is going to run it; without a source, there is none
+	ahead                    tree.ID              // a stalled run behind which its own waits
 
 	outdatedBy       tree.StepRef // the work that has run again since it completed, if any
 	outdatedByQueues []string     // of that schedule; nil: it is gone
@@ -142,13 +143,13 @@ const joinUpstream = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p
 const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CASE WHEN e.step = '' THEN up.root_id END, us.job_id, 0), coalesce(up.root_id, 0)`
 
 // unmetSQL reads the edges of the blocked jobs $1 by the primary keys. Many steps need the same, so it examines only one edge of each
-// such group. A group that is met has no row.
+// such group. Steps that wait for a request are a group apart, since the same need is met for others. A group that is met has no row.
 const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''), e.tick,
 	coalesce(up.state, ''), coalesce(up.reason, ''), coalesce(us.state, (SELECT 'unlisted' FROM {s}.period_steps WHERE root_id = up.root_id OFFSET 999 LIMIT 1), ''),
 	up.given_up_at IS NOT NULL,
-	coalesce((SELECT bulk_id FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (e.upstream, e.starts_at, e.position, e.kind)
-		AND (e.step IN ('', x.step) OR x.step = '') LIMIT 1), 0),
+	coalesce(asked.source, ''), coalesce(asked.bulk, 0), asked.paused IS TRUE,
 	coalesce(CASE WHEN up.state = 'queued' OR up.reason = 'overlap' OR (up.state IS NULL AND e.tick BETWEEN c.cursor_at AND now())
+			OR asked.source IN ('backfill', 'trigger')
 		THEN ` + stalledAhead + ` END, 0),
 	c.queues, c.removed_at IS NOT NULL, c.paused_at IS NOT NULL, c.overdue IS TRUE, (c.cron = '@manual') IS TRUE,
 	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE,
@@ -158,11 +159,14 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 	coalesce(o.upstream, ''), coalesce(o.value, ''), (SELECT queues FROM {s}.schedules WHERE name = o.upstream AND removed_at IS NULL),
 	` + obstacleColumns + `
 FROM (SELECT array_agg(job_id) AS jobs, min(ARRAY[job_id, number]) AS sample FROM (
-		SELECT e.*, e.own AND e.step = s.name AS itself FROM unnest($1::bigint[]) AS u(job)
-		CROSS JOIN LATERAL (SELECT name FROM {s}.need_steps WHERE job_id = u.job AND released_at IS NULL OFFSET 0) s
+		SELECT e.*, e.own AND e.step = s.name AS itself, s.is_repair AND EXISTS (SELECT FROM ` + standing.AwaitedRequests + `) AS awaits_request
+		FROM unnest($1::bigint[]) AS u(job)
+		CROSS JOIN LATERAL (SELECT name, (SELECT cause <> 'tick' OR rerun_of IS NOT NULL FROM {s}.period_runs WHERE root_id = s.root_id) AS is_repair
+			FROM {s}.need_steps s WHERE job_id = u.job AND released_at IS NULL OFFSET 0) s
 		CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = u.job AND waived_at IS NULL OFFSET 0) e LIMIT $2::integer) e
-	GROUP BY upstream, starts_at, position, kind, step, problem, own, itself) g
+	GROUP BY upstream, starts_at, position, kind, step, problem, own, itself, awaits_request) g
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE job_id = g.sample[1] AND number = g.sample[2] AND ` + needs.Unmet + ` OFFSET 0) e` + joinUpstream + `
+LEFT JOIN LATERAL (SELECT * FROM ` + standing.AwaitedRequests + ` ORDER BY paused DESC LIMIT 1) asked ON true
 LEFT JOIN LATERAL (SELECT *, ` + jobsql.ScheduleOverdue + ` AS overdue FROM {s}.schedules WHERE name = e.upstream OFFSET 0) c ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = up.root_id OFFSET 0) r ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.outdated_need({name}, up.root_id, e.step)
@@ -175,7 +179,8 @@ const moreEdgesSQL = `SELECT EXISTS (SELECT FROM {s}.need_edges WHERE job_id = A
 func (u *unmetRow) targets() []any {
 	return append([]any{
 		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp,
-		&u.bulk, &u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
+		&u.request.Source, &u.request.Bulk, &u.request.Paused,
+		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
 		&u.declared, &u.param, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
 	}, u.run.targets()...)
 }

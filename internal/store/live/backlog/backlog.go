@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -125,7 +126,8 @@ const awaitedNeedSQL = `(WITH RECURSIVE needed AS (
 		JOIN {s}.need_edges e USING (job_id)
 		JOIN {s}.periods p ON (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind)
 	) SELECT j.id, j.kind, j.state FROM {s}.jobs j WHERE EXISTS (TABLE needed) AND j.root_id IN (TABLE needed) AND (` + active + ` OR EXISTS (
-		SELECT FROM {s}.need_checks c WHERE c.due_at > now() - interval '30 seconds' AND coalesce(c.root_id, j.id) = j.id)) LIMIT 1)`
+		SELECT FROM {s}.need_checks c WHERE c.due_at > now() - interval '30 seconds' AND coalesce(c.root_id, j.id) = j.id
+			AND NOT ` + standing.WatchesRequest + `)) LIMIT 1)`
 
 // Open is the state of an [Awaited] job that accepts more children.
 const Open = "open"

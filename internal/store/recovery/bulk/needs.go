@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 )
 
@@ -16,7 +17,7 @@ const stepsAwaitingNeeds = `SELECT j.*, '' FROM {s}.need_steps n
 	WHERE n.root_id = ANY ($2::bigint[]) AND n.waiting_since IS NOT NULL`
 
 // soonExamined selects the runs that a scheduler is about to examine. After a few seconds, there is no scheduler.
-const soonExamined = `SELECT root_id FROM {s}.need_checks WHERE due_at > now() - interval '10 seconds'`
+const soonExamined = `SELECT root_id FROM {s}.need_checks WHERE due_at > now() - interval '10 seconds' AND NOT ` + standing.WatchesRequest
 
 // awaitedTreesSQL lists the runs with needs among the trees $1, and the runs that they wait for. It also reports whether any of those
 // goes on without an operator. It uses jobs_tree and the indexes of [schedule.Awaited], without locks.
