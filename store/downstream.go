@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,13 +41,21 @@ type DownstreamSpec struct {
 	Pace           float64         // likewise
 	Owner          string          // likewise
 	Queues         []string        // runs with steps in other queues are neither listed nor repeated; nil: any
+
+	// PlanDigest is the Digest of a plan that someone has confirmed, perhaps in another process. If the runs or steps are now different,
+	// planning fails with [ErrPlanChanged]. "": any plan is accepted.
+	PlanDigest string
 }
+
+// ErrPlanChanged means that a plan does not have the PlanDigest of its [DownstreamSpec].
+var ErrPlanChanged = bulk.ErrPlanChanged
 
 // DownstreamPlan is the result of [Store.PlanDownstream].
 type DownstreamPlan struct {
 	Runs     []DownstreamRun     // each gets one new tree, which reuses its other steps
 	LeftOut  []DownstreamRefusal // their steps stay outdated
 	Warnings []string            // for people; the wording may change
+	Digest   string              // identifies Runs, for the field PlanDigest of [DownstreamSpec]
 
 	part bulk.Part
 }
@@ -81,22 +90,22 @@ type DownstreamRefusal struct {
 	Detail   string // for people
 }
 
-// PlanDownstream lists every step that [Store.StartDownstream] would run, and changes nothing. Errors: [ErrBadFilter]; with Tree,
-// [ErrNotFound] and [ErrRerunRefused]; with Schedule, those of a backfill.
+// PlanDownstream lists every step that [Store.StartDownstream] would run, and changes nothing. Errors: [ErrBadFilter], [ErrPlanChanged];
+// with Tree, [ErrNotFound] and [ErrRerunRefused]; with Schedule, those of a backfill.
 func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (DownstreamPlan, error) {
-	p, err := bulk.PlanDownstream(ctx, s.db, bulk.DownstreamSpec{
-		RerunSpec: bulk.RerunSpec{
-			Where: spec.Where, Queues: spec.Queues, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone,
-			UndoReused: spec.UndoReused, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Pace: spec.Pace, Owner: spec.Owner, Skip: spec.Skip,
+	p, err := bulk.PlanDownstream(ctx, s.db, bulk.RerunSpec{
+		Options: rerun.Options{
+			From: spec.From, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone, UndoReused: spec.UndoReused,
+			Skip: spec.Skip, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly,
 		},
-		Tree: spec.Tree, From: spec.From, Schedule: spec.Schedule,
+		Where: spec.Where, Queues: spec.Queues, Pace: spec.Pace, Owner: spec.Owner, Tree: spec.Tree, Schedule: spec.Schedule, PlanDigest: spec.PlanDigest,
 		Backfill: schedule.BackfillOptions{From: spec.FirstTick, To: spec.LastTick, Periods: spec.Periods, Missing: spec.Missing, Rerun: spec.Rerun},
 	})
 	if err != nil {
 		return DownstreamPlan{}, err
 	}
 	return DownstreamPlan{
-		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, part: p.Part,
+		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, Digest: p.Digest(), part: p.Part,
 		LeftOut: pgdb.Column(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
 	}, nil
 }

@@ -67,7 +67,10 @@ type RerunJob struct {
 // the old tree is unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no
 // insert hooks. See docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused].
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
-	r, err := rerun.Run(ctx, s.db, id, rerun.Options(o), by)
+	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
+		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
+		Skip: o.Skip, Replace: o.Replace,
+	}, by)
 	if err != nil {
 		return Rerun{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -49,6 +50,16 @@ type RerunBulkSpec struct {
 	Replace bool     // likewise
 }
 
+func (s RerunBulkSpec) internal() bulk.RerunSpec {
+	return bulk.RerunSpec{
+		Options: rerun.Options{
+			FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused, Skip: s.Skip, Replace: s.Replace,
+			Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly,
+		},
+		Where: s.Where, Queues: s.Queues, CreatedBefore: s.CreatedBefore, Pace: s.Pace, Canary: s.Canary, MaxMatched: s.MaxMatched, Owner: s.Owner,
+	}
+}
+
 // RerunBulk is the Rerun field of a [Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
@@ -87,7 +98,7 @@ type RerunBulkPlan struct {
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.
 func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBulkPlan, error) {
-	p, err := bulk.PlanRerun(ctx, s.db, bulk.RerunSpec(spec), nil)
+	p, err := bulk.PlanRerun(ctx, s.db, spec.internal(), nil)
 	if err != nil {
 		return RerunBulkPlan{}, err
 	}
@@ -103,7 +114,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 // [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree.
 // It also waits for a canary that has taken every tree, while a worker can run its jobs. Errors: [ErrBadFilter], [ErrTooManyMatches].
 func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*Bulk, error) {
-	p, err := bulk.PlanRerun(ctx, s.db, bulk.RerunSpec(spec), nil)
+	p, err := bulk.PlanRerun(ctx, s.db, spec.internal(), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -44,10 +44,9 @@ type rerunDownstreamInput struct{ Body rerunDownstreamRequest }
 
 func rerunDownstream(ctx context.Context, c *call, input *rerunDownstreamInput) (out view.Downstream, err error) {
 	in := input.Body
-	r := ops.Reruns{
-		Rerun: ops.Rerun{Tree: in.Tree, From: in.From, FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip},
-		Again: in.Again,
-	}
+	r := newRerun(in.From, param.RerunOptions{FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip})
+	r.Tree = in.Tree
+	r.Again = in.Again
 	if in.Where != nil {
 		r.Where, err = where.Restrict(in.Where, c.Queues)
 	} else if in.Tree != 0 {
@@ -59,7 +58,7 @@ func rerunDownstream(ctx context.Context, c *call, input *rerunDownstreamInput) 
 	if err != nil {
 		return out, err
 	}
-	return c.repeatDownstream(ctx, in.Action, in.Downstream, ops.Downstream{Reruns: r})
+	return c.repeatDownstream(ctx, in.Action, in.Downstream, r)
 }
 
 type backfillDownstreamRequest struct {
@@ -88,14 +87,15 @@ func backfillDownstream(ctx context.Context, c *call, input *scheduleInput[backf
 	if err != nil {
 		return out, bodyProblem(err)
 	}
-	return c.repeatDownstream(ctx, in.Action, in.Downstream, ops.Downstream{Schedule: input.Name, Backfill: options})
+	return c.repeatDownstream(ctx, in.Action, in.Downstream, ops.BackfillDownstream(input.Name, options))
 }
 
-func (c *call) repeatDownstream(ctx context.Context, action param.Action, in param.Downstream, d ops.Downstream) (out view.Downstream, err error) {
+func (c *call) repeatDownstream(ctx context.Context, action param.Action, in param.Downstream, d ops.Rerun) (out view.Downstream, err error) {
 	if err := c.begin(action); err != nil {
 		return out, err
 	}
 	d.RepeatOnceOnly = in.RepeatOnceOnly
+	d.PlanDigest = in.PlanDigest
 	d.MaxSteps = in.MaxSteps
 	p, err := c.ops.PlanDownstream(ctx, d)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -33,6 +34,12 @@ type rerunRequest struct {
 	param.RerunOptions
 }
 
+func newRerun(from *string, o param.RerunOptions) ops.Rerun {
+	r := ops.Rerun{Start: from}
+	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace}
+	return r
+}
+
 func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (out view.Rerun, err error) {
 	if err := c.begin(in.Body.Action); err != nil {
 		return out, err
@@ -40,10 +47,9 @@ func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	plan, err := c.ops.PlanRerun(ctx, ops.Rerun{
-		Tree: in.ID, From: in.Body.From, FansOut: in.Body.FansOut, AllowUndone: in.Body.AllowUndone, UndoReused: in.Body.UndoReused,
-		Skip: in.Body.Skip, Replace: in.Body.Replace,
-	})
+	r := newRerun(in.Body.From, in.Body.RerunOptions)
+	r.Tree = in.ID
+	plan, err := c.ops.PlanRerun(ctx, r)
 	if err != nil {
 		return out, err
 	}
@@ -69,10 +75,10 @@ type rerunsInput struct{ Body rerunsRequest }
 
 func rerunTrees(ctx context.Context, c *call, input *rerunsInput) (out view.Reruns, err error) {
 	in := input.Body
-	r := ops.Reruns{
-		Rerun:  ops.Rerun{From: in.From, FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip, Replace: in.Replace},
-		Queues: c.Queues, Again: in.Again, RepeatOnceOnly: in.RepeatOnceOnly,
-	}
+	r := newRerun(in.From, in.RerunOptions)
+	r.Queues = c.Queues
+	r.Again = in.Again
+	r.RepeatOnceOnly = in.RepeatOnceOnly
 	if r.Where, err = where.Restrict(in.Where, c.Queues); err != nil {
 		return out, err
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -12,36 +13,18 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// Downstream asks for a rerun or a backfill that also repeats what was built on it. [store.DownstreamSpec] documents the fields.
-type Downstream struct {
-	Reruns // with a tree, with conditions, or for a backfill with neither
-
-	Schedule string
-	Backfill schedule.BackfillOptions
-	MaxSteps *int64 // more steps fail the plan with dlq.ErrTooManyMatches; nil: no bound
+// BackfillDownstream returns the request for a backfill that also repeats what was built on it.
+func BackfillDownstream(name string, o schedule.BackfillOptions) Rerun {
+	r := Rerun{RerunSpec: bulk.RerunSpec{Schedule: name, Backfill: o, Pace: o.Pace}}
+	r.Skip = schedule.SplitList(o.Skip)
+	r.Backfill.Skip = ""
+	return r
 }
 
-func (d Downstream) spec() (bulk.DownstreamSpec, error) {
-	if d.Schedule != "" {
-		d.Skip = schedule.SplitList(d.Backfill.Skip)
-		d.Pace = d.Backfill.Pace
-		d.Backfill.Skip = ""
-	}
-	o, err := d.options()
-	if err != nil {
-		return bulk.DownstreamSpec{}, err
-	}
-	if d.Where != nil && o.FromKey != "" {
-		o.From = 0
-	}
-	spec := bulk.DownstreamSpec{
-		Tree: d.Tree, From: o.From, Schedule: d.Schedule, Backfill: d.Backfill,
-		RerunSpec: bulk.RerunSpec{
-			Where: d.Where, FromKey: o.FromKey, FansOut: d.FansOut, AllowUndone: d.AllowUndone, UndoReused: d.UndoReused,
-			Again: d.Again, RepeatOnceOnly: d.RepeatOnceOnly, Pace: d.Pace, Skip: o.Skip,
-		},
-	}
-	return spec, asInvalid(spec.Check())
+func (r Rerun) downstreamSpec() (bulk.RerunSpec, error) {
+	r.Replace = false // a repair replaces runs by rules of its own
+	spec, err := r.parse()
+	return spec, cmp.Or(err, asInvalid(spec.CheckDownstream()))
 }
 
 // asInvalid makes an [*InvalidError] of store.ErrBadFilter, without its prefix, because the request may have no filter.
@@ -52,9 +35,10 @@ func asInvalid(err error) error {
 	return err
 }
 
-// PlanDownstream plans such an operation within the session's scope. Errors: [*InvalidError], and those of [store.Store.PlanDownstream].
-func (s *Session) PlanDownstream(ctx context.Context, d Downstream) (*Plan[view.Downstream], error) {
-	spec, err := d.spec()
+// PlanDownstream plans a rerun or backfill that also repeats what was built on it, within the session's scope.
+// Errors: [*InvalidError], and those of [store.Store.PlanDownstream].
+func (s *Session) PlanDownstream(ctx context.Context, d Rerun) (*Plan[view.Downstream], error) {
+	spec, err := d.downstreamSpec()
 	if err == nil && spec.Where != nil {
 		spec.Where, err = s.ResolveWhere(ctx, spec.Where)
 	}

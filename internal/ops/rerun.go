@@ -8,23 +8,26 @@ import (
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Rerun asks to run a tree again.
+// Rerun asks to run work again: one tree, the trees of the matching jobs, or either of these or a backfill with what was built on it.
+// The session supplies DryRun, Owner and the bounds.
 type Rerun struct {
-	Tree    tree.ID
-	From    *string         // a job's id or key, which "id:" or "key:" may precede; nil: the whole tree
-	FansOut map[string]bool // see store.RerunOptions
+	bulk.RerunSpec // an item of Skip may be a list
 
-	Skip                             []string // likewise
-	AllowUndone, UndoReused, Replace bool     // likewise
+	Start    *string // sets From and FromKey: a job's id or key, which "id:" or "key:" may precede; nil: the whole tree
+	MaxSteps *int64  // more steps fail a downstream plan with dlq.ErrTooManyMatches; nil: no bound
+	// Progress, if not nil, gets the number of jobs in each part of the scan. In a cluster, the calls are concurrent.
+	Progress func(examined int)
 }
 
-func (r Rerun) options() (store.RerunOptions, error) {
-	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Replace: r.Replace}
+func (r Rerun) parse() (bulk.RerunSpec, error) {
+	o := r.RerunSpec
+	o.Skip = nil
 	for _, list := range r.Skip { // as in a backfill
 		for key := range strings.SplitSeq(list, ",") {
 			o.Skip = append(o.Skip, strings.TrimSpace(key))
@@ -33,16 +36,19 @@ func (r Rerun) options() (store.RerunOptions, error) {
 	if err := skipstep.CheckKeys(o.Skip); err != nil {
 		return o, invalid(err)
 	}
-	if r.From == nil {
+	if r.Start == nil {
 		return o, nil
 	}
-	number, onlyID := strings.CutPrefix(*r.From, "id:")
+	number, onlyID := strings.CutPrefix(*r.Start, "id:")
 	id, err := input.ID(number)
 	if err == nil {
 		o.From = tree.ID(id)
 	}
 	if !onlyID {
-		o.FromKey, err = strings.TrimPrefix(*r.From, "key:"), nil
+		o.FromKey, err = strings.TrimPrefix(*r.Start, "key:"), nil
+	}
+	if o.Where != nil && o.FromKey != "" { // a number is then a key
+		o.From = 0
 	}
 	switch {
 	case err != nil:
@@ -55,20 +61,23 @@ func (r Rerun) options() (store.RerunOptions, error) {
 
 // PlanRerun plans a rerun. Errors: [*InvalidError], store.ErrNotFound and store.ErrRerunRefused.
 func (s *Session) PlanRerun(ctx context.Context, r Rerun) (*Plan[view.Rerun], error) {
-	o, err := r.options()
+	o, err := r.parse()
 	if err != nil {
 		return nil, err
 	}
 	p := newPlan(s, view.Rerun{}, 0)
 	run := func(ctx context.Context, dryRun bool) error {
 		o.DryRun = dryRun
-		result, err := s.Store.RerunTree(ctx, r.Tree, o, s.By)
+		result, err := rerun.Run(ctx, s.db(), r.Tree, o.Options, s.By)
 		if s.Scope != nil { // those steps may be in any queue
 			result.Outdates = 0
 		}
 		label := p.Result.RunLabel
 		p.Result = view.NewRerun(result)
 		p.Result.RunLabel = label
+		if result.Tree != 0 {
+			_ = s.Store.Notify(ctx, result.Queues) // workers also poll
+		}
 		if result.Tree != 0 && s.OnWake != nil {
 			s.OnWake(result.Queues)
 		}

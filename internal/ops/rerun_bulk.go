@@ -7,45 +7,27 @@ import (
 	"maps"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Reruns asks to run the trees of the matching jobs again. [store.RerunBulkSpec] documents the fields.
-type Reruns struct {
-	Rerun // without a tree
-
-	Where, Queues         []string
-	Again, RepeatOnceOnly bool
-	Pace                  float64
-	Canary                *store.Canary
-
-	// Progress, if not nil, gets the number of jobs in each part of the scan. In a cluster, the calls are concurrent.
-	Progress func(examined int)
-}
-
-// Check validates the request without a database. Errors: [*InvalidError].
-func (r Reruns) Check() error {
+// Check validates the request for a bulk rerun without a database. Errors: [*InvalidError].
+func (r Rerun) Check() error {
 	_, err := r.spec()
 	return err
 }
 
-func (r Reruns) spec() (bulk.RerunSpec, error) {
-	o, err := r.options()
-	if err == nil && r.From != nil && o.FromKey == "" {
+func (r Rerun) spec() (bulk.RerunSpec, error) {
+	spec, err := r.parse()
+	if err == nil && spec.From != 0 {
 		err = invalid(errors.New("the job to start from must be named by its key, because an ID belongs to only one tree"))
-	}
-	spec := bulk.RerunSpec{
-		Where: r.Where, Queues: r.Queues, FromKey: o.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Pace: r.Pace, Canary: r.Canary, Skip: o.Skip, Replace: r.Replace,
 	}
 	return spec, cmp.Or(err, invalid(spec.Check()))
 }
 
 // PlanReruns plans a bulk rerun. Apply starts it with exactly the trees of the plan. Errors: [*InvalidError].
-func (s *Session) PlanReruns(ctx context.Context, r Reruns) (*Plan[view.Reruns], error) {
+func (s *Session) PlanReruns(ctx context.Context, r Rerun) (*Plan[view.Reruns], error) {
 	spec, err := r.spec()
 	if err != nil {
 		return nil, err
@@ -85,7 +67,7 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 	}
 	result := view.Reruns{
 		DryRun: s.DryRun, Jobs: planned.Jobs, Matched: int64(len(planned.Trees)), Unchecked: planned.Unchecked,
-		Repeated: planned.Repeated, Reused: planned.Reused, OnceOnly: planned.OnceOnly, Trees: view.List(planned.First, plannedRerun),
+		Repeated: planned.Repeated, Reused: planned.Reused, OnceOnly: planned.OnceOnly, Trees: view.List(planned.First, view.NewRerun),
 		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]store.Refusal{}, planned.Refusals...),
 		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected,
 		Skipped: planned.Skipped, CancelledJobs: planned.CancelledJobs, CancelledDeadLetters: planned.CancelledDeadLetters,
@@ -101,13 +83,4 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 		return []bulk.Part{{DB: s.db(), Node: s.Node, Matched: p.count, Rerun: planned}}
 	}
 	return p, nil
-}
-
-func plannedRerun(r rerun.Result) view.Rerun {
-	return view.NewRerun(store.Rerun{
-		Source: r.Source, From: r.From, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly, Warnings: r.Warnings,
-		Jobs:          view.List(r.Jobs, func(j rerun.Job) store.RerunJob { return store.RerunJob(j) }),
-		Skipped:       view.List(r.Skipped, func(j rerun.Job) store.RerunJob { return store.RerunJob(j) }),
-		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
-	})
 }

@@ -17,6 +17,8 @@ type Downstream struct {
 	Notes     []BackfillNote      `json:"notes,omitempty" doc:"About the periods that a backfill selects."`
 	Warnings  []string            `json:"warnings" doc:"For people. Their wording may change."`
 
+	PlanDigest string `json:"plan_digest" doc:"Identifies the runs and their steps. Send it with the request that confirms a dry run."`
+
 	Bulk *Bulk `json:"bulk"` // null: a dry run, or there is nothing to repeat
 }
 
@@ -52,7 +54,7 @@ type DownstreamRefusal struct {
 func NewDownstream(name string, p *bulk.DownstreamPlan) Downstream {
 	out := Downstream{
 		Steps: p.Steps(), Runs: List(p.Runs, newDownstreamRun), Warnings: orEmpty(p.Warnings), Notes: NewBackfillPlan(name, p.Backfill).Notes,
-		LeftOut: List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
+		LeftOut: List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }), PlanDigest: p.Digest(),
 	}
 	for i, r := range p.Runs {
 		if i == 0 || r.Schedule != p.Runs[i-1].Schedule {

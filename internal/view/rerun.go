@@ -1,7 +1,7 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,11 +36,11 @@ type RerunJob struct {
 }
 
 // NewRerun converts the result of a rerun.
-func NewRerun(r store.Rerun) Rerun {
+func NewRerun(r rerun.Result) Rerun {
 	return Rerun{
 		Tree: r.Tree, Source: r.Source, From: r.From, DryRun: r.Tree == 0, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
-		Jobs: List(r.Jobs, func(j store.RerunJob) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
-		Skipped:       List(r.Skipped, func(j store.RerunJob) RerunJob { return RerunJob(j) }),
+		Jobs: List(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
+		Skipped:       List(r.Skipped, func(j rerun.Job) RerunJob { return RerunJob(j) }),
 		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period, Outdates: r.Outdates,
 	}
 }

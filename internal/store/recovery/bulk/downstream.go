@@ -24,37 +24,31 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DownstreamSpec describes a bulk rerun that also repeats what was built on its selection. That is one of Tree, Where and Schedule.
-type DownstreamSpec struct {
-	RerunSpec // without a canary, whose trees could wait for later ones
+// ErrPlanChanged means that a repair would no longer do what its caller has confirmed.
+var ErrPlanChanged = errors.New("the plan has changed, so nothing was started; review it, and confirm again")
 
-	Tree, From tree.ID
-	Schedule   string
-	Backfill   schedule.BackfillOptions // only its selection
-}
-
-// Check reports what is wrong with the operation, or nil.
-func (s DownstreamSpec) Check() error {
+// CheckDownstream is Check for a bulk rerun that also repeats what was built on its selection.
+func (p RerunSpec) CheckDownstream() error {
 	var err error
-	selections := pgdb.Without([]bool{s.Tree != 0, s.Where != nil, s.Schedule != ""}, func(given bool) bool { return !given })
+	selections := pgdb.Without([]bool{p.Tree != 0, p.Where != nil, p.Schedule != ""}, func(given bool) bool { return !given })
 	switch {
 	case len(selections) != 1:
 		err = errors.New("select either a tree, or jobs by conditions, or periods of a schedule")
-	case s.Schedule == "" && s.Backfill != (schedule.BackfillOptions{}):
+	case p.Schedule == "" && p.Backfill != (schedule.BackfillOptions{}):
 		err = errors.New("the options of a backfill need a schedule")
-	case s.Schedule != "" && (s.From != 0 || s.FromKey != ""):
+	case p.Schedule != "" && (p.From != 0 || p.FromKey != ""):
 		err = errors.New("a backfill runs whole periods; to start from a step, rerun their trees")
-	case s.Where != nil && s.From != 0:
+	case p.Where != nil && p.From != 0:
 		err = errors.New("the job to start from must be named by its key, because an ID belongs to only one tree")
-	case s.Where != nil:
-		return s.RerunSpec.Check()
+	case p.Where != nil:
+		return p.Check()
 	default:
-		err = skipstep.CheckKeys(s.Skip)
+		err = skipstep.CheckKeys(p.Skip)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", jobsql.ErrBadFilter, err)
 	}
-	return cmp.Or(checkPace(s.Pace), jobsql.CheckSearchTerm("key", s.FromKey))
+	return cmp.Or(checkPace(p.Pace), jobsql.CheckSearchTerm("key", p.FromKey))
 }
 
 // DownstreamPlan is what such an operation would do.
@@ -64,16 +58,10 @@ type DownstreamPlan struct {
 	Part     Part              // for [StartParts]
 }
 
-func (r *RerunBulk) downstreamOptions() downstream.Options {
-	return downstream.Options{
-		FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, RepeatOnceOnly: r.RepeatOnceOnly, Queues: r.Queues,
-	}
-}
-
 // PlanDownstream plans the operation on the node that has the schedules. It takes no locks. Errors: [jobsql.ErrBadFilter]; for one
-// tree, [jobsql.ErrNotFound] and [rerun.ErrRefused]; and those of a backfill.
-func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*DownstreamPlan, error) {
-	if err := spec.Check(); err != nil {
+// tree, [jobsql.ErrNotFound] and [rerun.ErrRefused]; [ErrPlanChanged]; and those of a backfill.
+func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*DownstreamPlan, error) {
+	if err := spec.CheckDownstream(); err != nil {
 		return nil, err
 	}
 	home, err := cluster.Home(ctx, all)
@@ -81,11 +69,9 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*Do
 		return nil, err
 	}
 	db := home.DB
-	p := &RerunPlan{Spec: spec.RerunSpec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
+	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
 	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}}
-	request := downstream.Request{
-		Options: p.parameters().downstreamOptions(), From: spec.From, FromKey: spec.FromKey, Again: spec.Again, Schedule: spec.Schedule, Skip: spec.Skip,
-	}
+	request := downstream.Request{Options: spec.Options, Queues: spec.Queues, Schedule: spec.Schedule}
 	var selection schedule.Selection
 	switch {
 	case spec.Tree != 0:
@@ -106,6 +92,9 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*Do
 	}
 	if out.Plan, err = downstream.NewPlan(ctx, db, request); err != nil {
 		return nil, db.ExplainMissing(err)
+	}
+	if spec.PlanDigest != "" && spec.PlanDigest != out.Digest() {
+		return nil, ErrPlanChanged
 	}
 	out.Backfill = selection.Plan(out.PeriodsOf(spec.Schedule))
 	if out.Backfill.Warning != "" {
@@ -203,7 +192,7 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 	if err := cmp.Or(err, decodeJSON(stored, &run)); err != nil {
 		return err
 	}
-	operation := downstream.Operation{Options: b.Rerun.downstreamOptions(), ID: int64(b.ID), StartedAt: b.StartedAt, By: b.By}
+	operation := downstream.Operation{Options: b.Rerun.options(), Queues: b.Rerun.Queues, ID: int64(b.ID), StartedAt: b.StartedAt, By: b.By}
 	var result rerun.Result
 	err = pgdb.WithSavepoint(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		result, err = operation.Repeat(ctx, db, tx, run)

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,24 +26,22 @@ const KindRerun Kind = "rerun"
 
 // RerunSpec describes a bulk rerun. Package store documents the fields.
 type RerunSpec struct {
+	rerun.Options
+
 	Where         []string
 	Queues        []string
 	CreatedBefore time.Time
 
-	FromKey        string
-	FansOut        map[string]bool
-	AllowUndone    bool
-	UndoReused     bool
-	Again          bool
-	RepeatOnceOnly bool
-
 	Pace       float64
-	Canary     *Canary
+	Canary     *Canary // not for [PlanDownstream], whose first trees could wait for later ones
 	MaxMatched *int64
 	Owner      string
 
-	Skip    []string
-	Replace bool
+	// These are for [PlanDownstream], which takes one of Tree, Where and Schedule.
+	Tree       tree.ID
+	Schedule   string
+	Backfill   schedule.BackfillOptions // only its selection
+	PlanDigest string
 }
 
 // Check reports what is wrong with the operation, or nil.
@@ -78,14 +77,11 @@ type RerunBulk struct {
 	Outcomes RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
 }
 
-// rules returns how the operation reruns a tree. id is zero for a dry run.
-func (r *RerunBulk) rules(id ID, newestRun tree.ID) rerun.Selected {
-	return rerun.Selected{
-		Options: rerun.Options{
-			FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, DryRun: id == 0,
-			Skip: r.Skip, Replace: r.Replace,
-		},
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, NewestRun: newestRun, Bulk: int64(id),
+// options returns how the operation reruns each tree.
+func (r *RerunBulk) options() rerun.Options {
+	return rerun.Options{
+		FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace,
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly,
 	}
 }
 

@@ -60,6 +60,13 @@ func (p *RerunPlan) parameters() *RerunBulk {
 	}
 }
 
+// rules returns how the plan makes the dry run of a tree.
+func (p *RerunPlan) rules() rerun.Selected {
+	o := p.parameters().options()
+	o.DryRun = true
+	return rerun.Selected{Options: o, NewestRun: p.newestRun}
+}
+
 // AddLeftOut adds the refusals and the unevaluated jobs of another node's plan.
 func (p *RerunPlan) AddLeftOut(other *RerunPlan) {
 	p.Unevaluated, p.Refused, p.Refusals = p.Unevaluated+other.Unevaluated, p.Refused+other.Refused, append(p.Refusals, other.Refusals...)
@@ -174,7 +181,7 @@ func (p *RerunPlan) compareRuns(ctx context.Context, db *pgdb.DB) (err error) {
 	if p.newestRun, err = rerun.NewestRun(ctx, db, db.Autocommit()); err != nil {
 		return err
 	}
-	rules := p.parameters().rules(0, p.newestRun)
+	rules := p.rules()
 	for roots := range slices.Chunk(p.Selected, entriesPerList) {
 		var candidates []rerun.Candidate
 		err := db.Transact(ctx, pgdb.TxOptions{Snapshot: true}, func(tx pgx.Tx) (err error) {
@@ -246,7 +253,7 @@ func (p *RerunPlan) refuse(root tree.ID, err error) bool {
 
 // checkTrees makes a dry run of the oldest trees, and removes those that it refuses.
 func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
-	rules, checked := p.parameters().rules(0, p.newestRun), min(len(p.Trees), maxCheckedTrees)
+	rules, checked := p.rules(), min(len(p.Trees), maxCheckedTrees)
 	var accepted []tree.ID
 	steps := map[tree.ID][]string{}
 	var warnings rerun.WarningSummary

@@ -2,7 +2,8 @@
 // Package bulk runs its plans.
 //
 //   - read.go: runs, steps and needs, from the record
-//   - run.go: which steps of one run are repeated, and whether that is allowed
+//   - run.go: one run, as the planner of package rerun sees it
+//   - refusals.go: the runs that are left out
 //   - sources.go: the steps that the operator has selected
 //   - plan.go: the search through needs
 //   - new_needs.go: the steps that ran before they had their needs
@@ -12,46 +13,30 @@
 package downstream
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Why says why a step runs. Package store documents the values.
-type Why string
-
-// The reasons for which a step runs.
-const (
-	Selected   Why = "selected"
-	Outdated   Why = "outdated"
-	Needs      Why = "needs"
-	After      Why = "after"
-	Input      Why = "input"
-	Unfinished Why = "unfinished"
-)
-
-// Options apply to every run of an operation.
-type Options struct {
-	FansOut                                 map[string]bool // as in a bulk rerun
-	AllowUndone, UndoReused, RepeatOnceOnly bool            // likewise
-	Queues                                  []string        // a run with a job in any other queue is treated as absent; nil: all
-}
-
 // Request says where a plan starts.
 type Request struct {
-	Options
+	rerun.Options // Skip has PIPELINE:STEP, or steps of the selected runs
+
+	Queues []string // a run with a job in any other queue is treated as absent; nil: all
 
 	Trees    []tree.ID // to rerun
 	Examined []tree.ID // of these and of what was built on them, only the outdated steps are repeated
-	From     tree.ID   // the job to start from; 0: none
-	FromKey  string    // the same by its key
-	Again    bool      // repeat the work of a tree even if a later run of its period has done so
 
 	Schedule string                    // of a backfill
 	Periods  []schedule.BackfillPeriod // that it selects
-
-	Skip []string // PIPELINE:STEP, or a step of the selected runs
 }
 
 // Plan lists the runs that get a new tree.
@@ -67,6 +52,17 @@ func (p *Plan) Steps() (n int64) {
 		n += int64(len(r.Steps))
 	}
 	return n
+}
+
+// Digest identifies what the plan does: the runs that it replaces, and the steps that run or are skipped in each. Warnings and the
+// numbers of live jobs are no part of it, because they change while the operator reads the plan.
+func (p *Plan) Digest() string {
+	lines := pgdb.Column(p.Runs, func(r Run) string {
+		names := pgdb.Column(r.Steps, func(s Step) string { return s.Name })
+		return fmt.Sprintf("%q %q %d %d %d %q %q", r.Schedule, r.Name, r.Period.Position, r.Tree, r.From, names, r.Skipped)
+	})
+	slices.Sort(lines)
+	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(strings.Join(lines, "\n"))))
 }
 
 // PeriodsOf returns the periods of a schedule that get a new tree.
@@ -113,8 +109,8 @@ type Run struct {
 
 // Step is a step that runs. A run without steps has one with an empty name.
 type Step struct {
-	Name string `json:"name"`
-	Why  Why    `json:"why"`
+	Name string    `json:"name"`
+	Why  rerun.Why `json:"why"`
 }
 
 // LeftOut is a run with steps that should be repeated, but cannot be.

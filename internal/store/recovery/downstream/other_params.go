@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -20,7 +19,7 @@ const (
 		FROM {s}.period_runs WHERE kind IS NULL AND root_id = (SELECT ` + period.LatestRerun + ` FROM (SELECT $1::bigint AS root_id) r)`
 
 	// otherUsersSQL lists the edges of the released steps of such runs. It uses period_runs_period, need_steps_run and the primary keys.
-	otherUsersSQL = `SELECT e.upstream, e.starts_at, e.position, e.kind, e.step, r.root_id, s.name, ` + needs.Outdated + `
+	otherUsersSQL = `SELECT e.upstream, e.starts_at, e.position, e.kind, e.step, r.root_id, s.name, ` + outdatedEdge + `
 		FROM {s}.schedules c CROSS JOIN LATERAL (SELECT root_id FROM {s}.period_runs r
 			WHERE schedule = c.name AND starts_at IS NULL AND has_needs AND ` + period.CurrentWithoutPeriod + ` OFFSET 0) r
 		CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE root_id = r.root_id AND released_at IS NOT NULL OFFSET 0) s
@@ -93,7 +92,7 @@ func (p *planner) readOtherUsers(ctx context.Context) error {
 // eachOtherUser is the part of eachUser for the runs without periods.
 func (p *planner) eachOtherUser(ctx context.Context, steps []*step, visit func(needed, s *step, u user)) error {
 	for _, needed := range steps {
-		for _, u := range slices.Concat(p.otherUsers[work{needed.run.key, needed.name}], p.otherUsers[work{needed.run.key, ""}]) {
+		for _, u := range slices.Concat(p.otherUsers[work{needed.run.key, needed.Name}], p.otherUsers[work{needed.run.key, ""}]) {
 			r, err := p.runOf(ctx, key{}, u.root)
 			if err != nil {
 				return err

@@ -39,7 +39,10 @@ type planner struct {
 // NewPlan finds the steps to repeat, in one snapshot and without locks. Errors: [jobsql.ErrBadFilter] for a step that cannot be skipped.
 func NewPlan(ctx context.Context, db *pgdb.DB, request Request) (plan *Plan, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) error {
-		p := &planner{reader: newReader(db, pgdb.PgxTx(tx), request.Options), request: request, refused: map[*run]bool{}, warnings: map[string][]string{}}
+		p := &planner{
+			reader: newReader(db, pgdb.PgxTx(tx), request.Options, request.Queues), request: request,
+			refused: map[*run]bool{}, warnings: map[string][]string{},
+		}
 		err := p.plan(ctx)
 		plan = new(p.Plan)
 		return err
@@ -100,7 +103,7 @@ func (p *planner) eachUser(ctx context.Context, steps []*step, visit func(needed
 		return err
 	}
 	usersOf := func(s *step) []user {
-		return slices.Concat(s.run.users[s.name], s.run.users[""], p.olderUsers[work{s.run.key, s.name}], p.olderUsers[work{s.run.key, ""}])
+		return slices.Concat(s.run.users[s.Name], s.run.users[""], p.olderUsers[work{s.run.key, s.Name}], p.olderUsers[work{s.run.key, ""}])
 	}
 	var keys []key
 	for _, s := range steps {
@@ -127,7 +130,7 @@ func (p *planner) findOutdated(ctx context.Context) error {
 	var next []*step
 	var reach func(s *step, outdated bool)
 	reach = func(s *step, outdated bool) {
-		if outdated && slices.Contains(s.run.marked, s.name) {
+		if outdated && slices.Contains(s.run.marked, s.Name) {
 			p.warn(s.run, fmt.Sprintf("outdated steps are left to bulk operation %d, which has yet to repeat them", s.run.markedBy))
 		} else if outdated {
 			p.outdated = append(p.outdated, s)
@@ -161,35 +164,46 @@ func (p *planner) search(ctx context.Context) error {
 	}
 	p.reached = nil
 	isReached := map[*run]bool{}
-	var next []*step
-	start := func(s *step, why Why) {
-		if p.refused[s.run] || (s.run.scope != someSteps && s.run.fromDefinition && s.isRemoved()) {
+	var undecided []*run // those that have gained starts
+	isUndecided := map[*run]bool{}
+	start := func(s *step, why rerun.Why) {
+		r := s.run
+		isGone := r.scope != someSteps && r.fromDefinition && s.isRemoved()
+		if p.refused[r] || isGone {
 			return
 		}
-		if !isReached[s.run] {
-			isReached[s.run] = true
-			p.reached = append(p.reached, s.run)
-			p.applySkips(s.run)
+		if !isReached[r] {
+			isReached[r] = true
+			p.reached = append(p.reached, r)
+			p.applySkips(r)
 		}
-		if why != Outdated || !s.isSkipped() || !s.wasSkipped() { // otherwise the same request has already repeated the steps after it
-			s.start(why, func(s *step) { next = append(next, s) })
+		if why == rerun.WhyOutdated && s.isSkipped() && s.wasSkipped() {
+			return // the same request has already repeated the steps after it
+		}
+		if s.start(why) && !isUndecided[r] {
+			isUndecided[r] = true
+			undecided = append(undecided, r)
 		}
 	}
 	for _, s := range p.selected {
-		start(s, Selected)
+		start(s, rerun.WhySelected)
 	}
 	for _, s := range p.outdated {
-		start(s, Outdated)
+		start(s, rerun.WhyOutdated)
 	}
-	for len(next) > 0 {
-		level := next
-		next = nil
+	for len(undecided) > 0 {
+		var level []*step
+		for _, r := range undecided {
+			level = append(level, r.decide()...)
+		}
+		undecided = nil
+		clear(isUndecided)
 		err := p.eachUser(ctx, level, func(needed, s *step, u user) {
-			if u.released && s.started {
-				start(s, Needs)
+			if u.released && s.hasStarted() {
+				start(s, rerun.WhyNeeds)
 			}
 			s.run.upstreams = pgdb.Union(s.run.upstreams, []string{needed.run.schedule})
-			if s.why == Selected && s.run.from != 0 { // all of the step was built on the old data
+			if s.Why == rerun.WhySelected && s.run.from != 0 { // all of the step was built on the old data
 				s.run.from = 0
 			}
 		})
@@ -253,14 +267,14 @@ func (p *planner) describe(results map[*run]rerun.Result) {
 		summary.Add(results[r])
 		planned := Run{
 			Schedule: r.schedule, Period: r.period(), Name: r.name(), Tree: r.root, Scope: r.scope, From: r.from, Earlier: r.earlier,
-			Skipped: r.names(func(s *step) bool { return s.why != "" && s.isSkipped() }), Upstreams: r.upstreams,
-			Starts: r.names(func(s *step) bool { return s.isStart }), FromDefinition: r.fromDefinition,
+			Skipped: r.names(func(s *step) bool { return s.Skipped }), Upstreams: r.upstreams,
+			Starts: r.names(func(s *step) bool { return s.Start != "" && s.Why != "" }), FromDefinition: r.fromDefinition,
 			CancelledJobs: results[r].CancelledJobs, CancelledDeadLetters: results[r].CancelledDeadLetters,
 			Stopped: r.givenUp || r.state == period.Cancelled,
 		}
 		for _, s := range r.steps {
-			if s.runs() {
-				planned.Steps = append(planned.Steps, Step{s.name, s.why})
+			if s.Runs() {
+				planned.Steps = append(planned.Steps, Step{s.Name, s.Why})
 			}
 		}
 		p.Runs = append(p.Runs, planned)
@@ -277,13 +291,16 @@ func (r *run) period() period.Period {
 
 func (p *planner) warnOfRun(r *run) {
 	for _, s := range r.steps {
+		isOpen := s.Job != 0 && !s.IsDone() && s.state != period.Dismissed
 		switch {
-		case s.why == "":
-		case s.isSkipped() && r.repeats && s.job != 0 && !s.isDone() && s.state != period.Dismissed:
-			p.warn(r, "work stays undone, because the skipped step "+r.schedule+":"+s.name+" has not completed")
+		case s.Why == "" && s.Start != "" && !r.repeats: // otherwise the dry run says so
+			p.warn(r, "steps that an operator completed keep their results; to run one, rerun from it")
+		case s.Why == "":
+		case s.Skipped && r.repeats && isOpen:
+			p.warn(r, "work stays undone, because the skipped step "+r.schedule+":"+s.Name+" has not completed")
 		case s.isSkipped():
-			p.warn(r, "the skipped step "+r.schedule+":"+s.name+" is not brought up to date, nor is a step that only needs it")
-		case s.why == Input:
+			p.warn(r, "the skipped step "+r.schedule+":"+s.Name+" is not brought up to date, nor is a step that only needs it")
+		case s.Why == rerun.WhyInput:
 			p.warn(r, "further steps run because repeated steps read their results, which are not stored; skip one to go without its result")
 		case s.waived:
 			p.warn(r, "steps wait again for needs that were waived")

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
@@ -53,7 +54,8 @@ func (d *definition) has(name string) bool {
 
 // reader reads many runs with each statement, and each run once. It takes no locks.
 type reader struct {
-	Options
+	rerun.Options
+	queues      []string
 	db          *pgdb.DB
 	tx          pgdb.Tx
 	runs        map[key]*run
@@ -63,9 +65,9 @@ type reader struct {
 	olderSince map[string]time.Time // from which period of a schedule those are known
 }
 
-func newReader(db *pgdb.DB, tx pgdb.Tx, o Options) *reader {
+func newReader(db *pgdb.DB, tx pgdb.Tx, o rerun.Options, queues []string) *reader {
 	return &reader{
-		Options: o, db: db, tx: tx, runs: map[key]*run{}, definitions: map[string]*definition{},
+		Options: o, queues: queues, db: db, tx: tx, runs: map[key]*run{}, definitions: map[string]*definition{},
 		olderUsers: map[work][]user{}, olderSince: map[string]time.Time{},
 	}
 }
@@ -89,7 +91,7 @@ func (r *reader) readDefinitions(ctx context.Context, names []string) error {
 	if unknown == nil {
 		return nil
 	}
-	return r.each(ctx, definitionsSQL, []any{unknown, r.Queues}, func(row pgdb.RowScanner) error {
+	return r.each(ctx, definitionsSQL, []any{unknown, r.queues}, func(row pgdb.RowScanner) error {
 		d := &definition{}
 		var name, zone string
 		var document []byte
@@ -173,11 +175,15 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 	return nil
 }
 
-// stepsSQL reads the recorded steps of the trees $1. It uses the primary keys.
-const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result IS NOT FALSE AND p.state = 'completed',
-		p.has_result IS TRUE, d.outdated IS TRUE, d.waived IS TRUE, p.started_at, coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
+// outdatedEdge is true if the work that edge e of step s names has run again since the step used it.
+const outdatedEdge = needs.Outdated
+
+// stepsSQL reads the recorded steps of the trees $1. It uses the primary keys. A repair starts only from the steps that are directly
+// outdated, and reaches those that inherit from them. Repeated alone, such a step would read the same old input again.
+const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result,
+		d.outdated IS TRUE, d.waived IS TRUE, p.started_at, coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
-	CROSS JOIN LATERAL (SELECT bool_or(` + needs.Outdated + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
+	CROSS JOIN LATERAL (SELECT bool_or(` + outdatedEdge + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
 		FROM {s}.need_steps s CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e WHERE s.job_id = p.job_id) d
 	ORDER BY u.n, p.job_id`
 
@@ -187,29 +193,37 @@ var jobsSQL = sync.OnceValue(func() string {
 		text := `SELECT id, kind, child_key, queue, meta, steps, effect, round, ` + facts + ` FROM {s}.` + table
 		return text + ` WHERE id = u.root UNION ALL ` + text + ` WHERE root_id = u.root AND parent_id = u.root AND parent_round IS NULL`
 	}
-	return `SELECT u.n, id, coalesce(child_key, kind), kind, queue, state, started, has_result, ` + jobsql.DeclaredAfter + `, ` + jobsql.Conditions + `,
-		(steps IS NOT NULL OR effect IS NOT NULL OR round > 1 OR kind = '` + tree.SignalKind + `' OR ` + jobsql.HasUndoJob + `) IS TRUE
+	return `SELECT u.n, id, coalesce(child_key, kind), kind, queue, state, unstarted, has_result, ` + jobsql.DeclaredAfter + `, ` + jobsql.Conditions + `,
+		` + jobsql.IsOptional + `, round, (` + jobsql.HasUndoJob + `) IS TRUE, id = u.root AND ` + jobsql.RequiresChildren("meta") + `,
+		steps IS NOT NULL OR effect IS NOT NULL OR round > 1
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (
-		` + from("jobs", `'pending' AS state, state = 'running' OR (round > 0 AND (`+jobsql.BlockedBeforeStart+`) IS NOT TRUE) AS started,
+		` + from("jobs", `'pending' AS state, state <> 'running' AND (round = 0 OR (`+jobsql.BlockedBeforeStart+`) IS TRUE) AS unstarted,
 			false AS has_result`) + `
-		UNION ALL ` + from("dead_jobs", `'dead', true, false`) + `
-		UNION ALL ` + from("history", `state, true, result IS NOT NULL`) + ` OFFSET 0) j ORDER BY u.n, id`
+		UNION ALL ` + from("dead_jobs", `'dead', `+jobsql.Blocked+` IS TRUE, false`) + `
+		UNION ALL ` + from("history", `state, `+jobsql.Blocked+` IS TRUE, result IS NOT NULL`) + ` OFFSET 0) j ORDER BY u.n, id`
 })
 
 func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 	args := []any{pgdb.Column(runs, func(run *run) int64 { return int64(run.root) })}
 	byID := map[tree.ID]*step{}
+	unknownResult := map[tree.ID]bool{} // older records do not say whether a step had one
 	var n int
 	err := r.each(ctx, stepsSQL, args, func(row pgdb.RowScanner) error {
-		s := &step{started: true}
+		s := &step{}
+		s.Presence = rerun.Expired // unless its job is found
+		var hadResult *bool
 		var declared string
-		err := row.Scan(&n, &s.job, &s.name, &s.state, &s.byOperator, &s.reused, &s.hasChildren, &s.lost, &s.hadResult, &s.outdated, &s.waived,
+		err := row.Scan(&n, &s.Job, &s.Name, &s.state, &s.ByOperator, &s.reused, &s.HasChildren, &hadResult, &s.outdated, &s.waived,
 			&s.startedAt, &declared)
 		if err != nil {
 			return err
 		}
-		s.lacksNeed = runs[n-1].definition.hasNewNeed(s.name, declared)
-		byID[s.job] = s
+		unknownResult[s.Job] = hadResult == nil
+		if s.state == period.Completed && (hadResult == nil || *hadResult) {
+			s.Output = rerun.OutputLost
+		}
+		s.lacksNeed = runs[n-1].definition.hasNewNeed(s.Name, declared)
+		byID[s.Job] = s
 		runs[n-1].steps = append(runs[n-1].steps, s)
 		return nil
 	})
@@ -218,29 +232,37 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 	}
 	return r.each(ctx, jobsSQL(), args, func(row pgdb.RowScanner) error {
 		var j step
-		var kind, queue string
-		var special bool
-		if err := row.Scan(&n, &j.job, &j.name, &kind, &queue, &j.state, &j.started, &j.keepsResult, &j.after, &j.conditions, &special); err != nil {
+		var own rootJob
+		var queue string
+		var hasResult, special bool
+		err := row.Scan(&n, &j.Job, &j.Name, &own.kind, &queue, &j.state, &j.Unstarted, &hasResult, &j.After, &j.Conditions,
+			&j.Optional, &own.round, &own.hasUndo, &own.requiresChildren, &special)
+		if err != nil {
 			return err
 		}
 		run := runs[n-1]
-		run.special = run.special || special
-		run.hidden = run.hidden || (r.Queues != nil && !slices.Contains(r.Queues, queue))
-		if j.job == run.root {
-			run.rootKind = kind
+		run.special = cmp.Or(run.special, special, own.hasUndo, own.kind == tree.SignalKind)
+		run.hidden = run.hidden || (r.queues != nil && !slices.Contains(r.queues, queue))
+		if j.Job == run.root {
+			run.rootJob = own
 			return nil
 		}
-		s := byID[j.job]
+		s := byID[j.Job]
 		if s == nil { // the record has only the first steps of a large run
 			s = &j
 			run.steps = append(run.steps, s)
 		}
-		s.stored = true
-		s.started = j.started || s.outdated
-		s.keepsResult = j.keepsResult
-		s.lost = s.hadResult && !j.keepsResult
-		s.after = j.after
-		s.conditions = j.conditions
+		if hasResult {
+			s.Output = rerun.OutputStored
+		} else if unknownResult[s.Job] {
+			s.Output = rerun.NoOutput
+		}
+		s.Presence = rerun.Stored
+		s.Unstarted = j.Unstarted
+		s.Optional = j.Optional
+		s.Essential = own.kind == tree.SignalKind
+		s.After = j.After
+		s.Conditions = j.Conditions
 		return nil
 	})
 }
@@ -253,7 +275,7 @@ type user struct {
 }
 
 // usersSQL lists the steps that need the periods u. It uses need_edges_upstream and the primary keys.
-const usersSQL = `SELECT u.n, e.step, r.schedule, r.starts_at, r.position, r.kind, s.name, s.released_at IS NOT NULL, (` + needs.Outdated + `) IS TRUE
+const usersSQL = `SELECT u.n, e.step, r.schedule, r.starts_at, r.position, r.kind, s.name, s.released_at IS NOT NULL, (` + outdatedEdge + `) IS TRUE
 	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges
 		WHERE (upstream, starts_at, position, kind) = (u.schedule, u.starts_at, u.position, u.kind) OFFSET 0) e
 	CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = e.job_id OFFSET 0) s

@@ -15,7 +15,8 @@ import (
 
 // Operation is a bulk operation that carries out a plan.
 type Operation struct {
-	Options
+	rerun.Options
+	Queues    []string // as in a request
 	ID        int64
 	StartedAt time.Time
 	By        jobsql.By
@@ -36,7 +37,7 @@ func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) err
 	var names []string
 	for _, r := range p.Runs {
 		for _, s := range r.Steps {
-			if s.Why != Unfinished && r.Period.Kind != "" { // nothing needs a run without a period
+			if s.Why != rerun.WhyUnfinished && r.Period.Kind != "" { // nothing needs a run without a period
 				keys = append(keys, key{r.Schedule, r.Period.Key})
 				names = append(names, s.Name)
 			}
@@ -57,7 +58,7 @@ func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned 
 		return out, err
 	}
 	k := key{planned.Schedule, planned.Period.Key}
-	reader := newReader(db, tx, o.Options)
+	reader := newReader(db, tx, o.Options, o.Queues)
 	r, err := reader.readRun(ctx, k, planned.Tree)
 	if err != nil {
 		return out, err
@@ -70,9 +71,9 @@ func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned 
 		return out, rerun.Refuse(deadletter.RefusedRerun, "tree %d has repeated these steps meanwhile", r.root)
 	}
 	for _, s := range r.steps {
-		isPlanned := slices.ContainsFunc(planned.Steps, func(p Step) bool { return p.Name == s.name })
-		if s.runs() && !isPlanned && s.state != period.Pending {
-			return out, rerun.Refuse(deadletter.RefusedNotRepeatable, "the step %q would run too, which the plan did not show; make a new plan", s.name)
+		isPlanned := slices.ContainsFunc(planned.Steps, func(p Step) bool { return p.Name == s.Name })
+		if s.Runs() && !isPlanned && s.state != period.Pending {
+			return out, rerun.Refuse(deadletter.RefusedNotRepeatable, "the step %q would run too, which the plan did not show; make a new plan", s.Name)
 		}
 	}
 	if err := r.check(o.Options); err != nil {
@@ -97,52 +98,43 @@ func (o Operation) follow(r *run, planned Run) {
 	} else if planned.Tree == 0 || planned.Scope == restOfRun { // another run has made the period up
 		return
 	}
-	starts := r.named(planned.Starts...)
-	if r.scope == wholeTree || r.scope == newRun {
-		starts = r.allSteps()
-	}
-	for _, s := range starts {
-		if !isSameTree && s.ranSince(o.StartedAt) {
-			continue // another operation has repeated it, perhaps in a tree before this one
-		}
-		// In a tree that began after the operation, the marks have kept each step from running on the old data.
-		if isSameTree || s.reused || (s.wasSkipped() && !s.isSkipped()) || (s.started && r.startedAt.Before(o.StartedAt)) {
-			s.start(Selected, func(*step) {})
+	for _, s := range r.named(planned.Starts...) {
+		if isSameTree || s.predates(o.StartedAt) {
+			s.start(rerun.WhySelected)
 		}
 	}
+	r.decide()
 }
 
-// ranSince reports whether the step's work began after a moment, and is up to date.
-func (s *step) ranSince(t time.Time) bool {
-	return s.state == period.Completed && !s.outdated && !s.lacksNeed && s.startedAt != nil && s.startedAt.After(t)
+// predates reports whether a step still has the work that an operation set out to repeat, although its period has got another tree.
+func (s *step) predates(operation time.Time) bool {
+	isUpToDate := s.state == period.Completed && !s.outdated && !s.lacksNeed
+	switch {
+	case isUpToDate && s.startedAt != nil && s.startedAt.After(operation):
+		return false // another operation has repeated it, perhaps in a tree before this one
+	case s.reused, s.wasSkipped() && !s.isSkipped():
+		return true
+	}
+	// In a tree that began after the operation, the marks have kept each step from running on the old data.
+	return s.hasStarted() && s.run.startedAt.Before(operation)
 }
 
 // insert inserts the new tree of a run whose steps are decided. If bulk is zero, it only checks.
 func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By) (rerun.Result, error) {
 	repair := rerun.Repair{
-		Options: rerun.Options{
-			From: run.from, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, DryRun: bulk == 0, Skip: run.skipped(),
-		},
-		Old: run.root, Bulk: bulk, RepeatOnceOnly: r.RepeatOnceOnly, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
-		Planned: run.names(func(s *step) bool { return s.why != "" }),
-		Steps: run.names(func(s *step) bool {
-			isContinued := s.why == Unfinished || (run.scope == restOfRun && !s.isDone() && !s.outdated)
-			return s.why != "" && !isContinued && (s.why != Input || !s.isSkipped())
-		}),
+		Options: r.Options, Old: run.root, Bulk: bulk, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
+		Steps: pgdb.Column(run.steps, func(s *step) rerun.PlannedStep { return s.PlannedStep }),
 	}
+	repair.From = run.from
+	repair.FromKey = ""
+	repair.Skip = run.skipped()
+	repair.DryRun = bulk == 0
 	if run.scope == restOfRun {
 		repair.Deadlines = run.definition.document
 	}
 	if !run.fromDefinition {
 		return repair.Copy(ctx, r.db, r.tx, by)
 	}
-	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootKind != "", Earlier: run.earlier}
-	for _, s := range run.steps {
-		if s.why == "" && s.job != 0 && !s.isRemoved() && !s.isAbandoned() {
-			shape.Reused = append(shape.Reused, rerun.RecordedStep{
-				Job: s.job, Name: s.name, Skipped: s.state == period.Skipped, ByOperator: s.byOperator, HasResult: s.keepsResult,
-			})
-		}
-	}
+	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootJob.kind != "", Earlier: run.earlier}
 	return repair.Rebuild(ctx, r.db, r.tx, shape, by)
 }

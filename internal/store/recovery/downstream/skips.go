@@ -21,7 +21,7 @@ func (p *planner) skips(item, schedule, step string) bool {
 
 func (p *planner) applySkips(r *run) {
 	for _, item := range p.request.Skip {
-		r.skip = pgdb.Union(r.skip, r.names(func(s *step) bool { return s.name != "" && p.skips(item, r.schedule, s.name) }))
+		r.skip = pgdb.Union(r.skip, r.names(func(s *step) bool { return s.Name != "" && p.skips(item, r.schedule, s.Name) }))
 	}
 }
 
@@ -32,10 +32,10 @@ func (r *run) checkFailedSkips() error {
 		return nil
 	}
 	for _, s := range r.steps {
-		if s.why != "" && s.isSkipped() && s.state.Failed() && !s.isRemoved() {
+		if s.Skipped && s.state.Failed() && !s.isRemoved() {
 			return rerun.Refuse(deadletter.RefusedNotRepeatable, "the step to skip, %q, has failed in this run, so its work would be lost; "+
 				"to finish the run after this operation: coppice schedule backfill %s --period %s --downstream",
-				s.name, shell.Quote(r.schedule), shell.Quote(r.name()))
+				s.Name, shell.Quote(r.schedule), shell.Quote(r.name()))
 		}
 	}
 	return nil
@@ -45,12 +45,12 @@ func (r *run) checkFailedSkips() error {
 func (p *planner) checkSkips(ctx context.Context) error {
 	for _, s := range p.selected {
 		if s.isSkipped() && s.run.scope == someSteps {
-			return fmt.Errorf("%w: cannot skip %q: the rerun starts from that step; start from a later one", jobsql.ErrBadFilter, s.name)
+			return fmt.Errorf("%w: cannot skip %q: the rerun starts from that step; start from a later one", jobsql.ErrBadFilter, s.Name)
 		}
 	}
 	for _, item := range p.request.Skip {
 		isReached := slices.ContainsFunc(p.reached, func(r *run) bool {
-			return slices.ContainsFunc(r.steps, func(s *step) bool { return s.why != "" && s.isSkipped() && p.skips(item, r.schedule, s.name) })
+			return slices.ContainsFunc(r.steps, func(s *step) bool { return s.Skipped && p.skips(item, r.schedule, s.Name) })
 		})
 		if isReached || len(p.sources) == 0 {
 			continue

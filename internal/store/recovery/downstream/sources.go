@@ -32,7 +32,7 @@ func (p *planner) selectPeriods(ctx context.Context) error {
 		switch {
 		case b.Continues:
 			r.scope = restOfRun
-			p.selected = append(p.selected, pgdb.Without(r.steps, (*step).isDone)...)
+			p.selected = append(p.selected, pgdb.Without(r.steps, (*step).IsDone)...)
 			p.examined = append(p.examined, r.steps...)
 		case b.Runs:
 			r.scope = newRun
@@ -83,7 +83,7 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 		switch {
 		case onlyOutdated:
 			p.examined = append(p.examined, steps...)
-		case root != r.root && !p.request.Again && r.hasRepeated(steps):
+		case !p.request.Again && r.hasRepeated(found[root], steps):
 			p.warn(r, "a later run has already repeated the selected work, so only outdated steps run; the option again repeats it all the same")
 			p.examined = append(p.examined, steps...)
 		default:
@@ -92,7 +92,7 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 			if p.isWhole(root) {
 				r.scope = wholeTree
 			}
-			if slices.ContainsFunc(steps, func(s *step) bool { return s.started || s.job == 0 }) {
+			if slices.ContainsFunc(steps, func(s *step) bool { return s.hasStarted() || s.Job == 0 }) {
 				p.selected = append(p.selected, steps...)
 			} else {
 				p.warn(r, "the selected work has not started yet")
@@ -102,8 +102,18 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 	return nil
 }
 
-func (r *run) hasRepeated(steps []*step) bool {
-	return r.state != period.Cancelled && !slices.ContainsFunc(steps, func(s *step) bool { return s.reused && !s.byOperator })
+// hasRepeated reports whether the period's current run has repeated the steps of the tree that the operator has named, or is doing so.
+func (r *run) hasRepeated(named period.Run, steps []*step) bool {
+	didWork := func(s *step) bool { return s.state == period.Completed && !s.reused }
+	switch {
+	case named.Root == r.root:
+		return false
+	case named.Root > r.root && named.State == period.Cancelled: // the period has gone back to the tree that it had before
+		return false
+	case r.state == period.Cancelled && !slices.ContainsFunc(r.steps, didWork): // as in any bulk rerun
+		return false
+	}
+	return !slices.ContainsFunc(steps, func(s *step) bool { return s.reused && !s.ByOperator })
 }
 
 func (p *planner) isWhole(root tree.ID) bool {
@@ -117,12 +127,12 @@ func (p *planner) findFrom(ctx context.Context, r *run, root tree.ID) (_ []*step
 	if p.isWhole(root) {
 		return r.allSteps(), 0, nil
 	}
-	i := slices.IndexFunc(r.steps, func(s *step) bool { return from != 0 && s.job == from })
+	i := slices.IndexFunc(r.steps, func(s *step) bool { return from != 0 && s.Job == from })
 	switch isNamed := name != "" && r.byName[name] != nil; {
 	case isNamed && i < 0:
 		return r.byName[name], 0, nil
 	case !isNamed && i >= 0:
-		return r.byName[r.steps[i].name], 0, nil
+		return r.byName[r.steps[i].Name], 0, nil
 	case !r.fromDefinition:
 		top, below, err := rerun.FindStep(ctx, p.db, p.tx, root, rerun.Options{From: from, FromKey: name})
 		if refusal, _ := rerun.AsRefusal(root, err); err != nil && refusal.Because != deadletter.RefusedNoSuchJob {
@@ -136,7 +146,7 @@ func (p *planner) findFrom(ctx context.Context, r *run, root tree.ID) (_ []*step
 		}
 	}
 	return nil, 0, rerun.Refuse(deadletter.RefusedNoSuchJob, "the run has no step %q; %s",
-		cmp.Or(tree.Clip(name, 100), from.String()), listSteps(r.names(func(s *step) bool { return s.name != "" })))
+		cmp.Or(tree.Clip(name, 100), from.String()), listSteps(r.names(func(s *step) bool { return s.Name != "" })))
 }
 
 func listSteps(names []string) string {

@@ -3,6 +3,8 @@ package rerun
 import (
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -35,10 +37,8 @@ type successor struct {
 
 func (j *job) runs() bool { return j.next.action >= resume }
 
-// wasTolerated reports whether the job is an optional step that has died, and may have been dismissed since.
-func (j *job) wasTolerated() bool { return j.optional && (j.state == tree.Dead || j.mustNotRun()) }
-
-// decide sets the successor of each job, from the root down.
+// decide sets the successor of each job, from the root down. It settles in which round a parent starts and which children it then has,
+// and leaves the choice among those to [Plan].
 func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 	towards := map[*job]*job{} // for each ancestor of from, its child on the way there
 	for j := from; j.parent != nil; j = j.parent {
@@ -59,7 +59,7 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 		case resume:
 			err = j.resume(towards[j], from)
 		case repeat:
-			err = j.repeat(fansOut)
+			err = j.repeat(towards[j], fansOut, jobs[0].hasUndo)
 		}
 		if err != nil {
 			return err
@@ -67,48 +67,8 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 		if j.mustNotRun() && j.next.action != reuse && !j.skipKeepsDismissal() {
 			return j.needsDismissed()
 		}
-		j.leaveOutDismissed(towards[j])
-		if !jobs[0].hasUndo { // which reverses an operator's work with the rest
-			j.keepOperatorResults(towards[j])
-		}
 	}
 	return nil
-}
-
-// leaveOutDismissed keeps those dismissed children cancelled that neither the job nor a sibling needs. via is as for resume.
-func (j *job) leaveOutDismissed(via *job) {
-	tolerated := j.state == tree.Completed && j.next.action == resume // it has run without them before
-	if (j.requiresChildren && !tolerated) || !slices.ContainsFunc(j.children, func(c *job) bool { return c.mustNotRun() }) {
-		return
-	}
-	needed := map[string]bool{}
-	for _, c := range j.children {
-		for _, key := range c.after {
-			needed[key] = needed[key] || c.runs() && !c.mustNotRun()
-		}
-	}
-	for _, c := range j.children {
-		if c.mustNotRun() && c.runs() && c != via && !needed[c.Key] && !c.producer && c.Kind != tree.SignalKind {
-			c.next = successor{action: reuse}
-		}
-	}
-}
-
-// keepOperatorResults reuses those children of a repeated job that an operator completed. One whose inputs are computed again has to
-// run, because its result would not match them. via is as for resume.
-func (j *job) keepOperatorResults(via *job) {
-	if j.next.action != repeat || j.next.blocked {
-		return
-	}
-	kept := map[string]bool{}
-	for more := true; more; { // dependencies are in any order
-		more = false
-		for _, c := range j.children {
-			if c.runs() && c != via && c.runsOnRequest() && len(c.children) == 0 && !slices.ContainsFunc(c.after, func(key string) bool { return !kept[key] }) {
-				c.next, kept[c.Key], j.next.keepsResults, more = successor{action: reuse}, true, true, true
-			}
-		}
-	}
 }
 
 func (j *job) needsDismissed() error {
@@ -117,7 +77,8 @@ func (j *job) needsDismissed() error {
 			"%v is dismissed, and a repeated job would add it again; start from a later job, or insert the tree again", j)
 	}
 	remedy := "to run it after all, insert the tree again"
-	if j.Key != "" && j.skippedWith == nil && !j.needsSignal && !j.isStage() {
+	canBeSkipped := j.Key != "" && !j.needsSignal && !j.isStage()
+	if canBeSkipped && j.skippedWith == nil {
 		remedy += "; to go on without it, use the option skip"
 	}
 	return refuseAs(deadletter.RefusedDismissed, "%v is dismissed, and the rerun cannot do without it; %s", j, remedy)
@@ -154,8 +115,8 @@ func (j *job) isStage() bool {
 	return j.parent != nil && j.parent.mayListStages && j.Kind == j.parent.Kind+"."+j.Key
 }
 
-// repeat decides about a job that starts over, and its children.
-func (j *job) repeat(fansOut map[string]bool) error {
+// repeat decides about a job that starts over, and its children. via is as for resume.
+func (j *job) repeat(via *job, fansOut map[string]bool, treeHasUndo bool) error {
 	finalizer, known := j.startedAsFinalizer()
 	if !known {
 		fans, given := fansOut[j.Kind]
@@ -182,9 +143,16 @@ func (j *job) repeat(fansOut map[string]bool) error {
 	case j.missing() > 0:
 		return j.incomplete()
 	}
-	for _, c := range j.children {
-		if c.parentRound <= 1 {
-			c.next.action = repeat
+	extent := AllButByHand
+	if treeHasUndo || j.next.blocked {
+		extent = All
+	}
+	children, decisions := j.planChildren(extent, via)
+	for i, c := range children {
+		c.next.action = repeat
+		if decisions[i].Why == "" {
+			c.next.action = reuse
+			j.next.keepsResults = j.next.keepsResults || c.hasResult()
 		}
 	}
 	return nil
@@ -240,52 +208,49 @@ func (j *job) resume(via, from *job) error {
 	return j.selectChildren(via, from)
 }
 
-// selectChildren runs via and the children without an outcome to reuse, repeats what depends on them, and reuses the others.
+// selectChildren decides about the children of a job that resumes.
 func (j *job) selectChildren(via, from *job) error {
-	byKey, dependents := map[string]*job{}, map[string][]*job{}
-	var changed []*job
-	raise := func(c *job, a action) {
-		if c.next.action == reuse {
-			changed = append(changed, c)
-			c.next.unrequested = c != via && !c.hasResult()
-		}
-		c.next.action = max(c.next.action, a)
+	children, decisions := j.planChildren(FromStarts, via)
+	stored := map[string]bool{}
+	for _, c := range children {
+		stored[c.Key] = true
 	}
-	for _, c := range j.children {
-		if c.parentRound > j.next.round {
+	for i, c := range children {
+		switch d := decisions[i]; {
+		case d.Why == "":
+			c.next.action = reuse
 			continue
+		case d.Restarts:
+			c.next.action = repeat
+		default:
+			c.next.action = continuing(c, from)
 		}
-		c.next.action, byKey[c.Key] = reuse, c
-		for _, key := range c.after {
-			dependents[key] = append(dependents[key], c)
-		}
-		// A cancellation stands if the parent went on without the child.
-		wentOn := !j.requiresChildren && (j.state == tree.Completed || max(c.parentRound, 1) < j.round)
-		if c == via || (!c.hasResult() && !c.wasTolerated() && (c.state != tree.Cancelled || !wentOn)) {
-			raise(c, continuing(c, from))
-		}
-		if c.requested {
-			raise(c, repeat)
-		}
-	}
-	for i := 0; i < len(changed); i++ {
-		c := changed[i]
-		for _, d := range dependents[c.Key] {
-			raise(d, repeat)
-		}
-		for _, key := range c.after {
-			switch needed := byKey[key]; {
-			case needed == nil:
-				return refuse("%v depends on %q, which is no longer stored; insert the tree again", c, key)
-			case !needed.hasResult() && !needed.wasTolerated() && c.wasBlocked:
-				raise(needed, continuing(needed, from))
-			}
-		}
-	}
-	for _, c := range j.children { // as in a retry, the steps that went on without it are not repeated
-		if c.wasTolerated() && !c.mustNotRun() {
-			raise(c, continuing(c, from))
+		c.next.unrequested = c != via && !c.hasResult()
+		isOnlyRetried := c.optional && c.state == tree.Dead && decisions[i].Why == WhyUnfinished
+		if n := slices.IndexFunc(c.after, func(key string) bool { return !stored[key] }); n >= 0 && !isOnlyRetried {
+			return refuse("%v depends on %q, which is no longer stored; insert the tree again", c, c.after[n])
 		}
 	}
 	return nil
+}
+
+// planChildren calls the planner for the children that the job has in the round in which it starts.
+func (j *job) planChildren(extent Extent, via *job) ([]*job, []Decision) {
+	children := pgdb.Without(j.children, func(c *job) bool { return c.parentRound > j.next.round })
+	steps := pgdb.Column(children, func(c *job) Step {
+		s := Step{
+			Name: c.Key, After: c.after, End: c.end, Optional: c.optional, Essential: c.producer || c.Kind == tree.SignalKind,
+			HasChildren: len(c.children) > 0, Unstarted: c.wasBlocked, Finalized: max(c.parentRound, 1) < j.round,
+			Continues: !c.requested, Skip: c.skippedWith != nil,
+		}
+		if c.state.Live() {
+			s.End = endstate.Live
+		}
+		if c == via || c.requested {
+			s.Start = WhySelected
+		}
+		return s
+	})
+	decisions, _ := Plan(Parent{Steps: steps, Extent: extent, Completed: j.state == tree.Completed, RequiresChildren: j.requiresChildren})
+	return children, decisions
 }

@@ -28,11 +28,10 @@ type Rebuilt struct {
 	Period   period.Period
 	IsStored bool      // the old root is
 	Earlier  []tree.ID // further trees that it supersedes
-	Reused   []RecordedStep
 }
 
-// RecordedStep is a completed step whose job may have expired.
-type RecordedStep struct {
+// recordedStep is a completed step whose job may have expired.
+type recordedStep struct {
 	Job        tree.ID `json:"old"`
 	Name       string  `json:"-"`
 	Skipped    bool    `json:"skipped"`
@@ -40,9 +39,19 @@ type RecordedStep struct {
 	HasResult  bool    `json:"has_result"` // which is still in the history
 }
 
+// reused lists the steps whose outcomes a rebuilt tree takes from the record.
+func (r *Repair) reused() (steps []recordedStep) {
+	for _, s := range r.Steps {
+		if s.Decision == (Decision{}) && s.Job != 0 {
+			steps = append(steps, recordedStep{s.Job, s.Name, s.End == endstate.Skipped, s.ByOperator, s.Output == OutputStored})
+		}
+	}
+	return steps
+}
+
 // reusedJob is a new job that ends at once. It is n in reuseRecordedSQL.
 type reusedJob struct {
-	RecordedStep
+	recordedStep
 	ID tree.ID `json:"id"`
 }
 
@@ -78,7 +87,7 @@ const keepDecisionsSQL = `UPDATE {s}.period_runs n SET dismissed = o.dismissed, 
 func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Rebuilt, by jobsql.By) (out Result, err error) {
 	end := ending{whenIdle: true}
 	root := &job{next: successor{action: repeat}}
-	if len(shape.Reused) > 0 {
+	if len(r.reused()) > 0 {
 		root.next.action = resume
 	}
 	if out.Warnings, err = r.checkOld(ctx, db, tx, shape.IsStored, root.operation(), &end); err != nil {
@@ -111,7 +120,7 @@ func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Reb
 	if err := period.Start(ctx, db, tx, started); err != nil {
 		return out, err
 	}
-	reused := pgdb.Column(shape.Reused, func(s RecordedStep) int64 { return int64(s.Job) })
+	reused := pgdb.Column(r.reused(), func(s recordedStep) int64 { return int64(s.Job) })
 	if err := db.ExecTx(ctx, tx, keepDecisionsSQL, int64(r.Old), int64(out.Tree), reused); err != nil {
 		return out, err
 	}
@@ -142,7 +151,7 @@ func (r *Repair) checkOld(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, isStored
 		return nil, err
 	}
 	for _, j := range jobs[1:] {
-		if name := j.step().stepName(); !slices.Contains(r.Planned, name) {
+		if name := j.step().stepName(); !r.isPlanned(name) {
 			j.next.action = reuse
 		} else if j.steps != "" && !r.RepeatOnceOnly && !slices.Contains(r.Skip, name) {
 			return nil, refuseAs(deadletter.RefusedOnceOnly, "once-only effects of %v run again; the option repeat-once-only accepts that", j)
@@ -162,12 +171,12 @@ func (r *Repair) insertRebuilt(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, sha
 	} else if err != nil {
 		return err
 	}
-	r.trim(document, shape.Reused)
+	r.trim(document, r.reused())
 	plan, err := planOf(document)
 	if err != nil {
 		return refuse("%v", err)
 	}
-	reused := markReused(plan, shape.Reused)
+	reused := markReused(plan, r.reused())
 	if r.Old != 0 {
 		setMeta(&plan.Specs[0], reserved.RerunOf, r.Old.String())
 	}
@@ -180,7 +189,7 @@ func (r *Repair) insertRebuilt(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, sha
 	out.Reused = len(reused)
 	out.Repeated = len(rows) - len(reused) - len(r.Skip)
 	if len(reused) > 0 {
-		out.From = shape.Reused[0].Job // any job but the root records that work is reused
+		out.From = r.reused()[0].Job // any job but the root records that work is reused
 		jobs := pgdb.Column(slices.Sorted(maps.Keys(reused)), func(i int) reusedJob { return reusedJob{reused[i], rows[i].ID} })
 		list, _ := json.Marshal(jobs) // numbers and booleans always encode
 		var purged bool
@@ -209,9 +218,9 @@ func (r *Repair) skipLive(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tr
 }
 
 // trim removes the steps that the definition has gained and the repair does not need. As in any rerun, it drops the dedup keys.
-func (r *Repair) trim(root *treedoc.Job, reused []RecordedStep) {
+func (r *Repair) trim(root *treedoc.Job, reused []recordedStep) {
 	isAbsent := func(name string) bool {
-		return !slices.Contains(r.Planned, name) && !slices.ContainsFunc(reused, func(s RecordedStep) bool { return s.Name == name })
+		return !r.isPlanned(name) && !slices.ContainsFunc(reused, func(s recordedStep) bool { return s.Name == name })
 	}
 	root.Children = slices.DeleteFunc(root.Children, func(j *treedoc.Job) bool { return isAbsent(*cmp.Or(j.Key, &j.Kind)) })
 	for _, j := range root.Children {
@@ -225,15 +234,14 @@ func (r *Repair) trim(root *treedoc.Job, reused []RecordedStep) {
 }
 
 // markReused names the old job in each reused step. It returns those steps and their descendants, by their indexes in the plan.
-func markReused(plan *tree.Plan, steps []RecordedStep) map[int]RecordedStep {
-	steps = slices.Clone(steps)
-	reused := map[int]RecordedStep{}
+func markReused(plan *tree.Plan, steps []recordedStep) map[int]recordedStep {
+	reused := map[int]recordedStep{}
 	for i := 1; i < len(plan.Specs); i++ {
 		spec := &plan.Specs[i]
 		if parent, isReused := reused[spec.Parent]; isReused {
-			reused[i] = RecordedStep{Skipped: parent.Skipped}
+			reused[i] = recordedStep{Skipped: parent.Skipped}
 		}
-		n := slices.IndexFunc(steps, func(s RecordedStep) bool { return spec.Parent == 0 && s.Name == cmp.Or(spec.ChildKey, spec.Kind) })
+		n := slices.IndexFunc(steps, func(s recordedStep) bool { return spec.Parent == 0 && s.Name == cmp.Or(spec.ChildKey, spec.Kind) })
 		if n >= 0 {
 			reused[i] = steps[n]
 			setMeta(spec, reserved.ReusedFrom, steps[n].Job.String())

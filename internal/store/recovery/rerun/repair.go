@@ -20,14 +20,36 @@ import (
 type Repair struct {
 	Options // From is a job below one of the steps, or zero
 
-	Old            tree.ID
-	Whole          bool
-	Steps          []string     // start over
-	Planned        []string     // may run; they include Steps
-	Upstreams      []string     // the steps after a skipped one take over its needs of these schedules
-	Deadlines      *treedoc.Job // the definition whose deadlines apply; nil: those of the old tree
-	RepeatOnceOnly bool
-	Bulk           int64
+	Old       tree.ID
+	Whole     bool
+	Steps     []PlannedStep
+	Upstreams []string     // the steps after a skipped one take over its needs of these schedules
+	Deadlines *treedoc.Job // the definition whose deadlines apply; nil: those of the old tree
+	Bulk      int64
+}
+
+// PlannedStep is a step with the planner's decision.
+type PlannedStep struct {
+	Step
+	Decision
+	ByOperator bool // completed or skipped it
+}
+
+// startsOver reports whether the step runs whatever has become of it since it was read. An unfinished one may have completed meanwhile.
+func (s PlannedStep) startsOver() bool {
+	switch s.Why {
+	case "", WhyUnfinished:
+		return false
+	case WhyInput:
+		return !s.Skipped
+	default:
+		return !s.Continues
+	}
+}
+
+// isPlanned reports whether a step of this name runs or is skipped.
+func (r *Repair) isPlanned(name string) bool {
+	return slices.ContainsFunc(r.Steps, func(s PlannedStep) bool { return s.Name == name && s.Why != "" })
 }
 
 // Refuse returns an error for which [AsRefusal] gives the reason.
@@ -83,12 +105,13 @@ func (r *Repair) request(root, named *job) *job {
 	if r == nil || r.Whole {
 		return named
 	}
-	for _, j := range root.children {
-		if j.parentRound != 0 || j == named.step() || !slices.Contains(r.Steps, j.stepName()) {
+	for _, s := range r.Steps {
+		j := byID(root.children, s.Job)
+		if j == nil || j == named.step() || !s.startsOver() {
 			continue
 		}
 		j.requested = true
-		if named == root && !slices.Contains(r.Skip, j.Key) {
+		if named == root && !s.Skipped {
 			named = j
 		}
 	}
@@ -98,13 +121,14 @@ func (r *Repair) request(root, named *job) *job {
 	return named
 }
 
-// checkPlanned refuses to repeat a completed step that the caller did not foresee.
+// checkPlanned refuses to repeat a completed step that the caller did not foresee, as when the root has to start over.
 func (r *Repair) checkPlanned(root *job) error {
 	if r == nil {
 		return nil
 	}
 	for _, j := range root.children {
-		if j.parentRound == 0 && j.hasResult() && j.repeatsWork() && !slices.Contains(r.Planned, j.stepName()) {
+		isRepeated := j.hasResult() && j.repeatsWork()
+		if isRepeated && j.parentRound == 0 && !r.isPlanned(j.stepName()) {
 			return refuse("%v would have to run too; rerun the whole tree", j)
 		}
 	}

@@ -1,7 +1,8 @@
 // Package rerun inserts a new tree that repeats all or part of one that has ended. docs/internals/reruns.md has the protocol.
 //
 //   - read.go: the shape of the old tree
-//   - decide.go: which of its jobs run again, are reused or are left out
+//   - planner.go: which children of one parent run, are reused or are skipped
+//   - decide.go: the same for a whole tree, with its rounds and fan-outs
 //   - states.go: what the table of end states means for the rerun
 //   - other_runs.go: once-only effects in the tree's other runs
 //   - recorded.go: the decisions that only the record of a period still has
@@ -40,7 +41,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Options select what is repeated. Package store documents the fields.
+// Options select what is repeated, in a rerun of any sort. Package store documents the fields.
 type Options struct {
 	From    tree.ID         // zero: none
 	FromKey string          // "": none
@@ -52,6 +53,10 @@ type Options struct {
 
 	Skip    []string // keys
 	Replace bool     // end what is left of the old tree
+	Strict  bool     // refuse if there is a finding
+
+	// A bulk rerun or a repair refuses these two things unless they are accepted. A single rerun only warns of them.
+	Again, RepeatOnceOnly bool
 }
 
 // Job is a job of the old tree.

@@ -17,9 +17,8 @@ import (
 type Selected struct {
 	Options
 
-	Again, RepeatOnceOnly bool    // accept those two
-	NewestRun             tree.ID // from [NewestRun] at the time of the selection; Again does not extend to later reruns
-	Bulk                  int64   // the operation; zero in a dry run
+	NewestRun tree.ID // from [NewestRun] at the time of the selection; Again does not extend to later reruns
+	Bulk      int64   // the operation; zero in a dry run
 }
 
 const (

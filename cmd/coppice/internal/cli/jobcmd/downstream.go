@@ -22,7 +22,7 @@ import (
 const maxPlanLines = 20
 
 // runDownstream is "tree rerun --downstream".
-func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []string, each ops.Rerun) error {
+func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []string, request ops.Rerun) error {
 	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
 		return err
 	}
@@ -34,19 +34,19 @@ func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []st
 		if err != nil {
 			return app.Usage(cmd, "%v", err)
 		}
-		each.Tree = tree.ID(id)
+		request.Tree = tree.ID(id)
 	}
 	s, err := a.SessionOfAll(cmd)
 	if err != nil {
 		return err
 	}
-	request := ops.Reruns{Rerun: each, Where: f.where, Again: f.again, RepeatOnceOnly: f.repeatOnceOnly, Pace: f.bulk.Rate}
-	return app.NotFound(RunDownstream(a, cmd, s, ops.Downstream{Reruns: request}, f.bulk), "tree", each.Tree)
+	request.Pace = f.bulk.Rate
+	return app.NotFound(RunDownstream(a, cmd, s, request, f.bulk), "tree", request.Tree)
 }
 
 // RunDownstream plans a rerun or backfill with --downstream, asks for confirmation, and starts and watches it. Outside a dry run, it
 // fails if all runs are left out, unless their periods were given up.
-func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.Downstream, flags BulkFlags) error {
+func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.Rerun, flags BulkFlags) error {
 	p, err := s.PlanDownstream(cmd.Context(), request)
 	if err != nil {
 		return app.AsUsage(cmd, err)
@@ -110,7 +110,8 @@ func describeDownstream(d view.Downstream, short bool) string {
 func describeDownstreamRun(r view.DownstreamRun) string {
 	remarks := map[string]string{"input": " (for its result)", "unfinished": " (unfinished)"}
 	steps := view.List(r.Steps, func(s view.DownstreamStep) string { return cmp.Or(s.Name, "the whole run") + remarks[s.Why] })
-	return r.Schedule + " " + r.Period + ": " + strings.Join(steps, ", ") + app.TextIf(len(r.Skipped) > 0, "; skips "+strings.Join(r.Skipped, ", "))
+	return r.Schedule + " " + r.Period + ": " + cmp.Or(strings.Join(steps, ", "), "no step runs") +
+		app.TextIf(len(r.Skipped) > 0, "; skips "+strings.Join(r.Skipped, ", "))
 }
 
 // DescribeOutdated returns the warning of a plan without --downstream, if it outdates any step.

@@ -15,8 +15,9 @@ import (
 )
 
 func treeRerun(a *app.App) *cobra.Command {
-	var from, fansOut, skip []string
-	var dryRun, allowUndone, undoReused, replace bool
+	var request ops.Rerun
+	var from, fansOut []string
+	var dryRun bool
 	var many rerunBulkFlags
 	cmd := &cobra.Command{
 		Use:   "rerun [ID]",
@@ -49,11 +50,12 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
   coppice tree rerun --where version=7.31 --where result.rows=10000 --from extract --canary 1`,
 		Args: many.checkOperands,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := ops.Rerun{FansOut: map[string]bool{}, AllowUndone: allowUndone, UndoReused: undoReused, Skip: skip, Replace: replace}
+			request.FansOut = map[string]bool{}
+			request.Where = many.where
 			if len(from) > 1 {
 				return app.Usage(cmd, "--from takes one job")
 			} else if len(from) == 1 {
-				request.From = &from[0]
+				request.Start = &from[0]
 			}
 			for _, text := range fansOut {
 				kind, inserted := strings.CutSuffix(text, "=false")
@@ -103,13 +105,13 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
 		},
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
-	cmd.Flags().StringArrayVar(&skip, "skip", nil, "do not run this `step`; repeatable")
-	cmd.Flags().BoolVar(&replace, "replace", false, "cancel the live jobs and dead letters of a stalled tree")
+	cmd.Flags().StringArrayVar(&request.Skip, "skip", nil, "do not run this `step`; repeatable")
+	cmd.Flags().BoolVar(&request.Replace, "replace", false, "cancel the live jobs and dead letters of a stalled tree")
 	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
-	cmd.Flags().BoolVar(&allowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")
-	cmd.Flags().BoolVar(&undoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
+	cmd.Flags().BoolVar(&request.AllowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")
+	cmd.Flags().BoolVar(&request.UndoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
-	many.add(cmd)
+	many.add(cmd, &request)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")
 	return cmd

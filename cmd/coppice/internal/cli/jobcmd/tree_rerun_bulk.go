@@ -19,18 +19,17 @@ import (
 
 // rerunBulkFlags make "tree rerun" apply to a selection.
 type rerunBulkFlags struct {
-	where                 []string
-	again, repeatOnceOnly bool
-	downstream            bool
-	bulk                  BulkFlags
+	where      []string
+	downstream bool
+	bulk       BulkFlags
 }
 
-func (f *rerunBulkFlags) add(cmd *cobra.Command) {
+func (f *rerunBulkFlags) add(cmd *cobra.Command, request *ops.Rerun) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.where, "where", nil, "rerun the trees of the jobs that meet this `condition`; repeatable")
 	flags.BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on this work")
-	flags.BoolVar(&f.again, "again", false, "accept trees whose work has been rerun before")
-	flags.BoolVar(&f.repeatOnceOnly, "repeat-once-only", false, "accept trees in which once-only effects would run again")
+	flags.BoolVar(&request.Again, "again", false, "accept trees whose work has been rerun before")
+	flags.BoolVar(&request.RepeatOnceOnly, "repeat-once-only", false, "accept trees in which once-only effects would run again")
 	app.GroupFlags(flags, app.BulkGroup, "again", "repeat-once-only")
 	f.bulk.addRate(flags, "trees")
 	f.bulk.addCanary(flags, "rerun")
@@ -50,14 +49,13 @@ func (f *rerunBulkFlags) checkOperands(cmd *cobra.Command, args []string) error 
 }
 
 // run plans the bulk rerun, asks for confirmation, and starts and watches it.
-func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, each ops.Rerun) error {
+func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) error {
 	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
 		return err
 	}
-	request := ops.Reruns{
-		Rerun: each, Where: f.where, Again: f.again, RepeatOnceOnly: f.repeatOnceOnly, Pace: f.bulk.Rate, Canary: f.bulk.Spec(dlq.Options{}).Canary,
-		Progress: planProgress(a),
-	}
+	request.Pace = f.bulk.Rate
+	request.Canary = f.bulk.Spec(dlq.Options{}).Canary
+	request.Progress = planProgress(a)
 	if err := request.Check(); err != nil {
 		return app.AsUsage(cmd, err)
 	}

@@ -117,7 +117,8 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	}
 	if f.downstream {
 		s := &ops.Session{Store: target.store, By: a.Flags.By, DryRun: f.dryRun}
-		request := ops.Downstream{Reruns: ops.Reruns{RepeatOnceOnly: f.repeatOnceOnly}, Schedule: target.Name, Backfill: options}
+		request := ops.BackfillDownstream(target.Name, options)
+		request.RepeatOnceOnly = f.repeatOnceOnly
 		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait})
 	}
 	options.DryRun = true

@@ -1,0 +1,128 @@
+package downstream
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// needsDryRun is false if the record alone shows that the run can be repeated.
+func (r *run) needsDryRun() bool {
+	if r.rootJob.kind == "" || r.scope == restOfRun {
+		return false
+	}
+	return r.special || r.state != period.Completed || r.partial || r.everDismissed || r.everCompletedByOperator || r.from != 0 ||
+		slices.ContainsFunc(r.steps, func(s *step) bool { return s.wasSkipped() || (s.Why != "" && (s.HasChildren || s.isSkipped())) })
+}
+
+// check returns the refusal that follows from the record, or nil.
+func (r *run) check(o rerun.Options) error {
+	backfill := "coppice schedule backfill " + shell.Quote(r.schedule) + " --period " + shell.Quote(r.name())
+	if err := r.checkOwnParams(); err != nil {
+		return err
+	}
+	switch {
+	case r.definition.removed:
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "no program declares its schedule any longer")
+	case r.givenUp && !r.isSource:
+		return rerun.Refuse(deadletter.RefusedGivenUp, "its period was given up; to run it after all: %s --rerun --downstream", backfill)
+	case r.state == period.Cancelled && !r.isSource:
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled; to finish it after all: %s --downstream%s", backfill, r.skipDismissed())
+	case r.rootJob.kind == "" && (r.state == period.Running || r.state == period.Stalled):
+		return rerun.Refuse(deadletter.RefusedNotEnded, "its run is in progress on another node")
+	case r.undoFailed && !o.AllowUndone:
+		return rerun.Refuse(deadletter.RefusedUndoFailed, "its undo job did not complete; check what is left, and rerun it with the option allow-undone")
+	case r.reusesUndoneWork() && !r.decided:
+		return rerun.Refuse(deadletter.RefusedUndone, "its work was undone, so no result can be reused; to run all of it again: %s --downstream", backfill)
+	case r.reusesUndoneWork(), r.scope == newRun && r.decided:
+		return rerun.Refuse(deadletter.RefusedDismissed, "an operator has dismissed or completed one of its jobs")
+	}
+	return r.checkSteps(o, backfill)
+}
+
+func (r *run) reusesUndoneWork() bool {
+	return r.undone && !r.undoFailed && r.scope == someSteps && r.hasPeriod()
+}
+
+// skipDismissed returns the flags with which a command goes on without the dismissed steps.
+func (r *run) skipDismissed() string {
+	names := r.names(func(s *step) bool { return s.state == period.Dismissed })
+	return strings.Join(pgdb.Column(names, func(name string) string { return " --skip " + shell.Quote(name) }), "")
+}
+
+// checkOwnParams refuses a run without a period unless its tree can be copied, because the record lacks its params.
+func (r *run) checkOwnParams() error {
+	switch {
+	case r.hasPeriod():
+	case r.state == period.Cancelled && !r.isSource:
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled")
+	case r.fromDefinition, slices.ContainsFunc(r.steps, func(s *step) bool { return s.Runs() && (s.lacksNeed || s.isRemoved()) }):
+		return rerun.Refuse(deadletter.RefusedNotRepeatable,
+			"its jobs have expired or its steps have changed; trigger it again with the same params, and accept its outdated steps")
+	}
+	return nil
+}
+
+// checkSteps is the part of check that depends on the steps that run. backfill is the command that selects the period.
+func (r *run) checkSteps(o rerun.Options, backfill string) error {
+	for _, s := range r.steps {
+		if s.Why == rerun.WhyNeeds && s.Runs() && s.lacksNeed && !r.fromDefinition {
+			return rerun.Refuse(deadletter.RefusedNotRepeatable,
+				"its unfinished run is older than the needs of the step %q; run the current steps: %s --rerun --downstream", s.Name, backfill)
+		}
+		if s.Runs() && s.isRemoved() {
+			return rerun.Refuse(deadletter.RefusedNoSuchJob,
+				"the pipeline no longer has the step %q; skip that step, or run the current steps: %s --rerun --downstream", s.Name, backfill)
+		}
+	}
+	if !r.fromDefinition {
+		return r.checkExpiredDecisions(o)
+	}
+	dropped := r.names(func(s *step) bool { return s.Runs() && s.lacksCondition() })
+	if err := cmp.Or(skipstep.Check(r.definition.document, r.skipped()), skipstep.CheckBranch(dropped)); err != nil {
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "%v", err)
+	}
+	if r.scope == newRun {
+		return nil
+	}
+	return r.checkExpiredDecisions(o)
+}
+
+// checkExpiredDecisions refuses to overrule an operator in a run whose jobs have expired. The jobs below a step have no records, so
+// any of them may be the one that was decided.
+func (r *run) checkExpiredDecisions(o rerun.Options) error {
+	for _, s := range r.steps {
+		unknown := s.HasChildren || s.wasSkipped() || s.Name == "" || (s.Optional && s.Job == 0)
+		switch {
+		case !s.Runs(), !r.fromDefinition && s.Output != rerun.OutputLost:
+		case s.state == period.Dismissed, r.everDismissed && unknown:
+			return rerun.Refuse(deadletter.RefusedDismissed, "the step %q may repeat work that an operator dismissed; skip that step", s.Name)
+		case r.everCompletedByOperator && (s.ByOperator || unknown) && !o.RepeatOnceOnly:
+			return rerun.Refuse(deadletter.RefusedOnceOnly,
+				"the step %q may repeat work that an operator completed; the option repeat-once-only accepts that", s.Name)
+		}
+	}
+	if !r.fromDefinition {
+		return nil
+	}
+	for _, spec := range r.definition.steps {
+		s := r.byName[nameOf(spec)][0]
+		if spec.Kind == tree.SignalKind && (s.wasSkipped() || s.Job == 0) && s.Why == "" && s.leadsToRunningStep(map[*step]bool{}) {
+			return rerun.Refuse(deadletter.RefusedNotRepeatable, "steps would run without the signal of the step %q; rerun the tree from that step", s.Name)
+		}
+	}
+	return nil
+}
+
+func (s *step) leadsToRunningStep(seen map[*step]bool) bool {
+	seen[s] = true
+	return s.Runs() || slices.ContainsFunc(s.dependents, func(d *step) bool { return !seen[d] && d.leadsToRunningStep(seen) })
+}

@@ -1,0 +1,320 @@
+package rerun
+
+import (
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The planner decides, for the children of one parent, which run, which are reused and which are skipped. A rerun calls it with the
+// jobs of each parent that runs again. A repair calls it with the record of each run, because it plans a thousand runs at once and
+// their jobs may have expired. Both state only facts, so a plan cannot promise what the new tree does not do.
+//
+// Suppose that a run has the steps fetch, load after fetch, mail after load, and tidy, and that load is selected:
+//
+//  1. load runs, and so does mail, because its input changes.
+//  2. fetch is reused. But if its result has expired, it runs too, because load reads that result.
+//  3. tidy is reused. But if it had died, it runs too, because the new tree could not complete without it.
+//  4. If an operator had dismissed mail and the run can do without it, it stays dismissed.
+
+// Why says why a step is not reused. Package store documents the values.
+type Why string
+
+// The first three reasons come from outside the tree, and the planner derives the others.
+const (
+	WhySelected   Why = "selected"
+	WhyOutdated   Why = "outdated"
+	WhyNeeds      Why = "needs"
+	WhyAfter      Why = "after"
+	WhyInput      Why = "input"
+	WhyUnfinished Why = "unfinished"
+)
+
+// Presence says where a step is known from.
+type Presence uint8
+
+// All but the first occur only if the new tree is built from the current definition.
+const (
+	Stored  Presence = iota // the old tree has its job
+	Expired                 // only the record of the run has it
+	Added                   // the definition has gained it
+	Removed                 // the definition has lost it
+)
+
+// Output is what has become of a step's result.
+type Output uint8
+
+// A step that is not known to have returned nothing has lost its result when its job has expired.
+const (
+	NoOutput Output = iota
+	OutputStored
+	OutputLost
+)
+
+// Step is what the planner knows of one child.
+type Step struct {
+	Job               tree.ID // 0: the old tree lacks it
+	Name              string
+	After, Conditions []string
+	End               endstate.State
+	Presence          Presence
+	Output            Output
+
+	Optional    bool
+	Essential   bool // it is a signal step or adds its siblings, so no parent can do without it
+	HasChildren bool
+	Unstarted   bool // it is still waiting, or was when it ended
+	Finalized   bool // the parent has finished the round that the step belongs to
+
+	Start     Why  // why the caller wants it to run; "": it does not
+	Continues bool // the start leaves it the progress that it has made
+	Skip      bool
+}
+
+// Extent is how much of a parent runs again.
+type Extent uint8
+
+// The extents.
+const (
+	FromStarts   Extent = iota // the steps to start from, what follows from them, and the unfinished ones
+	IfAffected                 // the same, but the old tree stays if all that the starts reach is skipped
+	AllButByHand               // every step, but for the results of operators that are still valid
+	All                        // every step, because the parent has new inputs, or an undo job reverses an operator's work with the rest
+)
+
+// Parent is a job that runs again, with its children.
+type Parent struct {
+	Steps  []Step
+	Extent Extent
+
+	Completed        bool
+	RequiresChildren bool // a cancelled child cancels it
+	ReadsResults     bool // of all its steps
+	Rebuilt          bool // the new tree is made from the current definition, so it cannot have copies of cancelled steps
+}
+
+// Decision is what the new tree does with a step. The zero value reuses it.
+type Decision struct {
+	Why      Why
+	Skipped  bool // it would run, but for the option Skip
+	Restarts bool // it loses its progress, such as its completed rows
+	Dropped  bool // a rebuilt tree lacks it
+}
+
+// Runs reports whether the step's work is done in the new tree.
+func (d Decision) Runs() bool { return d.Why != "" && !d.Skipped }
+
+// outcome is what the end of a step means for a new tree in which nothing else affects the step.
+type outcome uint8
+
+const (
+	done       outcome = iota // it is reused
+	unfinished                // it runs, and so do the steps after it
+	tolerated                 // an optional step died: it runs but, as in a retry, not the steps that went on without it
+	forgone                   // the parent went on without it: it runs only for a step that was still waiting for it
+	abandoned                 // an optional step was dismissed or deleted: it stays undone
+	absent                    // only one of the old tree and the definition has it
+)
+
+// IsDone reports whether the step has an outcome to reuse.
+func (s *Step) IsDone() bool { return endstate.Decide(s.End, endstate.RerunFrom) == endstate.Reuse }
+
+func (p *Parent) outcomeOf(s *Step) outcome {
+	died := s.End == endstate.Dead || s.End == endstate.Kept
+	deleted := s.Presence == Expired && (died || p.Completed)
+	stopped := s.End == endstate.Cancelled || s.End == endstate.Dismissed
+	wentOn := !p.RequiresChildren && (p.Completed || s.Finalized)
+	switch {
+	case s.Presence == Added, s.Presence == Removed:
+		return absent
+	case s.IsDone():
+		return done
+	case s.Optional && (deleted || s.End == endstate.Dismissed):
+		return abandoned
+	case s.Optional && died:
+		return tolerated
+	case stopped && wentOn && !p.Rebuilt:
+		return forgone
+	}
+	return unfinished
+}
+
+// planner is the state of one call of [Plan]. It knows steps by their indexes.
+type planner struct {
+	Parent
+	decisions  []Decision
+	named      map[string][]int
+	dependents map[string][]int
+	unchecked  []int // steps that run, and whose inputs have yet to be looked at
+}
+
+// Plan returns a decision for each step, and whether the parent needs a new tree for them. It takes linear time.
+func Plan(parent Parent) (decisions []Decision, replaced bool) {
+	p := planner{Parent: parent, decisions: make([]Decision, len(parent.Steps)), named: map[string][]int{}, dependents: map[string][]int{}}
+	for i, s := range p.Steps {
+		if s.Name != "" {
+			p.named[s.Name] = append(p.named[s.Name], i)
+		}
+		for _, name := range s.After {
+			p.dependents[name] = append(p.dependents[name], i)
+		}
+	}
+	p.start()
+	if p.Extent == FromStarts || p.isAffected() {
+		p.addRest()
+	}
+	if !p.Rebuilt {
+		p.keepDismissed()
+		p.keepByHand()
+	}
+	for i := range p.Steps { // as a reused step, one that was not done would meet needs
+		p.decisions[i].Dropped = p.Rebuilt && p.decisions[i].Why == "" && p.outcomeOf(&p.Steps[i]) != done
+	}
+	return p.decisions, p.Extent == FromStarts || p.isAffected()
+}
+
+func (p *planner) start() {
+	for i, s := range p.Steps {
+		if p.Extent >= AllButByHand && s.Presence != Removed {
+			s.Start = WhySelected
+		}
+		if s.Start != "" {
+			p.repeat(i, s.Start)
+			p.decisions[i].Why = s.Start
+			p.decisions[i].Restarts = p.decisions[i].Restarts || !s.Continues
+		}
+	}
+}
+
+// isAffected reports whether a step runs, or the old tree would still start one that is to be skipped.
+func (p *planner) isAffected() bool {
+	for i, s := range p.Steps {
+		isWaiting := s.End == endstate.Live && s.Unstarted
+		if d := p.decisions[i]; d.Runs() || (d.Skipped && isWaiting) {
+			return true
+		}
+	}
+	return false
+}
+
+// mark gives a step a reason to run, and reports whether that is news to the steps after it.
+func (p *planner) mark(i int, why Why) bool {
+	d := &p.decisions[i]
+	isWeak := d.Why == "" || d.Why == WhyUnfinished
+	wasOnlyRead := d.Why == WhyInput && d.Skipped
+	if d.Why == why || (!isWeak && !wasOnlyRead) {
+		return false
+	}
+	d.Why = why
+	d.Skipped = p.Steps[i].Skip
+	d.Restarts = d.Restarts || why == WhyInput
+	p.unchecked = append(p.unchecked, i)
+	return why != WhyInput || !d.Skipped // going without a lost result changes nothing for the steps that have read it
+}
+
+// repeat runs a step and those after it.
+func (p *planner) repeat(i int, why Why) {
+	if !p.mark(i, why) {
+		return
+	}
+	for _, next := range p.dependents[p.Steps[i].Name] {
+		p.decisions[next].Restarts = true
+		if why == WhyUnfinished && !p.Steps[next].IsDone() {
+			p.repeat(next, WhyUnfinished)
+		} else {
+			p.repeat(next, WhyAfter)
+		}
+	}
+	if twins := p.named[p.Steps[i].Name]; p.Rebuilt && len(twins) > 1 { // steps without keys share a name, and no record tells them apart
+		place, _ := slices.BinarySearch(twins, i)
+		p.repeat(twins[(place+1)%len(twins)], why)
+	}
+}
+
+// addRest adds the steps that any new tree has to run, and the inputs of all that run.
+func (p *planner) addRest() {
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		switch o := p.outcomeOf(s); {
+		case o == unfinished:
+			p.repeat(i, WhyUnfinished)
+		case o == done && s.Output == OutputLost && p.ReadsResults:
+			p.repeat(i, WhyInput)
+		}
+	}
+	p.addInputs()
+	for i := range p.Steps {
+		if p.outcomeOf(&p.Steps[i]) == tolerated {
+			p.mark(i, WhyUnfinished)
+		}
+	}
+	p.addInputs()
+}
+
+func (p *planner) addInputs() {
+	for ; len(p.unchecked) > 0; p.unchecked = p.unchecked[1:] {
+		s := &p.Steps[p.unchecked[0]]
+		for _, name := range slices.Concat(s.After, s.Conditions) {
+			for _, in := range p.named[name] {
+				if why := p.whyInputRuns(s, &p.Steps[in]); why != "" {
+					p.repeat(in, why)
+				}
+			}
+		}
+	}
+}
+
+// whyInputRuns returns why a step that runs cannot use one of its inputs as it is, or "" if it can.
+func (p *planner) whyInputRuns(s, input *Step) Why {
+	switch o := p.outcomeOf(input); {
+	case o == forgone && s.Unstarted:
+		return WhyUnfinished
+	case s.Skip:
+	case input.Output == OutputLost, input.Presence == Added:
+		return WhyInput
+	case o == abandoned && p.Rebuilt && slices.Contains(s.Conditions, input.Name):
+		return WhyInput
+	}
+	return ""
+}
+
+// keepDismissed leaves those steps dismissed that neither the parent nor a sibling needs. The caller refuses to run any other.
+func (p *planner) keepDismissed() {
+	hasDoneWithout := p.Completed && p.Extent < AllButByHand
+	if p.RequiresChildren && !hasDoneWithout {
+		return
+	}
+	needsIt := func(i int) bool { return p.decisions[i].Why != "" && p.Steps[i].End != endstate.Dismissed }
+	for i, s := range p.Steps {
+		isWanted := s.Essential || s.Start != ""
+		if s.End == endstate.Dismissed && !isWanted && !slices.ContainsFunc(p.dependents[s.Name], needsIt) {
+			p.decisions[i] = Decision{}
+		}
+	}
+}
+
+// keepByHand reuses the results that operators gave, although the whole parent runs again: a payment that was made by hand must not be
+// made twice. A step whose inputs are computed again has to run, because its result would not match them.
+func (p *planner) keepByHand() {
+	if p.Extent != AllButByHand {
+		return
+	}
+	kept := map[string]bool{}
+	var try func(i int)
+	try = func(i int) {
+		s := &p.Steps[i]
+		isCandidate := s.End == endstate.CompletedByOperator && !s.HasChildren && s.Start == ""
+		if !isCandidate || p.decisions[i].Why == "" || slices.ContainsFunc(s.After, func(name string) bool { return !kept[name] }) {
+			return
+		}
+		p.decisions[i] = Decision{}
+		kept[s.Name] = true
+		for _, next := range p.dependents[s.Name] {
+			try(next)
+		}
+	}
+	for i := range p.Steps {
+		try(i)
+	}
+}
