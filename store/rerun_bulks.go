@@ -36,7 +36,7 @@ type RerunBulkSpec struct {
 	AllowUndone bool            // likewise
 	UndoReused  bool            // likewise
 	// Again accepts a tree that has been rerun before, or that stems from a bulk rerun. Without it, starting the same operation
-	// twice repeats only the reruns that died or were cancelled.
+	// twice repeats only the reruns that died, or were cancelled before any job had completed.
 	Again bool
 	// RepeatOnceOnly accepts a tree in which once-only effects, or jobs that an operator completed, would run again.
 	RepeatOnceOnly bool

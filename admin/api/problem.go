@@ -58,6 +58,7 @@ const (
 	problemEncrypted       problemType = "encrypted-job"
 	problemKeyInUse        problemType = "idempotency-key-in-use"
 	problemGrown           problemType = "too-many-matches"
+	problemPlanChanged     problemType = "plan-changed"
 	problemScheduleExists  problemType = "schedule-exists"
 	problemScheduleState   problemType = "wrong-schedule-state"
 	problemStaleClaim      problemType = "stale-claim"
@@ -87,7 +88,7 @@ func problemStatuses() map[problemType]int {
 		problemNoRoute: 404, problemNotFound: 404, problemNotDead: 404, problemMethod: 405, problemSlowRequest: 408,
 		problemNotLive: 409, problemNotRunning: 409, problemRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
-		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
+		problemEncrypted: 409, problemPlanChanged: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409, problemStrict: 409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
 		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemMoveRefused: 409, problemIncomplete: 409,
@@ -268,6 +269,8 @@ func libraryProblem(err error) problemType {
 		return problemEncrypted
 	case errors.Is(err, dlq.ErrTooManyMatches):
 		return problemGrown
+	case errors.Is(err, store.ErrPlanChanged):
+		return problemPlanChanged
 	case errors.Is(err, dlq.ErrBadCursor):
 		return problemBadCursor
 	case errors.Is(err, tree.ErrInvalid):

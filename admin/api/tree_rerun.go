@@ -23,7 +23,7 @@ func (s *server) treeRerunRoutes() {
 		ID: "rerunTrees", Method: http.MethodPost, Path: "/trees/rerun", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Run the trees of matching jobs again",
 		Description: "Starts a bulk operation that reruns each tree once, oldest first. A tree that cannot be rerun is a refusal, not an " +
-			"error. Repeating the request repeats only the reruns that died or were cancelled, unless again is set.",
+			"error. Repeating the request repeats only the reruns that died, or were cancelled before any job had completed, unless again is set.",
 	}, rerunTrees)
 	s.downstreamRoutes()
 }

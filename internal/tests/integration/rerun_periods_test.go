@@ -28,9 +28,8 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	e := newEndings(t)
-	var old []tree.ID
 	for range 5 {
-		old = append(old, e.order())
+		e.order()
 		e.run("charge ship default")
 	}
 	spec := store.RerunBulkSpec{Where: []string{"parent=null"}, Skip: []string{"ship"}}
@@ -56,10 +55,10 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	want := bulk.RerunOutcomes{Completed: 1, Failed: 2, Cancelled: 1, Live: 1}
 	require.Equal(t, want, outcomes())
 	plan := e.planReruns(spec)
-	require.Equal(t, []tree.ID{dead, cancelled}, plan.Trees)
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedRerunBefore: 2, store.RefusedNotEnded: 1}, plan.RefusedBy)
+	require.Equal(t, []tree.ID{dead}, plan.Trees, "the cancelled rerun has charged")
+	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedRerunBefore: 3, store.RefusedNotEnded: 1}, plan.RefusedBy)
 	spec.Replace = true
-	require.Equal(t, []tree.ID{dead, stalled, cancelled}, e.planReruns(spec).Trees)
+	require.Equal(t, []tree.ID{dead, stalled}, e.planReruns(spec).Trees)
 
 	e.complete(dead)
 	want.Completed++
@@ -69,7 +68,7 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 		e.expire(root)
 	}
 	require.Equal(t, want, outcomes())
-	require.Equal(t, []tree.ID{old[3], stalled}, e.planReruns(spec).Trees)
+	require.Equal(t, []tree.ID{stalled}, e.planReruns(spec).Trees)
 
 	e.next("the outcomes last as long as the operation")
 	for _, n := range []int{5, 0} {

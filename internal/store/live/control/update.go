@@ -49,11 +49,14 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.B
 // awaitsTurn is true for the jobs of a retried run that its schedule holds. Only hold_below tells an operator's hold from that one.
 const awaitsTurn = `(root_id IN (SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule > ''))`
 
+// hasOtherHolder is true for the jobs that a schedule or a repair may be holding.
+const hasOtherHolder = `(` + awaitsTurn + ` OR ` + AwaitsRepair + `)`
+
 func holdUpdate(scope Scope) update {
 	if scope == ScopeJob {
 		return update{
-			action: ActionHold, where: `(NOT held OR NOT hold_below AND ` + awaitsTurn + `)`,
-			set: `held = true, hold_below = hold_below OR ` + awaitsTurn,
+			action: ActionHold, where: `(NOT held OR NOT hold_below AND ` + hasOtherHolder + `)`,
+			set: `held = true, hold_below = hold_below OR ` + hasOtherHolder,
 		}
 	}
 	return update{action: ActionHold, where: `NOT (held AND hold_below)`, set: `held = true, hold_below = true`, repeat: true}
@@ -66,9 +69,9 @@ func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsq
 
 // releaseUpdate lifts holds. A run that waits its turn starts early only if it is named, and not matched by a filter.
 func releaseUpdate(scope Scope, byFilter bool) update {
-	stays := `false`
+	stays := AwaitsRepair
 	if byFilter {
-		stays = awaitsTurn
+		stays = hasOtherHolder
 	}
 	return update{
 		action: ActionRelease, where: `(hold_below OR held AND NOT ` + stays + `)`, wakes: true, repeat: scope != ScopeJob,

@@ -202,7 +202,7 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By, action,
 			}
 		}
 		if err == nil && changed && action == "bulk_cancel" {
-			_, err = tx.Exec(ctx, db.SQL(deleteEntriesSQL), int64(id))
+			err = dropLists(ctx, db, tx, deleteEntriesSQL, int64(id))
 		}
 		return err
 	})

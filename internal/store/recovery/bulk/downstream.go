@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
@@ -162,7 +163,11 @@ const (
 
 // startDownstream gives a new bulk rerun the runs of a plan as its entries.
 func startDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, p *downstream.Plan) error {
-	runs, err := json.Marshal(append([]downstream.Run{}, p.Runs...))
+	held, err := downstream.Hold(ctx, db, pgdb.PgxTx(tx), p)
+	if err != nil {
+		return err
+	}
+	runs, err := json.Marshal(held)
 	if err != nil {
 		return err
 	}
@@ -235,10 +240,21 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 	} else {
 		out.Wait = b.paceWait(1)
 	}
-	if _, err := tx.Exec(ctx, db.SQL(deleteListSQL), int64(b.ID), list); err != nil {
+	if err := dropLists(ctx, db, tx, deleteListSQL, int64(b.ID), list); err != nil {
 		return err
 	}
 	return downstream.Unmark(ctx, db, pgdb.PgxTx(tx), int64(b.ID), run)
+}
+
+// dropLists runs a statement that deletes entries of any operation, and lifts the holds that a repair has in their trees.
+func dropLists(ctx context.Context, db *pgdb.DB, tx pgx.Tx, statement string, args ...any) error {
+	text := `WITH deleted AS (` + statement + ` RETURNING CASE WHEN progress ->> 'holds' = 'true' THEN ids[1] END AS root)
+		SELECT array_agg(root) FROM deleted WHERE root IS NOT NULL`
+	var roots []int64
+	if err := tx.QueryRow(ctx, db.SQL(text), args...).Scan(&roots); err != nil || len(roots) == 0 {
+		return err
+	}
+	return control.ReleaseFromRepair(ctx, db, pgdb.PgxTx(tx), roots)
 }
 
 func postponeRun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list int64, out *StepResult, awaited string) error {

@@ -152,7 +152,7 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, 
 	out.Over = b.State.Ended()
 	b.explainVanished()
 	if out.Over {
-		if _, err := tx.Exec(ctx, db.SQL(deleteEntriesSQL), int64(id)); err != nil {
+		if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil {
 			return err
 		}
 	}

@@ -101,6 +101,9 @@ type Run struct {
 	Upstreams []string  `json:"upstreams,omitempty"` // the schedules with repeated steps that the skipped steps need
 	Earlier   []tree.ID `json:"earlier,omitempty"`   // further trees of the period that a backfill supersedes
 	Stopped   bool      `json:"stopped,omitzero"`    // it runs although it was cancelled or given up
+	Holds     bool      `json:"holds,omitzero"`      // the operation holds jobs of the tree; see control.AwaitsRepair
+
+	skippedJobs []int64
 
 	FromDefinition       bool `json:"-"`
 	CancelledJobs        int  `json:"-"`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -275,6 +276,8 @@ func (p *planner) describe(results map[*run]rerun.Result) {
 		for _, s := range r.steps {
 			if s.Runs() {
 				planned.Steps = append(planned.Steps, Step{s.Name, s.Why})
+			} else if s.Skipped && s.End == endstate.Live {
+				planned.skippedJobs = append(planned.skippedJobs, int64(s.Job))
 			}
 		}
 		p.Runs = append(p.Runs, planned)

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -44,6 +45,21 @@ func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) err
 		}
 	}
 	return db.ExecTx(ctx, tx, markSQL, append(keyArgs(keys), names, bulk)...)
+}
+
+// Hold keeps the old trees from starting the steps that the plan skips, or that operators have held. It returns the runs as the
+// operation must store them. Locks: as [control.HoldForRepair].
+func Hold(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Plan) ([]Run, error) {
+	var skipped []int64
+	for _, r := range p.Runs {
+		skipped = append(skipped, r.skippedJobs...)
+	}
+	held, err := control.HoldForRepair(ctx, db, tx, pgdb.Column(p.Runs, func(r Run) int64 { return int64(r.Tree) }), skipped)
+	runs := append([]Run{}, p.Runs...)
+	for i, r := range runs {
+		runs[i].Holds = slices.Contains(held, int64(r.Tree))
+	}
+	return runs, err
 }
 
 // Unmark removes the marks of a run that the operation has repeated or refused.

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -175,7 +176,7 @@ func (r *Repair) finish(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.
 const busyJobSQL = `SELECT id, CASE WHEN held AND state <> 'running' THEN 'held' ELSE 'in progress' END
 	FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint UNION ALL SELECT * FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j
 	WHERE state = 'running' OR closing IS NOT NULL OR (state <> 'waiting' AND NOT held AND (steps IS NOT NULL OR checkpoint IS NOT NULL))
-		OR (held AND (hold_below OR NOT EXISTS (SELECT FROM {s}.schedule_waits
+		OR (held AND (hold_below OR NOT ` + control.AwaitsRepair + ` AND NOT EXISTS (SELECT FROM {s}.schedule_waits
 			WHERE schedule = (SELECT schedule FROM {s}.period_runs WHERE root_id = $1::bigint) AND root_id = $1::bigint))) LIMIT 1`
 
 func checkIdle(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {

@@ -119,7 +119,8 @@ func warnOfUnfinishedPages(jobs []*job) []string {
 func checkSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID) error {
 	var o runOutcome
 	err := pgdb.QueryTx(ctx, tx, db.SQL(outcomesSQL), []any{[]int64{int64(successor)}}, pgdb.ScanTxRow(&successor, &o.outcome, &o.bulk))
-	if err == nil && (o.counts() || o.isLive()) {
+	hasFailed := slices.Contains([]string{"dead", "cancelled", cutShort}, o.outcome)
+	if err == nil && !hasFailed {
 		return refuseAs(deadletter.RefusedRerun, "tree %d has already replaced it; rerun that tree instead", successor)
 	}
 	return err

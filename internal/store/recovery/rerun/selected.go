@@ -29,10 +29,24 @@ const (
 	markSQL = `UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = $1::bigint`
 )
 
+// didWork is true if a job of the cancelled tree u.root has run and completed, or if that is no longer known. Children that the root counts
+// as completed did so unless they are stored as reused or skipped. It uses period_steps_pkey, history_id and history_tree.
+const didWork = `coalesce(
+	(SELECT true FROM {s}.history j WHERE root_id = u.root AND parent_id IS NOT NULL AND state = 'completed' AND skipped IS NOT TRUE
+		AND ` + jobsql.ReusedFrom + ` IS NULL LIMIT 1),
+	(SELECT completed > (SELECT count(*) FROM {s}.history WHERE root_id = u.root AND parent_id = u.root AND state = 'completed')
+		FROM {s}.history WHERE id = u.root LIMIT 1),
+	(SELECT bool_or(NOT reused AND (state = 'completed' OR children > 0)) FROM {s}.period_steps WHERE root_id = u.root), true)`
+
 // outcomesSQL returns the outcomes of the trees $1 and, for an original, the bulk operation that last repeated one of its runs. It
 // uses reruns_pkey and the indexes of [endstate.OutcomeOf], without locks.
-var outcomesSQL = `SELECT u.root, ` + endstate.OutcomeOf("u.root") + `, coalesce((SELECT bulk_id FROM {s}.reruns WHERE root_id = u.root), 0)
-	FROM unnest($1::bigint[]) AS u(root)`
+var outcomesSQL = `SELECT u.root, CASE WHEN outcome <> 'cancelled' THEN outcome WHEN ` + didWork + ` THEN '` + cutShort + `' ELSE outcome END,
+		coalesce((SELECT bulk_id FROM {s}.reruns WHERE root_id = u.root), 0)
+	FROM (SELECT u.root, ` + endstate.OutcomeOf("u.root") + ` AS outcome FROM unnest($1::bigint[]) AS u(root) OFFSET 0) u`
+
+// cutShort is the outcome of a tree that was cancelled after it had done some of its work. If a rerun has paid, stalled and been
+// cancelled, the same command must not pay again.
+const cutShort = "cut short"
 
 // runOutcome is a row of outcomesSQL.
 type runOutcome struct {
@@ -42,7 +56,7 @@ type runOutcome struct {
 
 func (o runOutcome) isLive() bool { return o.outcome == "live" || o.outcome == "stalled" }
 
-// counts reports whether a rerun has done its work, or is doing it. If that is not known it counts, so that nothing is repeated unasked.
+// counts reports whether a rerun has done work, or is doing it. If that is not known it counts, so that nothing is repeated unasked.
 func (o runOutcome) counts() bool {
 	return !slices.Contains([]string{"stalled", "dead", "cancelled"}, o.outcome)
 }
@@ -118,6 +132,9 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 		}
 	}
 	remedy := againRemedy
+	if last := max(repeated, root); outcomes[last].outcome == cutShort {
+		remedy = fmt.Sprintf("tree %d was cancelled after it had done some of the work; %s", last, againRemedy)
+	}
 	if live != 0 {
 		remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
 	}

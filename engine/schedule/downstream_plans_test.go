@@ -1,0 +1,138 @@
+package schedule_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// beginPayout leaves the step sum running, and returns the transfer that waits for it.
+func (r *repairs) beginPayout() tree.ID {
+	r.pipeline("payout", "sum s:load", "transfer sum")
+	r.slow = "sum1"
+	r.nights(1)
+	return column[tree.ID](r.fixture, `SELECT id FROM coppice.jobs WHERE child_key = 'transfer'`)[0]
+}
+
+func (r *repairs) endRunningStep() {
+	r.settle(r.running)
+	r.work()
+}
+
+func TestRepairKeepsTheOldTreeFromPaying(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	liftHold := func(scope engine.Scope, want string, skip ...string) func(*repairs) {
+		return func(r *repairs) {
+			transfer := r.beginPayout()
+			r.succeeds(r.client.Hold(r.t.Context(), transfer, scope, ann()))
+			r.endRunningStep()
+			r.requireDone("sum1")
+			id := r.start(r.plan(r.fromLoad(skip...), want))
+			require.Contains(r.t, r.finish(id).Why, "is held")
+			r.succeeds(r.client.Release(r.t.Context(), transfer, scope, ann()))
+			r.work() // a worker is quicker than the repair
+			require.Equal(r.t, store.BulkDone, r.finish(id).State)
+			r.requireDone(want)
+			require.Empty(r.t, column[tree.ID](r.fixture, `SELECT id FROM coppice.jobs`))
+		}
+	}
+	repairScenarios(t, map[string]func(*repairs){
+		"a held step that it skips":   liftHold(engine.ScopeJob, "load1<sum1", "payout:transfer"),
+		"a held tree":                 liftHold(engine.ScopeTree, "load1<sum1", "payout:transfer"),
+		"a held step that it repeats": liftHold(engine.ScopeJob, "load1<sum1<transfer1"),
+		"a run in which it skips all": liftHold(engine.ScopeJob, "load1", "payout:sum", "payout:transfer"),
+		"a step to skip that becomes ready, until the repair is cancelled": func(r *repairs) {
+			r.beginPayout()
+			id := r.start(r.plan(r.fromLoad("payout:transfer"), "load1 sum1"))
+			r.endRunningStep()
+			r.requireDone("sum1")
+			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.work()
+			r.requireDone("transfer1")
+		},
+		"an operator's hold outlasts the repair": func(r *repairs) {
+			transfer := r.beginPayout()
+			id := r.start(r.plan(r.fromLoad("payout:transfer"), "load1 sum1"))
+			r.succeeds(r.client.Hold(r.t.Context(), transfer, engine.ScopeJob, ann()))
+			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.endRunningStep()
+			r.requireDone("sum1")
+		},
+	})
+}
+
+func TestRepairDoesWhatItsPlanSays(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	repairScenarios(t, map[string]func(*repairs){
+		"a payment by hand is not repeated, nor is its receipt": func(r *repairs) {
+			r.pipeline("s", "pay", "load")
+			r.pipeline("a", "receipt s:pay", "sum s:load")
+			r.failing = "pay1"
+			r.nights(1)
+			r.failing = ""
+			all := dlq.Decision{Filter: dlq.Filter{All: true}}
+			r.succeeds(dlq.New(r.client.Store()).Complete(r.t.Context(), storetest.Actor(), all, json.RawMessage(`1`)))
+			r.work()
+			r.requireDone("receipt1")
+			r.repair(store.DownstreamSpec{Tree: r.tree("s", 1)}, "load1<sum1")
+			r.repair(store.DownstreamSpec{Tree: r.tree("s", 1), FromKey: "pay", RepeatOnceOnly: true}, "pay1<receipt1")
+		},
+		"a digest refuses as many steps, if they are others": func(r *repairs) {
+			r.nights(1)
+			spec := ofDays("s", 1, 1)
+			spec.Rerun = true
+			spec.PlanDigest = r.plan(spec, "fetch1 load1 tidy1").Digest
+			confirmed := r.plan(spec, "fetch1 load1 tidy1")
+			r.pipeline("s", "fetch", "load fetch", "pay")
+			_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
+			require.ErrorIs(r.t, err, store.ErrPlanChanged)
+			require.Contains(r.t, r.finish(r.start(confirmed)).Refusals[0].Detail, "the plan did not show")
+			r.requireDone("")
+		},
+		"a cancelled rerun is repeated only if it did nothing": func(r *repairs) {
+			r.pipeline("s", "pay", "mail pay")
+			r.nights(1)
+			first := r.tree("s", 1)
+			spec := store.RerunBulkSpec{Where: []string{"schedule=s"}}
+			rerunAll := func() *store.Bulk {
+				b, err := r.client.Store().StartRerunBulk(r.t.Context(), spec, ann())
+				require.NoError(r.t, err)
+				r.finish(b.ID)
+				return b
+			}
+			for _, r.failing = range []string{"pay1", "mail1"} {
+				rerunAll()
+				r.succeeds(r.client.Cancel(r.t.Context(), r.tree("s", 1), engine.ScopeTree, ann()))
+			}
+			r.requireDone("pay1")
+			r.failing = ""
+			require.EqualValues(r.t, 1, rerunAll().RefusedBy[store.RefusedRerunBefore])
+			r.requireDone("")
+			r.plan(store.DownstreamSpec{Tree: first}, "")
+			spec.Again = true
+			rerunAll()
+			r.requireDone("pay1<mail1")
+		},
+		"after a rerun that was cancelled before it started": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			spec := r.fromLoad()
+			mistake, err := r.client.Store().RerunTree(r.t.Context(), spec.Tree, store.RerunOptions{FromKey: "load"}, ann())
+			require.NoError(r.t, err)
+			r.succeeds(r.client.Cancel(r.t.Context(), mistake.Tree, engine.ScopeTree, ann()))
+			r.plan(store.DownstreamSpec{Tree: mistake.Tree, FromKey: "load"}, wholeChain)
+			r.plan(store.DownstreamSpec{Where: []string{"schedule=s"}, FromKey: "load"}, wholeChain)
+			r.repair(spec, wholeChain)
+		},
+	})
+}
