@@ -38,6 +38,7 @@ type DownstreamSpec struct {
 	AllowUndone    bool            // likewise
 	UndoReused     bool            // likewise
 	RepeatOnceOnly bool            // likewise
+	Strict         bool            // likewise; a run or period that is left out counts as refused
 	Pace           float64         // likewise
 	Owner          string          // likewise
 	Queues         []string        // runs with steps in other queues are neither listed nor repeated; nil: any
@@ -57,8 +58,12 @@ type DownstreamPlan struct {
 	Warnings []string            // for people; the wording may change
 	Digest   string              // identifies Runs, for the field PlanDigest of [DownstreamSpec]
 
-	part bulk.Part
+	planned  *bulk.DownstreamPlan
+	findings []tree.Finding
 }
+
+// Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
+func (p DownstreamPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
 // DownstreamRun is a run that has steps to repeat.
 type DownstreamRun struct {
@@ -96,7 +101,7 @@ func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (Downst
 	p, err := bulk.PlanDownstream(ctx, s.db, bulk.RerunSpec{
 		Options: rerun.Options{
 			From: spec.From, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone, UndoReused: spec.UndoReused,
-			Skip: spec.Skip, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly,
+			Skip: spec.Skip, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Strict: spec.Strict,
 		},
 		Where: spec.Where, Queues: spec.Queues, Pace: spec.Pace, Owner: spec.Owner, Tree: spec.Tree, Schedule: spec.Schedule, PlanDigest: spec.PlanDigest,
 		Backfill: schedule.BackfillOptions{From: spec.FirstTick, To: spec.LastTick, Periods: spec.Periods, Missing: spec.Missing, Rerun: spec.Rerun},
@@ -105,7 +110,7 @@ func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (Downst
 		return DownstreamPlan{}, err
 	}
 	return DownstreamPlan{
-		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, Digest: p.Digest(), part: p.Part,
+		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, Digest: p.Digest(), planned: p, findings: p.Findings.All,
 		LeftOut: pgdb.Column(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
 	}, nil
 }
@@ -120,9 +125,13 @@ func newDownstreamRun(r downstream.Run) DownstreamRun {
 
 // StartDownstream starts a bulk rerun that repeats at most the steps that [Store.PlanDownstream] returned, each once and in order.
 // Changes to the plan's fields have no effect. Reapers or [Store.RunBulk] insert the new trees, without insert hooks.
+// If the spec had Strict or PlanDigest, it plans again first, and may fail with [ErrPlanChanged] or [tree.ErrStrict].
 func (s *Store) StartDownstream(ctx context.Context, plan DownstreamPlan, by By) (*Bulk, error) {
-	if plan.part.Rerun == nil {
+	if plan.planned == nil {
 		return nil, errors.New("start a bulk operation: the plan must come from PlanDownstream")
 	}
-	return bulk.StartParts(ctx, s.db, []bulk.Part{plan.part}, nil, by)
+	if err := plan.planned.Recheck(ctx, s.db); err != nil {
+		return nil, err
+	}
+	return bulk.StartParts(ctx, s.db, []bulk.Part{plan.planned.Part}, nil, by)
 }

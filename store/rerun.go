@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
@@ -33,6 +34,8 @@ type RerunOptions struct {
 	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
 	// whose work is repeated. That starts no failure job.
 	Replace bool
+	// Strict fails with [tree.ErrStrict] and changes nothing if the rerun has a finding. A dry run then fails too.
+	Strict bool
 }
 
 // Rerun is the result of [Store.RerunTree].
@@ -54,7 +57,12 @@ type Rerun struct {
 	Schedule string // whose period the tree runs; "": none
 	Period   string // the value of its date or time param, or else the tick in its zone
 	Outdates int64  // the steps of other runs that needed the repeated ones; see [Store.PlanDownstream]
+
+	findings []tree.Finding
 }
+
+// Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
+func (r Rerun) Findings() []tree.Finding { return slices.Clone(r.findings) }
 
 // RerunJob is a job that runs again, or is skipped.
 type RerunJob struct {
@@ -65,11 +73,11 @@ type RerunJob struct {
 
 // RerunTree inserts a new tree that repeats all or part of one without live jobs, and reuses the other results. Without Replace,
 // the old tree is unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no
-// insert hooks. See docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused].
+// insert hooks. See docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused], [tree.ErrStrict].
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
 		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
-		Skip: o.Skip, Replace: o.Replace,
+		Skip: o.Skip, Replace: o.Replace, Strict: o.Strict,
 	}, by)
 	if err != nil {
 		return Rerun{}, err
@@ -86,5 +94,6 @@ func newRerun(r rerun.Result) Rerun {
 		Jobs: pgdb.Column(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Queues: r.Queues, Warnings: r.Warnings,
 		Skipped:       pgdb.Column(r.Skipped, func(j rerun.Job) RerunJob { return RerunJob(j) }),
 		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period, Outdates: r.Outdates,
+		findings: r.Findings.All,
 	}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -48,13 +49,16 @@ type RerunBulkSpec struct {
 
 	Skip    []string // as in [RerunOptions]
 	Replace bool     // likewise
+	// Strict checks every tree in the plan, which fails with [tree.ErrStrict] if one has a finding or is refused. Nothing starts then.
+	// A tree that changes later may still be refused in its turn, which the operation counts.
+	Strict bool
 }
 
 func (s RerunBulkSpec) internal() bulk.RerunSpec {
 	return bulk.RerunSpec{
 		Options: rerun.Options{
 			FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused, Skip: s.Skip, Replace: s.Replace,
-			Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly,
+			Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict,
 		},
 		Where: s.Where, Queues: s.Queues, CreatedBefore: s.CreatedBefore, Pace: s.Pace, Canary: s.Canary, MaxMatched: s.MaxMatched, Owner: s.Owner,
 	}
@@ -82,7 +86,7 @@ type RerunBulkPlan struct {
 	Repeated int64   // the sum of that field of [Rerun]
 	Reused   int64   // likewise
 	OnceOnly int64   // likewise
-	First    []Rerun // the dry runs of the first 20 trees
+	First    []Rerun // the dry runs of the first 20 trees, without their findings
 
 	Refused   int64                    // trees that have a matching job, and would not be rerun
 	RefusedBy map[RefusedBecause]int64 // their number by reason
@@ -93,7 +97,12 @@ type RerunBulkPlan struct {
 	CancelledJobs        int64 // the sum of that field of [Rerun]
 	CancelledDeadLetters int64 // likewise
 	Outdates             int64 // as in [Rerun], counting each step once
+
+	findings []tree.Finding
 }
+
+// Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
+func (p RerunBulkPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.
@@ -107,6 +116,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 		Repeated: p.Repeated, Reused: p.Reused, OnceOnly: p.OnceOnly, First: pgdb.Column(p.First, newRerun),
 		Refused: p.Refused, RefusedBy: p.RefusedBy, Refusals: p.Refusals, Warnings: p.Warnings,
 		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters, Outdates: p.Outdates,
+		findings: p.Findings.All,
 	}, nil
 }
 

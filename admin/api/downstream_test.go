@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,4 +49,34 @@ func TestDownstreamKeepsToItsDryRunAndTheCallersQueues(t *testing.T) {
 	b := decode[view.Downstream](f.post(rerun, object{"tree": root, "max_steps": 2})).Bulk
 	require.True(t, b.Rerun.Downstream)
 	require.EqualValues(t, 2, b.Matched)
+}
+
+func TestDownstreamIsBoundToItsDigestAndRerunsCanBeStrict(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t)
+	steps := []object{{"kind": "task", "key": "extract"}, {"kind": "task", "key": "load", "after": []string{"extract"}}, {"kind": "task", "key": "tidy"}}
+	settings := object{"start": "2025-01-01", "params": []object{{"name": "day", "date": "-1d"}}}
+	decode[object](f.post("/schedules", newSchedule("s", object{"kind": "task", "children": steps}, settings)))
+	decode[object](f.post("/schedules/s/trigger", object{"params": object{"day": "2025-03-02"}}))
+	f.FinishAll(f.Worker(), "default")
+	root := f.QueryInt(`SELECT root_id FROM coppice.period_runs`)
+	const repair = "/trees/rerun/downstream"
+	for path, body := range map[string]object{
+		fmt.Sprintf("/trees/%d/rerun", root): {},
+		"/trees/rerun":                       {"where": []string{"schedule=s"}},
+		repair:                               {"tree": root},
+		"/schedules/s/backfill/downstream":   {"periods": []string{"2025-03-02"}, "rerun": true},
+	} {
+		body["skip"] = []string{"extract"}
+		body["strict"] = true
+		f.post(path, body).requireProblem(409, "strict")
+		body["strict"] = false
+		body["dry_run"] = true
+		require.Contains(t, fmt.Sprint(decode[object](f.post(path, body))["findings"]), "absent_input", path)
+	}
+	digest := decode[view.Downstream](f.post(repair, object{"tree": root, "from": "load", "dry_run": true})).PlanDigest
+	f.post(repair, object{"tree": root, "from": "tidy", "plan_digest": digest}).requireProblem(409, "plan-changed")
+	require.Zero(t, f.QueryInt(`SELECT (SELECT count(*) FROM coppice.jobs) + count(*) FROM coppice.rerun_bulks`))
+	require.NotNil(t, decode[view.Downstream](f.post(repair, object{"tree": root, "from": "load", "plan_digest": digest, "strict": true})).Bulk)
 }

@@ -36,7 +36,7 @@ type rerunRequest struct {
 
 func newRerun(from *string, o param.RerunOptions) ops.Rerun {
 	r := ops.Rerun{Start: from}
-	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace}
+	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace, Strict: o.Strict}
 	return r
 }
 

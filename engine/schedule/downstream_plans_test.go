@@ -2,12 +2,14 @@ package schedule_test
 
 import (
 	"encoding/json"
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -91,10 +93,13 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			r.nights(1)
 			spec := ofDays("s", 1, 1)
 			spec.Rerun = true
-			spec.PlanDigest = r.plan(spec, "fetch1 load1 tidy1").Digest
 			confirmed := r.plan(spec, "fetch1 load1 tidy1")
+			spec.PlanDigest = confirmed.Digest
+			bound := r.plan(spec, "fetch1 load1 tidy1")
 			r.pipeline("s", "fetch", "load fetch", "pay")
 			_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
+			require.ErrorIs(r.t, err, store.ErrPlanChanged)
+			_, err = r.client.Store().StartDownstream(r.t.Context(), bound, ann())
 			require.ErrorIs(r.t, err, store.ErrPlanChanged)
 			require.Contains(r.t, r.finish(r.start(confirmed)).Refusals[0].Detail, "the plan did not show")
 			r.requireDone("")
@@ -133,6 +138,92 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			r.plan(store.DownstreamSpec{Tree: mistake.Tree, FromKey: "load"}, wholeChain)
 			r.plan(store.DownstreamSpec{Where: []string{"schedule=s"}, FromKey: "load"}, wholeChain)
 			r.repair(spec, wholeChain)
+		},
+	})
+}
+
+// requireFindings compares the codes of a rerun of the first report, on each path. With any, a strict one must fail.
+func (r *repairs) requireFindings(skip []string, want ...tree.FindingCode) {
+	r.t.Helper()
+	st := r.client.Store()
+	root := r.tree("report", 1)
+	for name, plan := range map[string]func(strict bool) (interface{ Findings() []tree.Finding }, error){
+		"rerun": func(strict bool) (interface{ Findings() []tree.Finding }, error) {
+			return st.RerunTree(r.t.Context(), root, store.RerunOptions{Skip: skip, Strict: strict, DryRun: !strict || want == nil}, ann())
+		},
+		"bulk": func(strict bool) (interface{ Findings() []tree.Finding }, error) {
+			return st.PlanRerunBulk(r.t.Context(), store.RerunBulkSpec{Where: []string{"schedule=report"}, Skip: skip, Strict: strict})
+		},
+		"downstream": func(strict bool) (interface{ Findings() []tree.Finding }, error) {
+			return st.PlanDownstream(r.t.Context(), store.DownstreamSpec{Tree: root, Skip: skip, Strict: strict})
+		},
+	} {
+		got, err := plan(false)
+		require.NoError(r.t, err, name)
+		require.ElementsMatch(r.t, want, codesOfPlan(got.Findings()), "%s: %v", name, got.Findings())
+		_, err = plan(true)
+		require.Equal(r.t, want != nil, errors.Is(err, tree.ErrStrict), "%s: %v", name, err)
+	}
+	require.Equal(r.t, root, r.tree("report", 1))
+}
+
+func codesOfPlan(findings []tree.Finding) []tree.FindingCode {
+	return pgdb.Column(findings, func(f tree.Finding) tree.FindingCode { return f.Code })
+}
+
+func TestRerunsOfAllSortsHaveTheSameFindings(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	repairScenarios(t, map[string]func(*repairs){
+		"none for ordinary ones, and one for a skipped input": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			r.requireFindings(nil)
+			r.requireFindings([]string{"mail"})
+			r.requireFindings([]string{"rates"}, tree.FindingAbsentInput)
+			spec := ofDays("s", 1, 1)
+			spec.Rerun = true
+			spec.Strict = true
+			r.repair(spec, wholeChain+" fetch1 tidy1")
+			spec.Skip = []string{"fetch"}
+			_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
+			require.ErrorContains(r.t, err, "without the result of fetch")
+		},
+		"the report has gained a step": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			strict := r.fromLoad()
+			strict.Strict = true
+			confirmed := r.plan(strict, wholeChain)
+			r.pipeline("report", "rates", "sum rates s:load", "chart", "mail sum chart", "extra")
+			r.requireFindings(nil, tree.FindingChangedDefinition)
+			_, err := r.client.Store().StartDownstream(r.t.Context(), confirmed, ann())
+			require.ErrorIs(r.t, err, tree.ErrStrict)
+			r.expire()
+			found := r.plan(r.fromLoad(), wholeChain+" chart1").Findings()
+			require.Len(r.t, found, 1)
+			require.Contains(r.t, found[0].Text, "lacks extra")
+		},
+		"an outdated input, unless it is repeated too": func(r *repairs) {
+			r.pipeline("a", "sum s:load")
+			r.pipeline("report", "mail a:sum")
+			r.nights(1)
+			spec := r.fromLoad()
+			r.succeeds(r.client.Store().RerunTree(r.t.Context(), spec.Tree, store.RerunOptions{}, ann()))
+			r.work()
+			r.requireFindings(nil, tree.FindingOutdatedInput)
+			require.Empty(r.t, r.plan(spec, "sum1 mail1").Findings())
+		},
+		"a cancelled run is a decision, or is left out": func(r *repairs) {
+			r.chain()
+			r.failing = "mail1"
+			r.nights(1)
+			r.succeeds(r.client.Cancel(r.t.Context(), r.tree("report", 1), engine.ScopeTree, ann()))
+			r.requireFindings(nil, tree.FindingDecided)
+			spec := r.fromLoad()
+			spec.Strict = true
+			_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
+			require.ErrorContains(r.t, err, "left out: 1 tree")
 		},
 	})
 }

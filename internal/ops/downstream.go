@@ -58,6 +58,7 @@ func (s *Session) PlanDownstream(ctx context.Context, d Rerun) (*Plan[view.Downs
 	p.Result.DryRun = s.DryRun
 	p.Empty = len(planned.Runs) == 0
 	p.InBulk = true
+	p.checkShown = func(ctx context.Context) error { return planned.Recheck(ctx, s.db()) }
 	p.bulkParts = func() []bulk.Part { return []bulk.Part{planned.Part} }
 	return p, deadletter.CheckMatched(planned.Steps(), d.MaxSteps)
 }

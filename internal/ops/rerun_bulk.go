@@ -69,7 +69,7 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 		DryRun: s.DryRun, Jobs: planned.Jobs, Matched: int64(len(planned.Trees)), Unchecked: planned.Unchecked,
 		Repeated: planned.Repeated, Reused: planned.Reused, OnceOnly: planned.OnceOnly, Trees: view.List(planned.First, view.NewRerun),
 		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]store.Refusal{}, planned.Refusals...),
-		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected,
+		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected, RerunFindings: view.RerunFindings(planned.Findings),
 		Skipped: planned.Skipped, CancelledJobs: planned.CancelledJobs, CancelledDeadLetters: planned.CancelledDeadLetters,
 	}
 	if s.Scope == nil { // those steps may be in any queue

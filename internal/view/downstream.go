@@ -9,6 +9,8 @@ import (
 
 // Downstream is the plan of a rerun or backfill that also repeats what was built on it, and the operation that it started.
 type Downstream struct {
+	RerunFindings
+
 	DryRun    bool                `json:"dry_run" doc:"Nothing was changed."`
 	Steps     int64               `json:"steps" doc:"The steps that run."`
 	Pipelines int                 `json:"pipelines" doc:"The schedules that they belong to."`
@@ -54,7 +56,8 @@ type DownstreamRefusal struct {
 func NewDownstream(name string, p *bulk.DownstreamPlan) Downstream {
 	out := Downstream{
 		Steps: p.Steps(), Runs: List(p.Runs, newDownstreamRun), Warnings: orEmpty(p.Warnings), Notes: NewBackfillPlan(name, p.Backfill).Notes,
-		LeftOut: List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }), PlanDigest: p.Digest(),
+		LeftOut:    List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
+		PlanDigest: p.Digest(), RerunFindings: RerunFindings(p.Findings),
 	}
 	for i, r := range p.Runs {
 		if i == 0 || r.Schedule != p.Runs[i-1].Schedule {

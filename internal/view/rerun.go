@@ -8,6 +8,7 @@ import (
 // Rerun is the result of running a tree again.
 type Rerun struct {
 	RunLabel
+	RerunFindings
 
 	Tree     tree.ID    `json:"tree,omitempty" doc:"The new tree; absent in a dry run."`
 	Source   tree.ID    `json:"source" doc:"The old tree."`
@@ -28,6 +29,12 @@ type Rerun struct {
 	Outdates int64  `json:"outdates,omitempty" doc:"The steps of other runs that needed this work. Omitted for credentials that are limited to queues."`
 }
 
+// RerunFindings are the findings of a rerun of any sort.
+type RerunFindings struct {
+	All    []tree.Finding `json:"findings,omitempty" doc:"What it does to earlier work that the caller may not expect. Warnings may repeat some."`
+	Untold []tree.Finding `json:"-"` // those that no warning repeats
+}
+
 // RerunJob is a job that runs again.
 type RerunJob struct {
 	ID   tree.ID `json:"id" doc:"Its id in the old tree."`
@@ -42,5 +49,6 @@ func NewRerun(r rerun.Result) Rerun {
 		Jobs: List(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
 		Skipped:       List(r.Skipped, func(j rerun.Job) RerunJob { return RerunJob(j) }),
 		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period, Outdates: r.Outdates,
+		RerunFindings: RerunFindings(r.Findings),
 	}
 }

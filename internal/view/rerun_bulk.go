@@ -11,6 +11,7 @@ import (
 // Reruns is the plan of a bulk rerun, and the operation that it started.
 type Reruns struct {
 	Evaluation
+	RerunFindings
 
 	DryRun    bool  `json:"dry_run" doc:"Nothing was changed."`
 	Jobs      int64 `json:"jobs" doc:"The jobs that match."`
@@ -47,6 +48,8 @@ func (r *Reruns) Add(o Reruns) {
 	r.Repeated, r.Reused, r.OnceOnly, r.Refused = r.Repeated+o.Repeated, r.Reused+o.Reused, r.OnceOnly+o.OnceOnly, r.Refused+o.Refused
 	r.Trees, r.Refusals = orEmpty(slices.Concat(r.Trees, o.Trees)), orEmpty(slices.Concat(r.Refusals, o.Refusals))
 	r.Warnings, r.Selected = orEmpty(slices.Concat(r.Warnings, o.Warnings)), slices.Concat(r.Selected, o.Selected)
+	r.All = slices.Concat(r.All, o.All)
+	r.Untold = slices.Concat(r.Untold, o.Untold)
 	r.Outdates += o.Outdates
 	r.Skipped += o.Skipped
 	r.CancelledJobs += o.CancelledJobs

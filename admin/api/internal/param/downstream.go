@@ -6,4 +6,5 @@ type Downstream struct {
 	RepeatOnceOnly bool     `json:"repeat_once_only,omitempty" doc:"Accept runs in which once-only effects, or jobs that an operator completed, run again."`
 	MaxSteps       *int64   `json:"max_steps,omitempty" minimum:"0" doc:"Refuse to run more steps than this, which is the count of a dry run."`
 	PlanDigest     string   `json:"plan_digest,omitempty" minLength:"1" doc:"That of a dry run. If the runs or their steps differ from it, nothing starts."`
+	Strict         bool     `json:"strict,omitempty" doc:"Fail and change nothing if there is a finding, or a run or period is left out."`
 }

@@ -9,4 +9,5 @@ type RerunOptions struct {
 
 	Skip    []string `json:"skip,omitempty" doc:"The keys of steps that complete as skipped instead of running. Later steps run without their results."`
 	Replace bool     `json:"replace,omitempty" doc:"Accept a stalled tree, and cancel its live jobs and dead letters without starting its failure job."`
+	Strict  bool     `json:"strict,omitempty" doc:"Fail and change nothing if there is a finding, or a selected tree is refused."`
 }

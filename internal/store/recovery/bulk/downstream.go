@@ -57,10 +57,12 @@ type DownstreamPlan struct {
 	*downstream.Plan
 	Backfill schedule.Backfill // the plan of the selected periods
 	Part     Part              // for [StartParts]
+
+	spec RerunSpec
 }
 
 // PlanDownstream plans the operation on the node that has the schedules. It takes no locks. Errors: [jobsql.ErrBadFilter]; for one
-// tree, [jobsql.ErrNotFound] and [rerun.ErrRefused]; [ErrPlanChanged]; and those of a backfill.
+// tree, [jobsql.ErrNotFound] and [rerun.ErrRefused]; [ErrPlanChanged]; [tree.ErrStrict]; and those of a backfill.
 func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*DownstreamPlan, error) {
 	if err := spec.CheckDownstream(); err != nil {
 		return nil, err
@@ -71,7 +73,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	}
 	db := home.DB
 	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
-	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}}
+	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}, spec: spec}
 	request := downstream.Request{Options: spec.Options, Queues: spec.Queues, Schedule: spec.Schedule}
 	var selection schedule.Selection
 	switch {
@@ -97,7 +99,8 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	if spec.PlanDigest != "" && spec.PlanDigest != out.Digest() {
 		return nil, ErrPlanChanged
 	}
-	out.Backfill = selection.Plan(out.PeriodsOf(spec.Schedule))
+	repeated := out.PeriodsOf(spec.Schedule)
+	out.Backfill = selection.Plan(repeated)
 	if out.Backfill.Warning != "" {
 		p.Warnings = append(p.Warnings, out.Backfill.Warning)
 	}
@@ -114,7 +117,26 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 		}
 		p.refuse(l.Tree, refusal)
 	}
-	return out, nil
+	p.Findings = out.Findings
+	isLeftOut := func(b schedule.BackfillPeriod) bool {
+		return !repeated[b.Key] && (b.LeftUndone() || spec.Backfill.Rerun)
+	}
+	if i := slices.IndexFunc(selection.Periods, isLeftOut); i >= 0 {
+		return out, p.checkStrict("the period " + selection.Periods[i].Value)
+	}
+	return out, p.checkStrict("")
+}
+
+// Recheck is for a caller that has kept the plan for a while, as during a prompt. Any plan repeats at most the steps that it lists. If it
+// is strict or bound to a digest, it must also still be what a new plan would be. Errors: those of [PlanDownstream].
+func (p *DownstreamPlan) Recheck(ctx context.Context, all *pgdb.DB) error {
+	spec := p.spec
+	if !spec.Strict && spec.PlanDigest == "" {
+		return nil
+	}
+	spec.PlanDigest = p.Digest()
+	_, err := PlanDownstream(ctx, all, spec)
+	return err
 }
 
 // selectSources selects trees as any bulk rerun does. Of those that it refuses, what is outdated is still repaired.

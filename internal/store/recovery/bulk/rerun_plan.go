@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -17,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,6 +42,7 @@ type RerunPlan struct {
 	RefusedBy                    map[deadletter.RefusedBecause]int64
 	Refusals                     []deadletter.Refusal
 	Warnings                     []string
+	Findings                     rerun.Findings
 
 	Skipped, CancelledJobs, CancelledDeadLetters, Outdates int64
 
@@ -77,7 +80,7 @@ func (p *RerunPlan) AddLeftOut(other *RerunPlan) {
 
 // PlanRerun finds the trees of the jobs that match, and decides which of them to rerun. It takes no locks, and holds no snapshot for
 // long. After each part of the scan it calls progress, if not nil, with the number of jobs in that part. Errors: those of
-// [RerunSpec.Check].
+// [RerunSpec.Check], and [tree.ErrStrict].
 func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(examined int)) (*RerunPlan, error) {
 	if err := spec.Check(); err != nil {
 		return nil, err
@@ -99,7 +102,21 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	if err != nil {
 		return nil, fmt.Errorf("plan a bulk rerun: %w", err)
 	}
-	return p, nil
+	return p, p.checkStrict("")
+}
+
+// checkStrict fails a strict plan that has a finding or leaves work out. That is known before the operation starts, so it does not start.
+// leftOut names any such work besides the refused trees.
+func (p *RerunPlan) checkStrict(leftOut string) error {
+	if p.Refused > 0 {
+		leftOut = human.Plural(p.Refused, "tree") + " (" + string(p.Refusals[0].Because) + ")"
+	} else if p.Unevaluated > 0 {
+		leftOut = human.Plural(p.Unevaluated, "job") + " that could not be evaluated"
+	}
+	if leftOut != "" {
+		leftOut += "; no changes made; a dry run without strict has the details"
+	}
+	return gate.Strict(p.Spec.Strict, p.Findings.All, leftOut)
 }
 
 // rootsSQL returns the trees of the jobs $1, whether the root is one of them, whether one of them is not a reused copy, and whether
@@ -253,7 +270,12 @@ func (p *RerunPlan) refuse(root tree.ID, err error) bool {
 
 // checkTrees makes a dry run of the oldest trees, and removes those that it refuses.
 func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
-	rules, checked := p.rules(), min(len(p.Trees), maxCheckedTrees)
+	rules := p.rules()
+	checked := min(len(p.Trees), maxCheckedTrees)
+	if p.Spec.Strict { // any tree may have a finding
+		checked = len(p.Trees)
+	}
+	var planned []rerun.Result
 	var accepted []tree.ID
 	steps := map[tree.ID][]string{}
 	var warnings rerun.WarningSummary
@@ -280,6 +302,11 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 		if len(p.First) < maxListed {
 			p.First = append(p.First, r)
 		}
+		r.Jobs = nil // to save memory
+		planned = append(planned, r)
+	}
+	if _, p.Findings, err = rerun.Assess(ctx, db, db.Autocommit(), planned...); err != nil {
+		return err
 	}
 	for roots := range slices.Chunk(p.Trees[checked:], entriesPerList) {
 		if err := warnings.AddUnchecked(ctx, db, roots); err != nil {

@@ -44,6 +44,7 @@ type Plan struct {
 	Runs     []Run // those of one schedule are adjacent, and in the order of their periods
 	LeftOut  []LeftOut
 	Warnings []string
+	Findings rerun.Findings
 }
 
 // Steps counts the steps that run.

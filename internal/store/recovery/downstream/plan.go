@@ -92,7 +92,22 @@ func (p *planner) plan(ctx context.Context) error {
 		}
 	}
 	p.describe(results)
-	return nil
+	return p.assess(ctx, results)
+}
+
+// assess passes all new trees through the gate at once. Only a run that needed a dry run has a result.
+func (p *planner) assess(ctx context.Context, results map[*run]rerun.Result) (err error) {
+	var planned []rerun.Result
+	for _, r := range p.reached {
+		if r.repeats {
+			result := results[r]
+			result.Intent = r.intent()
+			result.Intent.Repeats = results[r].Intent.Repeats
+			planned = append(planned, result)
+		}
+	}
+	_, p.Findings, err = rerun.Assess(ctx, p.db, p.tx, planned...)
+	return err
 }
 
 // eachUser calls visit for the steps that need any of the given ones.

@@ -19,8 +19,16 @@ func (r *run) needsDryRun() bool {
 	if r.rootJob.kind == "" || r.scope == restOfRun {
 		return false
 	}
-	return r.special || r.state != period.Completed || r.partial || r.everDismissed || r.everCompletedByOperator || r.from != 0 ||
-		slices.ContainsFunc(r.steps, func(s *step) bool { return s.wasSkipped() || (s.Why != "" && (s.HasChildren || s.isSkipped())) })
+	hasOwnRules := func(s *step) bool { return s.wasSkipped() || s.Skipped }
+	repeatsRows := func(s *step) bool { return s.Runs() && s.HasChildren }
+	switch {
+	case r.special, r.from != 0:
+	case r.state != period.Completed, r.partial:
+	case r.everDismissed, r.everCompletedByOperator:
+	default:
+		return slices.ContainsFunc(r.steps, hasOwnRules) || slices.ContainsFunc(r.steps, repeatsRows)
+	}
+	return true
 }
 
 // check returns the refusal that follows from the record, or nil.
@@ -49,7 +57,8 @@ func (r *run) check(o rerun.Options) error {
 }
 
 func (r *run) reusesUndoneWork() bool {
-	return r.undone && !r.undoFailed && r.scope == someSteps && r.hasPeriod()
+	isUndone := r.undone && !r.undoFailed
+	return isUndone && r.scope == someSteps && r.hasPeriod()
 }
 
 // skipDismissed returns the flags with which a command goes on without the dismissed steps.
@@ -60,11 +69,12 @@ func (r *run) skipDismissed() string {
 
 // checkOwnParams refuses a run without a period unless its tree can be copied, because the record lacks its params.
 func (r *run) checkOwnParams() error {
+	hasChanged := func(s *step) bool { return s.Runs() && (s.lacksNeed || s.isRemoved()) }
 	switch {
 	case r.hasPeriod():
 	case r.state == period.Cancelled && !r.isSource:
 		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled")
-	case r.fromDefinition, slices.ContainsFunc(r.steps, func(s *step) bool { return s.Runs() && (s.lacksNeed || s.isRemoved()) }):
+	case r.fromDefinition, slices.ContainsFunc(r.steps, hasChanged):
 		return rerun.Refuse(deadletter.RefusedNotRepeatable,
 			"its jobs have expired or its steps have changed; trigger it again with the same params, and accept its outdated steps")
 	}
@@ -74,7 +84,8 @@ func (r *run) checkOwnParams() error {
 // checkSteps is the part of check that depends on the steps that run. backfill is the command that selects the period.
 func (r *run) checkSteps(o rerun.Options, backfill string) error {
 	for _, s := range r.steps {
-		if s.Why == rerun.WhyNeeds && s.Runs() && s.lacksNeed && !r.fromDefinition {
+		wouldNotWait := s.Why == rerun.WhyNeeds && s.lacksNeed && !r.fromDefinition
+		if s.Runs() && wouldNotWait {
 			return rerun.Refuse(deadletter.RefusedNotRepeatable,
 				"its unfinished run is older than the needs of the step %q; run the current steps: %s --rerun --downstream", s.Name, backfill)
 		}
@@ -100,12 +111,15 @@ func (r *run) checkSteps(o rerun.Options, backfill string) error {
 // any of them may be the one that was decided.
 func (r *run) checkExpiredDecisions(o rerun.Options) error {
 	for _, s := range r.steps {
-		unknown := s.HasChildren || s.wasSkipped() || s.Name == "" || (s.Optional && s.Job == 0)
+		mayHaveBeenDropped := s.Optional && s.Presence == rerun.Added
+		hasUnrecordedJobs := s.HasChildren || s.Name == ""
+		unknown := hasUnrecordedJobs || s.wasSkipped() || mayHaveBeenDropped
+		byHand := r.everCompletedByOperator && (s.ByOperator || unknown)
 		switch {
 		case !s.Runs(), !r.fromDefinition && s.Output != rerun.OutputLost:
 		case s.state == period.Dismissed, r.everDismissed && unknown:
 			return rerun.Refuse(deadletter.RefusedDismissed, "the step %q may repeat work that an operator dismissed; skip that step", s.Name)
-		case r.everCompletedByOperator && (s.ByOperator || unknown) && !o.RepeatOnceOnly:
+		case byHand && !o.RepeatOnceOnly:
 			return rerun.Refuse(deadletter.RefusedOnceOnly,
 				"the step %q may repeat work that an operator completed; the option repeat-once-only accepts that", s.Name)
 		}
@@ -115,7 +129,8 @@ func (r *run) checkExpiredDecisions(o rerun.Options) error {
 	}
 	for _, spec := range r.definition.steps {
 		s := r.byName[nameOf(spec)][0]
-		if spec.Kind == tree.SignalKind && (s.wasSkipped() || s.Job == 0) && s.Why == "" && s.leadsToRunningStep(map[*step]bool{}) {
+		neverRuns := s.Why == "" && (s.wasSkipped() || s.Presence == rerun.Added)
+		if spec.Kind == tree.SignalKind && neverRuns && s.leadsToRunningStep(map[*step]bool{}) {
 			return rerun.Refuse(deadletter.RefusedNotRepeatable, "steps would run without the signal of the step %q; rerun the tree from that step", s.Name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -148,9 +149,10 @@ func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By)
 	if run.scope == restOfRun {
 		repair.Deadlines = run.definition.document
 	}
+	assessed := gate.Accepted(run.intent()) // the plan assesses all its runs together
 	if !run.fromDefinition {
-		return repair.Copy(ctx, r.db, r.tx, by)
+		return repair.Copy(ctx, r.db, r.tx, assessed, by)
 	}
 	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootJob.kind != "", Earlier: run.earlier}
-	return repair.Rebuild(ctx, r.db, r.tx, shape, by)
+	return repair.Rebuild(ctx, r.db, r.tx, shape, assessed, by)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
@@ -248,4 +249,25 @@ func (r *run) names(match func(*step) bool) (names []string) {
 
 func (r *run) skipped() []string {
 	return r.names(func(s *step) bool { return s.Skipped && (!r.fromDefinition || !s.isRemoved()) })
+}
+
+// intent states the planner's decisions for the gate.
+func (r *run) intent() gate.Intent {
+	intent := gate.Intent{Path: gate.Downstream, Tree: r.root, Schedule: r.schedule, Period: r.period(), Replaces: true, FromDefinition: r.fromDefinition}
+	for _, s := range r.steps {
+		action := gate.Reuse
+		switch {
+		case s.Runs():
+			action = gate.Run
+		case s.Skipped:
+			action = gate.Skip
+		case s.Presence == rerun.Added: // the new tree lacks it, just as a copy would
+			intent.FromDefinition = false
+			continue
+		case slices.ContainsFunc(r.byName[s.Name], (*step).Runs): // the gate knows steps by their names
+			continue
+		}
+		intent.Steps = append(intent.Steps, gate.Step{Name: s.Name, Action: action, Inputs: s.After})
+	}
+	return intent
 }

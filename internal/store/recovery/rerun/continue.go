@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
@@ -33,24 +34,11 @@ func Continue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, c schedule.Continuat
 	if !out.Possible || c.DryRun {
 		return out, nil
 	}
-	if err := lockDeadLetters(ctx, db, tx, jobs, false); err != nil {
-		return out, err
-	}
-	if out.Tree, err = insert(ctx, db, tx, jobs); err != nil {
-		return out, err
-	}
-	if err := setDeadlines(ctx, db, tx, jobs[0], definition); err != nil {
-		return out, err
-	}
-	if err := skipSteps(ctx, db, tx, jobs, c.By); err != nil {
-		return out, err
-	}
-	counts := describe(jobs, nil, jobs[0], nil)
-	replacement := endstate.Replacement{Old: c.Old, New: out.Tree, Queue: jobs[0].queue, Repeated: counts.Repeated, Reused: counts.Reused}
-	if err := endstate.Supersede(ctx, db, tx, replacement, c.By); err != nil {
-		return out, err
-	}
-	return out, confirm(ctx, db, tx, jobs[0])
+	d := &draft{db: db, tx: tx, jobs: jobs, adjust: func() error { return setDeadlines(ctx, db, tx, jobs[0], definition) }}
+	d.describe(nil)
+	written, err := d.write(ctx, gate.Accepted(d.intent()), c.By) // the backfill was assessed when it was asked for
+	out.Tree = written.Tree
+	return out, err
 }
 
 func (j *job) didWork() bool {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,11 +16,11 @@ const (
 )
 
 // describe counts the decisions, and warns of those that may surprise. elsewhere is what the tree's other runs have done.
-func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Result {
-	out := Result{Source: jobs[0].ID}
-	if from != jobs[0] {
-		out.From = from.ID
-	}
+func (d *draft) describe(elsewhere []*job) {
+	jobs := d.jobs
+	out := &d.out
+	later := out.Warnings // those about once-only work come first
+	out.Warnings = nil
 	queues := map[string]bool{}
 	for _, j := range jobs {
 		switch {
@@ -60,11 +60,18 @@ func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Re
 	warn := func(text string, name func(*job) string, applies func(*job) bool) int {
 		return warnOf(jobs, text, name, applies)
 	}
+	warnAs := func(code tree.FindingCode, text string, applies func(*job) bool) int {
+		n := warn(text, (*job).String, applies)
+		if n > 0 {
+			out.told = append(out.told, tree.Finding{Code: code, Steps: []tree.StepRef{{Tree: out.Source}}, Text: out.Warnings[len(out.Warnings)-1]})
+		}
+		return n
+	}
 	name, steps := (*job).String, func(j *job) string { return tree.Clip(j.steps, 100) + " in " + j.String() }
 	out.OnceOnly = warn("once-only effects run again, and idempotency keys made from job ids will differ", steps,
 		func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	out.OnceOnly += warnOf(elsewhere, "once-only effects have run in other runs of the tree, and run again", steps, func(*job) bool { return true })
-	out.OnceOnly += warn("jobs that an operator completed run again", name,
+	out.OnceOnly += warnAs(tree.FindingDecided, "jobs that an operator completed run again",
 		func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
 	warn("jobs that an operator completed keep their results; to run one, rerun from it", name,
 		func(j *job) bool { return j.runsOnRequest() && j.next.action == reuse })
@@ -73,10 +80,10 @@ func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Re
 	warn("steps that the old tree skipped run this time, unless they are skipped again", name, (*job).endsSkip)
 	warn("steps to skip did not complete in the old tree, so their work stays undone", name, (*job).skipsUnfinishedWork)
 	lacksInput, _ := afterSkips(jobs)
-	warn("steps run without the result of a skipped step", name, lacksInput)
+	warnAs(tree.FindingAbsentInput, "steps run without the result of a skipped step", lacksInput)
 	warn("steps to skip would not run anyway, and keep their outcomes", name, func(j *job) bool { return j.skippedWith == j && !j.runs() })
 	warn("cancelled jobs stay cancelled", name, func(j *job) bool {
-		return j.next.action == reuse && j.parent.runs() && j.state == tree.Cancelled && !j.mustNotRun()
+		return j.next.action == reuse && j.parent.runs() && j.end == endstate.Cancelled
 	})
 	warn("dead jobs below reused jobs do not run; to run one, rerun the new tree from its copy", name,
 		func(j *job) bool { return j.next.action == reuse && j.state == tree.Dead && !j.parent.runs() })
@@ -89,8 +96,5 @@ func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Re
 	warn("dedup keys are dropped", name, func(j *job) bool { return j.hasDedupKey && j.runs() })
 	warn("the old tree keeps its dead letters, which are then superseded, so a retry by filter leaves them", name,
 		func(j *job) bool { return j.state == tree.Dead && !j.replaced })
-	if len(runs) > 0 && runs[0].Waits {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("the new tree is held until the current run of schedule %q ends", runs[0].Schedule))
-	}
-	return out
+	out.Warnings = append(out.Warnings, later...)
 }

@@ -40,6 +40,7 @@ type job struct {
 	requiresChildren, producer, mayListStages       bool
 	hasUndo, hasPassedOn, skippedByOperator         bool
 	needsSignal, stalled, terminating, optional     bool
+	inSchedule                                      bool // only of a root
 
 	skippedWith *job // the step that the option Skip names: the job itself or an ancestor; nil: none
 	requested   bool // it is a step that a repair starts over
@@ -70,7 +71,8 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
 	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
 	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
-	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions
+	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions + `,
+	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE`
 
 // scan reads shapeColumns.
 func (j *job) scan(row pgdb.RowScanner) error {
@@ -78,7 +80,7 @@ func (j *job) scan(row pgdb.RowScanner) error {
 		&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
 		&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
 		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
-		&j.conditions)
+		&j.conditions, &j.inSchedule)
 }
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,

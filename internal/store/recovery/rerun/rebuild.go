@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -84,7 +85,7 @@ const keepDecisionsSQL = `UPDATE {s}.period_runs n SET dismissed = o.dismissed, 
 
 // Rebuild makes the new tree from the current definition. Like any rerun, it calls no insert hooks. Unless it is a dry run, tx has
 // locked the schedule. Locks: as [Run].
-func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Rebuilt, by jobsql.By) (out Result, err error) {
+func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Rebuilt, assessed gate.Assessed, by jobsql.By) (out Result, err error) {
 	end := ending{whenIdle: true}
 	root := &job{next: successor{action: repeat}}
 	if len(r.reused()) > 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -86,24 +87,32 @@ func FindStep(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Opti
 }
 
 // Copy makes the new tree from the old one. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
-func (r *Repair) Copy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) (Result, error) {
-	o := r.Options
-	o.Replace = true
-	out, err := runRepair(ctx, db, tx, r.Old, o, r, by)
-	switch {
+func (r *Repair) Copy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, assessed gate.Assessed, by jobsql.By) (out Result, err error) {
+	d := &draft{Options: r.Options, db: db, tx: tx, end: ending{whenIdle: true}} // it takes its turn once the old tree has given up its own
+	d.Replace = true
+	named, err := d.read(ctx, r.Old)
+	if err != nil {
+		return out, err
+	}
+	root := d.jobs[0]
+	switch err := cmp.Or(d.plan(ctx, r.request(root, named)), r.checkPlanned(root)); {
 	case err != nil:
 		return out, err
-	case out.OnceOnly > 0 && !r.RepeatOnceOnly:
-		return out, refuseOnceOnly(out)
+	case d.out.OnceOnly > 0 && !r.RepeatOnceOnly:
+		return out, refuseOnceOnly(d.out)
 	case r.DryRun:
-		return out, nil
+		return d.out, nil
+	}
+	d.adjust = func() error { return r.adjust(ctx, db, tx, root) }
+	if out, err = d.write(ctx, assessed, by); err != nil {
+		return out, err
 	}
 	return out, r.finish(ctx, db, tx, out.Tree)
 }
 
 // request marks the steps to repeat, and returns the job that the rerun starts from, given the one that its options name.
 func (r *Repair) request(root, named *job) *job {
-	if r == nil || r.Whole {
+	if r.Whole {
 		return named
 	}
 	for _, s := range r.Steps {
@@ -124,9 +133,6 @@ func (r *Repair) request(root, named *job) *job {
 
 // checkPlanned refuses to repeat a completed step that the caller did not foresee, as when the root has to start over.
 func (r *Repair) checkPlanned(root *job) error {
-	if r == nil {
-		return nil
-	}
 	for _, j := range root.children {
 		isRepeated := j.hasResult() && j.repeatsWork()
 		if isRepeated && j.parentRound == 0 && !r.isPlanned(j.stepName()) {
@@ -138,9 +144,6 @@ func (r *Repair) checkPlanned(root *job) error {
 
 // adjust changes the new tree before its steps are skipped.
 func (r *Repair) adjust(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *job) error {
-	if r == nil {
-		return nil
-	}
 	if err := r.passOnNeeds(ctx, db, tx, root.next.id); err != nil || r.Deadlines == nil {
 		return err
 	}

@@ -5,8 +5,8 @@
 //   - decide.go: the same for a whole tree, with its rounds and fan-outs
 //   - states.go: what the table of end states means for the rerun
 //   - other_runs.go: once-only effects in the tree's other runs
-//   - recorded.go: the decisions that only the record of a period still has
-//   - stopped.go: the jobs that an operator cancelled or rejected
+//   - decisions.go: the decisions of operators that a rerun refuses to overrule
+//   - findings.go: what it tells the gate, and what that finds
 //   - removed_steps.go: the steps that a schedule has lost since
 //   - skip.go, replace.go: the options of those names
 //   - describe.go: the counts and warnings
@@ -33,6 +33,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -78,6 +79,10 @@ type Result struct {
 
 	Steps    []string // of a period's run, those that run again
 	Outdates int64    // set by the function Run
+	Findings Findings // likewise
+
+	Intent gate.Intent    // it has no path for a tree outside schedules
+	told   []tree.Finding // the warnings that have a code
 }
 
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
@@ -116,120 +121,163 @@ func refuseLocalRun() error {
 }
 
 func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by jobsql.By) (Result, error) {
-	return runRepair(ctx, db, tx, root, o, nil, by)
+	d, err := prepare(ctx, db, tx, root, o)
+	if err != nil {
+		return Result{}, err
+	}
+	assessed, findings, err := Assess(ctx, db, tx, d.out)
+	d.out.Findings = findings
+	if err := cmp.Or(err, gate.Strict(o.Strict, findings.All, "")); err != nil || o.DryRun {
+		return d.out, err
+	}
+	return d.write(ctx, assessed, by)
 }
 
-// runRepair is run with the rules of a repair, unless that is nil.
-func runRepair(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, repair *Repair, by jobsql.By) (out Result, err error) {
-	var runs []schedule.RestoredRun
-	if repair == nil { // which takes its turn once the old tree has given up its own
-		if runs, err = schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun); err != nil {
-			return out, err
-		}
+// draft is a rerun between the read of the old tree and the insert of the new one.
+type draft struct {
+	Options
+	db *pgdb.DB
+	tx pgdb.Tx
+
+	jobs   []*job
+	state  endstate.Tree
+	end    ending
+	turns  []schedule.RestoredRun
+	adjust func() error // changes the new tree before its steps are skipped; may be nil
+	out    Result
+}
+
+// prepare decides and checks the rerun of a tree. Unless it is a dry run, it locks the schedule, and the jobs that it replaces.
+func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options) (*draft, error) {
+	runs, err := schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
+	if err != nil {
+		return nil, err
 	}
-	var jobs []*job
-	end := ending{whenIdle: repair != nil}
-	if o.Replace {
-		jobs, err = end.readReplaceable(ctx, db, tx, root, o.DryRun)
+	d := &draft{Options: o, db: db, tx: tx, turns: schedule.Turns{}.Assign(runs, []tree.ID{root})}
+	if len(d.turns) > 0 && d.turns[0].Waits {
+		d.out.Warnings = []string{fmt.Sprintf("the new tree is held until the current run of schedule %q ends", d.turns[0].Schedule)}
+	}
+	from, err := d.read(ctx, root)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.plan(ctx, from)
+}
+
+// read reads the old tree, and returns the job that the options name.
+func (d *draft) read(ctx context.Context, root tree.ID) (_ *job, err error) {
+	if d.Replace {
+		d.jobs, err = d.end.readReplaceable(ctx, d.db, d.tx, root, d.DryRun)
 	} else {
-		jobs, err = read(ctx, db, tx, root, 1, refuseLive)
+		d.jobs, err = read(ctx, d.db, d.tx, root, 1, refuseLive)
 	}
 	if err != nil {
-		return out, err
+		return nil, err
 	}
-	if strings.HasPrefix(jobs[0].queue, backlog.LocalRunPrefix) {
-		return out, refuseLocalRun()
+	if strings.HasPrefix(d.jobs[0].queue, backlog.LocalRunPrefix) {
+		return nil, refuseLocalRun()
 	}
-	from, err := find(jobs, o)
+	return find(d.jobs, d.Options)
+}
+
+// plan decides about each job, and refuses what cannot be repeated correctly.
+func (d *draft) plan(ctx context.Context, from *job) (err error) {
+	root := d.jobs[0]
+	if err := markSkipped(d.jobs, from, d.Skip); err != nil {
+		return err
+	}
+	if err := decide(d.jobs, from, d.FansOut); err != nil {
+		return err
+	}
+	if err := cmp.Or(checkBranches(d.jobs), checkLostResults(ctx, d.db, d.tx, d.jobs)); err != nil {
+		return err
+	}
+	if d.state, err = endstate.OfTree(ctx, d.db, d.tx, root.ID); err != nil {
+		return err
+	}
+	if f := d.state.Obstacle(root.operation(), d.AllowUndone); f != nil {
+		return refuseFor(f)
+	}
+	d.out.Source = root.ID
+	if from != root {
+		d.out.From = from.ID
+	}
+	if err := d.describePeriod(ctx); err != nil {
+		return err
+	}
+	others, err := readOtherRuns(ctx, d.db, d.tx, d.jobs, d.state)
 	if err != nil {
-		return out, err
+		return err
 	}
-	from = repair.request(jobs[0], from)
-	if err := markSkipped(jobs, from, o.Skip); err != nil {
-		return out, err
-	}
-	if err := decide(jobs, from, o.FansOut); err != nil {
-		return out, err
-	}
-	if err := cmp.Or(repair.checkPlanned(jobs[0]), checkBranches(jobs), checkLostResults(ctx, db, tx, jobs)); err != nil {
-		return out, err
-	}
-	state, err := endstate.OfTree(ctx, db, tx, root)
-	if err != nil {
-		return out, err
-	}
-	if f := state.Obstacle(jobs[0].operation(), o.AllowUndone); f != nil {
-		return out, refuseFor(f)
-	}
-	if err := checkLaterRuns(ctx, db, tx, jobs, state, o); err != nil {
-		return out, err
-	}
-	if err := checkFormerSkips(ctx, db, tx, jobs, state.SameWork()); err != nil {
-		return out, err
-	}
-	others, err := readOtherRuns(ctx, db, tx, jobs, state)
-	if err != nil {
-		return out, err
-	}
-	name, err := readRecord(ctx, db, tx, jobs, state.SameWork(), &others)
-	if err != nil {
-		return out, err
+	if err := d.checkDecisions(ctx, &others); err != nil {
+		return err
 	}
 	var endWarnings []string
-	if o.Replace {
-		if endWarnings, err = end.plan(ctx, db, tx, jobs, state); err != nil {
-			return out, err
+	if d.Replace {
+		if endWarnings, err = d.end.plan(ctx, d.db, d.tx, d.jobs, d.state); err != nil {
+			return err
 		}
 	}
-	runs = schedule.Turns{}.Assign(runs, []tree.ID{root})
-	stopped, err := stoppedWarnings(ctx, db, tx, jobs)
+	removed, err := removedStepWarnings(ctx, d.db, d.tx, d.jobs)
+	d.out.warn(tree.FindingChangedDefinition, removed...)
+	d.describe(others.done)
+	d.out.CancelledJobs = d.end.live
+	d.out.CancelledDeadLetters = d.end.dead
+	d.out.Warnings = slices.Concat(d.out.Warnings, endWarnings, others.warnings(d.jobs))
+	d.warnOfStates()
+	return err
+}
+
+// describePeriod sets the fields of the result that only a scheduled run has.
+func (d *draft) describePeriod(ctx context.Context) error {
+	names, err := period.RunNames(ctx, d.db, d.tx, []tree.ID{d.out.Source})
+	if len(names) > 0 || d.jobs[0].inSchedule { // a run with other params has no period to name
+		d.out.Intent = d.intent()
+	}
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	d.out.Schedule = names[0].Schedule
+	d.out.Period = names[0].Period
+	for _, s := range d.out.Intent.Steps {
+		if s.Action == gate.Run {
+			d.out.Steps = append(d.out.Steps, s.Name)
+		}
+	}
+	return nil
+}
+
+// write inserts the new tree, and supersedes the old one. It takes the gate's answer so that no path can reach it without one.
+func (d *draft) write(ctx context.Context, _ gate.Assessed, by jobsql.By) (out Result, err error) {
+	out = d.out
+	root := d.jobs[0]
+	if err := lockDeadLetters(ctx, d.db, d.tx, d.jobs, d.Replace); err != nil {
+		return out, err
+	}
+	out.Tree, err = insert(ctx, d.db, d.tx, d.jobs)
+	if err == nil && d.adjust != nil {
+		err = d.adjust()
+	}
 	if err != nil {
 		return out, err
 	}
-	removed, err := removedStepWarnings(ctx, db, tx, jobs)
-	if err != nil {
+	if err := skipSteps(ctx, d.db, d.tx, d.jobs, by); err != nil {
 		return out, err
 	}
-	out = describe(jobs, others.done, from, runs)
-	out.Schedule = name.Schedule
-	out.Period = name.Period
-	for _, j := range jobs[0].children {
-		if name.Schedule != "" && j.parentRound == 0 && j.repeatsWork() {
-			out.Steps = append(out.Steps, j.stepName())
-		}
-	}
-	out.CancelledJobs = end.live
-	out.CancelledDeadLetters = end.dead
-	out.Warnings = slices.Concat(out.Warnings, removed, endWarnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
-	if o.DryRun {
-		return out, nil
-	}
-	if err := lockDeadLetters(ctx, db, tx, jobs, o.Replace); err != nil {
-		return out, err
-	}
-	if out.Tree, err = insert(ctx, db, tx, jobs); err != nil {
-		return out, err
-	}
-	if err := repair.adjust(ctx, db, tx, jobs[0]); err != nil {
-		return out, err
-	}
-	if err := skipSteps(ctx, db, tx, jobs, by); err != nil {
-		return out, err
-	}
-	if err := end.apply(ctx, db, tx, out.Tree, by); err != nil {
+	if err := d.end.apply(ctx, d.db, d.tx, out.Tree, by); err != nil {
 		return out, err
 	}
 	replacement := endstate.Replacement{
-		Old: root, New: out.Tree, Queue: jobs[0].queue, From: from.ID, Repeated: out.Repeated, Reused: out.Reused, UndoReused: o.UndoReused,
+		Old: root.ID, New: out.Tree, Queue: root.queue, From: out.From, Repeated: out.Repeated, Reused: out.Reused, UndoReused: d.UndoReused,
 	}
-	if err := endstate.Supersede(ctx, db, tx, replacement, by); err != nil {
+	if err := endstate.Supersede(ctx, d.db, d.tx, replacement, by); err != nil {
 		return out, err
 	}
-	if err := confirm(ctx, db, tx, jobs[0]); err != nil {
+	if err := confirm(ctx, d.db, d.tx, root); err != nil {
 		return out, err
 	}
-	for i := range runs {
-		runs[i].RootID = out.Tree
+	for i := range d.turns {
+		d.turns[i].RootID = out.Tree
 	}
-	return out, schedule.RecordTurns(ctx, db, tx, runs)
+	return out, schedule.RecordTurns(ctx, d.db, d.tx, d.turns)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -173,14 +174,18 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 	if before.Refused != nil {
 		return Result{}, before.Refused
 	}
-	out, err := run(ctx, db, tx, root, s.Options, by)
+	d, err := prepare(ctx, db, tx, root, s.Options)
 	switch {
 	case err != nil:
-		return out, err
-	case out.OnceOnly > 0 && !s.RepeatOnceOnly:
-		return out, refuseOnceOnly(out)
+		return Result{}, err
+	case d.out.OnceOnly > 0 && !s.RepeatOnceOnly:
+		return Result{}, refuseOnceOnly(d.out)
 	case s.DryRun:
-		return out, nil
+		return d.out, nil
+	}
+	out, err := d.write(ctx, gate.Accepted(d.out.Intent), by) // the operation's plan has assessed its trees together
+	if err != nil {
+		return out, err
 	}
 	// The rerun has locked the row of the original, so any concurrent rerun of the same work has committed or is waiting.
 	after, err := endstate.OfTree(ctx, db, tx, out.Tree)

@@ -69,8 +69,8 @@ func (j *job) skipsUnfinishedWork() bool {
 // repeatsWork reports whether the job's work is done again, by its successor or by a job that a fan-out adds.
 func (j *job) repeatsWork() bool { return j.next.action != reuse && j.skippedWith == nil }
 
-// skipKeepsDismissal reports whether the job is skipped in such a way that checkFormerSkips finds its dismissal in a later rerun: it
-// is the step itself, or one of its rows.
+// skipKeepsDismissal reports whether a dismissed job may be skipped. The new tree shows only the skip, so a later rerun has to find the
+// dismissal in this tree, by the kind of the step. That works for the step itself and for its rows, but not for a child of another kind.
 func (j *job) skipKeepsDismissal() bool { return j.skippedWith != nil && j.skippedWith.Kind == j.Kind }
 
 // dismissedSQL finds a dismissed job of the trees $1 that is the step with kind $2 and key $3, or one of its rows. It uses
@@ -80,7 +80,8 @@ const dismissedSQL = `SELECT root_id FROM {s}.dismissed_jobs WHERE root_id = ANY
 
 // endsSkip reports whether an operator skipped this step in the old tree, and it now runs.
 func (j *job) endsSkip() bool {
-	return j.skippedByOperator && j.parent != nil && !j.parent.skippedByOperator && j.repeatsWork()
+	wasNamed := j.skippedByOperator && j.parent != nil && !j.parent.skippedByOperator
+	return wasNamed && j.repeatsWork()
 }
 
 // checkFormerSkips refuses to run a step that the old tree skipped, if it was dismissed in another run, or would lack an approval.

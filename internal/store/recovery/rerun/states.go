@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
@@ -46,46 +45,25 @@ func refuseFor(f *endstate.Fact) error {
 	}
 }
 
-// checkLaterRuns refuses to go back behind a decision that an operator has made in a later run of the tree.
-func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree, o Options) error {
-	for _, later := range slices.Backward(state.SameWork()) {
-		if later <= jobs[0].ID {
-			break
+// warnOfStates describes the states of the old tree that do not prevent the rerun, and what becomes of its undo job.
+func (d *draft) warnOfStates() {
+	root := d.jobs[0]
+	out := &d.out
+	for _, f := range slices.Concat(d.state.With(root.operation(), endstate.Warn), d.state.With(root.operation(), endstate.Ask)) {
+		out.Warnings = append(out.Warnings, f.String())
+		codes := map[endstate.State]tree.FindingCode{endstate.GivenUp: tree.FindingDecided, endstate.Superseded: tree.FindingDoneElsewhere}
+		if code, ok := codes[f.State]; ok {
+			out.told = append(out.told, tree.Finding{Code: code, Steps: []tree.StepRef{{Tree: f.Tree}}, Text: fmt.Sprintf("tree %d: %v", root.ID, f)})
 		}
-		decided, err := endstate.FirstDecided(ctx, db, tx, later)
-		if err != nil {
-			return err
-		}
-		if decided == 0 {
-			continue
-		}
-		remedy := "rerun that tree instead"
-		if _, err := run(ctx, db, tx, later, Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, DryRun: true}, jobsql.By{}); err != nil {
-			refusal, refused := AsRefusal(later, err)
-			if !refused {
-				return err
-			}
-			remedy = refusal.Detail
-		}
-		return refuseAs(deadletter.RefusedDismissed,
-			"an operator has dismissed or completed job %d in tree %d, which supersedes this one; %s", decided, later, remedy)
-	}
-	return nil
-}
-
-// stateWarnings describes the states of the old tree that do not prevent the rerun, and what becomes of its undo job.
-func stateWarnings(root *job, state endstate.Tree, out Result, o Options) (warnings []string) {
-	for _, f := range slices.Concat(state.With(root.operation(), endstate.Warn), state.With(root.operation(), endstate.Ask)) {
-		warnings = append(warnings, f.String())
 	}
 	switch {
 	case !root.hasUndo || out.From == 0 || out.Reused == 0:
-		return warnings
-	case o.UndoReused:
-		return append(warnings, fmt.Sprintf("if the new tree fails, its undo job starts, and also undoes the work reused from tree %d", root.ID))
+	case d.UndoReused:
+		out.Warnings = append(out.Warnings, fmt.Sprintf("if the new tree fails, its undo job starts, and also undoes the work reused from tree %d", root.ID))
+	default:
+		out.Warnings = append(out.Warnings, "if the new tree fails, its undo job does not start, so that the reused work is not undone; "+
+			"the option undo-reused starts it")
 	}
-	return append(warnings, "if the new tree fails, its undo job does not start, so that the reused work is not undone; "+
-		"the option undo-reused starts it")
 }
 
 // lockDeadSQL locks the dead letters $1 if they still have the claim_seq $2, and counts them. It uses dead_jobs_pkey, and needs no

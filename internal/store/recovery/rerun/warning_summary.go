@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -47,9 +47,10 @@ func (s *WarningSummary) Add(r Result) {
 
 // AddUnchecked adds the jobs that an operator stopped in trees that get no dry run. It takes no locks.
 func (s *WarningSummary) AddUnchecked(ctx context.Context, db *pgdb.DB, roots []tree.ID) error {
-	found, err := endstate.FirstStopped(ctx, db, db.Autocommit(), roots, nil)
-	for _, stopped := range found {
-		s.Add(Result{Source: stopped.Tree, Warnings: []string{warnOfStopped(stopped)}})
+	decisions, err := standing.ReadDecisions(ctx, db, db.Autocommit(), roots...)
+	stopped := slices.DeleteFunc(decisions, standing.Decision.Withholds)
+	for _, first := range slices.CompactFunc(stopped, func(a, b standing.Decision) bool { return a.Tree == b.Tree }) {
+		s.Add(Result{Source: first.Tree, Warnings: []string{overrules + first.String()}})
 	}
 	return err
 }

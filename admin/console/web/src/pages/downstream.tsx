@@ -100,18 +100,11 @@ function PlanSummary({ plan }: { plan: Plan }) {
   );
 }
 
-/** Whether a plan repeats a step that the one which was shown does not. */
-function exceeds(plan: Plan, shown: Plan): boolean {
-  const keys = ({ runs }: Plan) => runs.flatMap((run) => run.steps.map(({ name }) => JSON.stringify([run.schedule, run.period, name])));
-  const confirmed = new Set(keys(shown));
-  return keys(plan).some((key) => !confirmed.has(key));
-}
-
 interface Options {
   dry_run?: boolean;
   reason?: string;
   repeat_once_only: boolean;
-  max_steps?: number;
+  plan_digest?: string;
 }
 
 /**
@@ -142,13 +135,13 @@ export function useDownstream<R extends object>(
   if (!chosen) return { offer };
 
   const run = async (reason?: string): Promise<Outcome> => {
-    // The server compares only the number of steps, and the dialog may have been open for long.
-    if (body && plan && exceeds(await post({ ...body, dry_run: true }), plan)) {
-      setRevision(revision + 1);
-      throw new Error("The plan has changed, so nothing was started. Review it, and confirm again.");
+    try {
+      const bulk = body && (await post({ ...body, plan_digest: plan?.plan_digest, reason })).bulk;
+      return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing is left to repeat.", tone: "warn" };
+    } catch (error) {
+      setRevision(revision + 1); // the plan may have changed while the dialog was open
+      throw error;
     }
-    const bulk = body && (await post({ ...body, max_steps: plan?.steps, reason })).bulk;
-    return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing is left to repeat.", tone: "warn" };
   };
   const names = plan?.runs.flatMap(({ schedule, steps }) => steps.flatMap(({ name }) => (name ? `${schedule}:${name}` : [])));
   return {

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,6 +46,7 @@ func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []st
 // RunDownstream plans a rerun or backfill with --downstream, asks for confirmation, and starts and watches it. Outside a dry run, it
 // fails if all runs are left out, unless their periods were given up.
 func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.Rerun, flags BulkFlags) error {
+	request.Strict = a.Flags.Strict
 	p, err := s.PlanDownstream(cmd.Context(), request)
 	if err != nil {
 		return app.AsUsage(cmd, err)
@@ -54,10 +54,10 @@ func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.R
 	if p.Empty || s.DryRun {
 		err = a.WriteResult(p.Result, "%s\n%sno changes made", describeDownstream(p.Result, false), app.TextIf(s.DryRun, "dry run: "))
 	} else if err = a.Confirm(cmd, describeDownstream(p.Result, true)); err == nil {
-		err = RunBulk(cmd.Context(), a, s.Store, p, flags, func(b store.Bulk) error {
-			p.Result.SetBulk(b)
-			return a.WriteJSON(p.Result)
-		})
+		if a.Asks() {
+			p.Confirm()
+		}
+		err = runRerunBulk(cmd.Context(), a, s.Store, p, flags, p.Result.SetBulk)
 	}
 	remains := func(l view.DownstreamRefusal) bool { return l.Because != dlq.RefusedGivenUp }
 	if err == nil && !s.DryRun && p.Empty && slices.ContainsFunc(p.Result.LeftOut, remains) {
@@ -98,9 +98,7 @@ func describeDownstream(d view.Downstream, short bool) string {
 	for _, note := range d.Notes {
 		lines = append(lines, "note: "+note.Text+app.TextIf(note.Command != "", "\n  "+note.Command))
 	}
-	for _, warning := range d.Warnings {
-		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
-	}
+	lines = append(lines, describeRerunWarnings(d.Warnings, d.RerunFindings)...)
 	if len(lines) > maxPlanLines { // the first line has scrolled away
 		lines = append(lines, "In all: "+total+app.TextIf(len(d.LeftOut) > 0, "; "+human.Plural(len(d.LeftOut), "run")+" left out")+".")
 	}

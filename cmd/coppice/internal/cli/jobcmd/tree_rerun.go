@@ -42,8 +42,8 @@ new tree reuses results and then fails, its undo job starts only with --undo-reu
 
 To rerun many trees, pass --where instead of an ID, and give --from as a key. The command finds jobs
 as "coppice job search" does, and reruns each of their trees once, oldest first. This is a bulk
-operation: after Ctrl-C, any reaper continues it. It omits work whose rerun has completed or is
-live, so repeating the command is safe. Once-only effects need --repeat-once-only.`,
+operation: after Ctrl-C, any reaper continues it. It omits work whose rerun is live, has completed
+or was cancelled halfway. Once-only effects need --repeat-once-only.`,
 		Example: `  coppice tree rerun 4711
   coppice tree rerun 4711 --from transform --downstream --dry-run
   coppice tree rerun 4711 --from extract --skip mail --replace
@@ -52,6 +52,7 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.FansOut = map[string]bool{}
 			request.Where = many.where
+			request.Strict = a.Flags.Strict
 			if len(from) > 1 {
 				return app.Usage(cmd, "--from takes one job")
 			} else if len(from) == 1 {
@@ -112,6 +113,7 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
 	cmd.Flags().BoolVar(&request.UndoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd, &request)
+	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")
 	return cmd
@@ -124,11 +126,14 @@ func describeRerun(r view.Rerun) string {
 		lines = append(lines, "It skips "+listSkipped(r)+".")
 	}
 	lines = append(lines, describeReplaced(int64(r.CancelledJobs), int64(r.CancelledDeadLetters))...)
-	lines = append(lines, DescribeOutdated(r.Outdates)...)
-	for _, warning := range r.Warnings {
-		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
-	}
+	lines = slices.Concat(lines, DescribeOutdated(r.Outdates), describeRerunWarnings(r.Warnings, r.RerunFindings))
 	return strings.Join(lines, "\n")
+}
+
+// describeRerunWarnings returns the lines of a plan for its warnings, and for the findings that those do not cover.
+func describeRerunWarnings(warnings []string, findings view.RerunFindings) []string {
+	all := slices.Concat(warnings, view.List(findings.Untold, view.DescribeFinding))
+	return view.List(all, func(text string) string { return "warning: " + human.OneLine(text, 1000) })
 }
 
 // describePeriods returns the lines of a plan that name the periods of scheduled runs.

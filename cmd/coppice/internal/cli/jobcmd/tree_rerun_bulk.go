@@ -1,7 +1,9 @@
 package jobcmd
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // rerunBulkFlags make "tree rerun" apply to a selection.
@@ -79,10 +82,28 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) 
 	if err := a.Confirm(cmd, describeReruns(p.Result)); err != nil {
 		return err
 	}
-	return RunBulk(cmd.Context(), a, s.Store, p, f.bulk, func(b store.Bulk) error {
-		p.Result.SetBulk(b)
+	if request.Strict && a.Asks() { // a finding may have arisen during the prompt
+		if _, err := s.PlanReruns(cmd.Context(), request); err != nil {
+			return err
+		}
+	}
+	return runRerunBulk(cmd.Context(), a, s.Store, p, f.bulk, p.Result.SetBulk)
+}
+
+// runRerunBulk starts and watches a bulk rerun. With --strict, it fails if a tree was left out in its turn.
+func runRerunBulk[R any](ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, setBulk func(store.Bulk)) error {
+	err := RunBulk(ctx, a, st, p, flags, func(b store.Bulk) error {
+		setBulk(b)
 		return a.WriteJSON(p.Result)
 	})
+	if err != nil || !a.Flags.Strict || flags.NoWait {
+		return err
+	}
+	b, err := st.Bulk(ctx, p.Started.ID)
+	if err == nil && b.Trees < b.Matched {
+		return &tree.StrictError{LeftOut: human.Plural(b.Matched-b.Trees, "tree")}
+	}
+	return err
 }
 
 // planProgress returns a function that reports on a long scan every few seconds.
@@ -152,10 +173,7 @@ func describeReruns(r view.Reruns) string {
 	for _, refusal := range r.Refusals {
 		lines = append(lines, "  "+human.OneLine(refusal.String(), 1000))
 	}
-	lines = append(lines, DescribeOutdated(r.Outdates)...)
-	for _, warning := range r.Warnings {
-		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
-	}
+	lines = slices.Concat(lines, DescribeOutdated(r.Outdates), describeRerunWarnings(r.Warnings, r.RerunFindings))
 	return strings.Join(lines, "\n")
 }
 
