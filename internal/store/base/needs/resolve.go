@@ -3,15 +3,11 @@ package needs
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -52,60 +48,6 @@ func readUnresolved(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64)
 		return err
 	}))
 	return steps, err
-}
-
-// timetablesSQL uses schedules_pkey, without locks.
-const timetablesSQL = `SELECT name, cron, zone, coalesce(params::text, '[]'), start_at, end_at FROM {s}.schedules WHERE name = ANY ($1::text[])`
-
-// timetables holds the schedules that exist, by name.
-type timetables map[string]period.Timetable
-
-// readTimetables reads the schedules that steps belong to or need. It fails if this host lacks a zone, since another may have it.
-func readTimetables(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []step) (timetables, error) {
-	var names []string
-	for _, s := range steps {
-		names = append(names, s.schedule)
-		for _, need := range s.needs {
-			names = append(names, need.Schedule)
-		}
-	}
-	found := timetables{}
-	return found, pgdb.QueryTx(ctx, tx, db.SQL(timetablesSQL), []any{pgdb.SortedUnique(names)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var name, expression, zone, text string
-		var start, end *time.Time
-		if err := row.Scan(&name, &expression, &zone, &text, &start, &end); err != nil {
-			return err
-		}
-		var declared []params.Param
-		parsed, err := cron.Parse(expression, zone)
-		if err := errors.Join(err, json.Unmarshal([]byte(text), &declared)); err != nil {
-			return fmt.Errorf("schedule %s: %w", name, err)
-		}
-		found[name] = period.Timetable{Calendar: period.NewCalendar(parsed, declared), Start: orZero(start), End: orZero(end)}
-		return nil
-	}))
-}
-
-// periods returns the periods of upstream that a need covers. An error says why the need cannot be met.
-func (all timetables) periods(s *step, need tree.Need, upstream string) ([]period.Period, error) {
-	for _, name := range []string{upstream, s.schedule} {
-		if all[name].Calendar == nil {
-			return nil, fmt.Errorf("there is no schedule %s", name)
-		}
-	}
-	own := all[s.schedule].Calendar
-	of := s.period
-	if of.Kind != own.Kind() {
-		var err error
-		if of, err = own.Parse(s.period.Value); err != nil || s.period.Kind == period.ByTick {
-			of = own.At(s.period.Tick)
-		}
-	}
-	found, err := period.Needed(need, own, of.Key, all[upstream])
-	if err == nil && len(found) == 0 && upstream != s.schedule {
-		err = fmt.Errorf("schedule %s has no period that early", upstream)
-	}
-	return found, err
 }
 
 // edgeRow is a new row of need_edges.

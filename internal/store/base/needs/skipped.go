@@ -51,6 +51,9 @@ func lookPastSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64
 		return false, err
 	}
 	for _, e := range oldest {
+		if err := all.readPast(ctx, db, tx, e.Upstream); err != nil {
+			return false, err
+		}
 		edges, err := edgesBefore(ctx, db, tx, e, all[e.Upstream])
 		if err == nil && len(edges) > 0 {
 			blocked = true

@@ -38,6 +38,7 @@ func DecodeNeeds(text string) ([]tree.Need, error) {
 type Timetable struct {
 	*Calendar
 	Start, End time.Time
+	Past       Past
 }
 
 // Needed returns the periods of upstream that a need covers in the run of one of own's periods, oldest first. They are those that
@@ -46,6 +47,9 @@ type Timetable struct {
 func Needed(need tree.Need, own *Calendar, of Key, upstream Timetable) ([]Period, error) {
 	if !upstream.HasPeriods() {
 		return nil, errors.New("the needed schedule has no periods: give it ticks, or a date or time param")
+	}
+	if need.Previous { // a backfill starts its periods in order, so an earlier one that it takes has its record by now
+		upstream.Past.Backfilling = [2]time.Time{}
 	}
 	if need.Previous && of.Kind == upstream.kind {
 		return upstream.previous(of), nil
@@ -176,8 +180,8 @@ func (c *Calendar) lastSecond(k Key) time.Time {
 	return end.Add(-time.Second)
 }
 
-// between returns the periods that start from first to last.
-func (t Timetable) between(first, last time.Time) ([]Period, error) {
+// computedBetween returns the periods of the expression that start from first to last.
+func (t Timetable) computedBetween(first, last time.Time) ([]Period, error) {
 	from, to := t.within(t.Span(first, last))
 	var periods []Period
 	for {
@@ -208,8 +212,8 @@ func (t Timetable) firstBetween(from, to time.Time) (Period, bool) {
 	return t.Of(tick), true
 }
 
-// previous returns the last period before a key, if there is one.
-func (t Timetable) previous(k Key) []Period {
+// computedPrevious returns the expression's last period before a key, if there is one.
+func (t Timetable) computedPrevious(k Key) []Period {
 	before, last := t.Span(k.Start, k.Start)
 	if k.Position > 0 {
 		var exact bool
