@@ -1,4 +1,4 @@
--- Coppice schema version 121, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 122, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3704,9 +3704,9 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_rerun(old_root bigint, new_
 LANGUAGE plpgsql AS
 $$$$ BEGIN
   WITH added AS (
-    INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value)
-    SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value FROM period_runs r
-    WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
+    INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value, maybe_same)
+    SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value, r.maybe_same
+    FROM period_runs r WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
   ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
   IF NOT FOUND THEN
     PERFORM _record_older_rerun(old_root, new_root) FROM jobs WHERE id = new_root AND strpos(meta::text, '"coppice.scheduled_at":') > 0;
@@ -4837,7 +4837,6 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues ADD COLUMN declared_retention js
 CREATE INDEX audit_purged_children ON "${COPPICE_SCHEMA:-coppice}".audit (at)
   WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;
 CREATE INDEX bulk_finalizers_job ON "${COPPICE_SCHEMA:-coppice}".bulk_finalizers (job_id, bulk_id);
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 121; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".pending_requests(schema_name text, e "${COPPICE_SCHEMA:-coppice}".need_edges, only_awaited boolean)
 RETURNS TABLE (source text, bulk bigint, paused boolean) STABLE ROWS 1 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -4916,3 +4915,5 @@ BEGIN
   END IF;
 END $$$$;
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".pending_requests TO PUBLIC;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 122; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN maybe_same boolean;

@@ -82,7 +82,7 @@ func (s *step) repeatsIdleRun(ctx context.Context, r *run, p period.Period, idle
 	case r.Cause == CauseTick: // second_tick.go decides between two ticks, and a run that came too early does not make up for one
 		byHand := idle.Cause != CauseTick && idle.Cause != CauseBackfill
 		return samePeriod && byHand && !s.isTooEarly(idle.ScheduledAt, p.Key), nil
-	case p.Kind != "", idle.period.Kind != "", p.Value != idle.period.Value:
+	case p.Kind != "", p.Value != idle.period.Value:
 		return samePeriod, nil
 	}
 	// No period relates the two, so their params must. region=us is no repeat of region=eu.

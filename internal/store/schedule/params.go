@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,7 +22,7 @@ import (
 
 // DefaultField is the field of a param's encrypted default. The default's text is then the envelope.
 func DefaultField(param string) payload.Field {
-	return period.DefaultField(param)
+	return standing.DefaultField(param)
 }
 
 // GivenField is the field of the values that a trigger was given.

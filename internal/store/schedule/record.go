@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 )
 
 // writesRecords tells the trigger on schedule_runs that this program records periods itself.
@@ -129,19 +130,20 @@ func (s *locked) saveRecords(ctx context.Context) error {
 
 // recordStart records the tree of a run, before the run leaves the state in which it waited.
 func (s *locked) recordStart(ctx context.Context, r *run) error {
-	p, err := s.periodOf(ctx, r)
+	p, err := s.recordOf(ctx, r)
 	if err != nil {
 		return err
 	}
+	p.Root = r.JobID
 	p.Tick = r.ScheduledAt
 	if r.State == RunQueued && r.Cause == CauseTick { // if the definition has changed, the tick was queued for another period
-		s.added.dequeued = append(s.added.dequeued, period.Record{Period: p, Reason: string(SkipMissed)})
+		s.added.dequeued = append(s.added.dequeued, period.Record{Period: p.Period, Reason: string(SkipMissed)})
 	}
 	s.added.started = append(s.added.started, p.Key)
 	if r.Cause == CauseTick && p.Kind != period.ByTick {
 		s.added.ticked = append(s.added.ticked, p.Key)
 	}
-	return period.Start(ctx, s.db, s.tx, period.Run{Root: r.JobID, Schedule: s.Name, Period: p, Cause: string(r.Cause)})
+	return period.Start(ctx, s.db, s.tx, p)
 }
 
 // matchEncryptedRuns records the periods of runs whose params only a program with the keys can compare.
@@ -149,30 +151,39 @@ func (s *locked) matchEncryptedRuns(ctx context.Context) error {
 	if !s.db.Cipher().Encrypts() || s.calendar().Kind() == period.ByTick {
 		return nil
 	}
-	madeUp, err := period.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params}.MatchEncryptedRuns(ctx, s.db, s.tx)
+	madeUp, err := standing.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params}.MatchEncryptedRuns(ctx, s.db, s.tx)
 	s.added.started = append(s.added.started, madeUp...)
 	return err
 }
 
 // periodOf returns the period of a run, which is zero if it has none.
 func (s *locked) periodOf(ctx context.Context, r *run) (period.Period, error) {
+	record, err := s.recordOf(ctx, r)
+	return record.Period, err
+}
+
+// recordOf returns the record that a run gets when it starts, without its root.
+func (s *locked) recordOf(ctx context.Context, r *run) (period.Run, error) {
+	record := period.Run{Schedule: s.Name, Cause: string(r.Cause)}
 	switch {
 	case r.period != nil:
-		return *r.period, nil
+		record.Period = *r.period
 	case s.timing == nil: // only a schedule without params starts runs then
-		return period.NewCalendar(nil, nil).Of(r.ScheduledAt), nil
+		record.Period = period.NewCalendar(nil, nil).Of(r.ScheduledAt)
 	case r.Cause != CauseTrigger:
-		p := s.calendar().Of(r.ScheduledAt)
-		if r.State == RunQueued && !s.timing.cron.Next(p.Tick.Add(-time.Nanosecond)).Equal(p.Tick) { // a tick of an earlier expression
-			p.Position = max(p.Position-1, 0)
+		record.Period = s.calendar().Of(r.ScheduledAt)
+		if r.State == RunQueued && !s.timing.cron.Next(record.Tick.Add(-time.Nanosecond)).Equal(record.Tick) { // a tick of an earlier expression
+			record.Position = max(record.Position-1, 0)
 		}
-		return p, nil
-	}
-	var given map[string]string
-	if r.given != nil {
-		if err := s.db.Cipher().Decode(GivenField(), r.given, &given); err != nil {
-			return period.Period{}, err
+	default:
+		var given map[string]string
+		if r.given != nil {
+			if err := s.db.Cipher().Decode(GivenField(), r.given, &given); err != nil {
+				return record, err
+			}
 		}
+		definition := standing.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params, Now: r.ScheduledAt}
+		return definition.Match(ctx, s.db, s.tx, standing.Triggered, given)
 	}
-	return period.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params, Now: r.ScheduledAt}.Match(ctx, s.db, s.tx, given)
+	return record, nil
 }

@@ -3,15 +3,14 @@ package schedule
 import (
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -148,10 +147,7 @@ func (s *step) hasArgsOf(ctx context.Context, root *treedoc.Job, earlier tree.ID
 	if kind == "" {
 		return len(s.Params) == 1, nil
 	}
-	var was, is map[string]any
-	cipher := s.db.Cipher()
-	readable := cipher.Decode(payload.Args(kind), args, &was) == nil && cipher.Decode(payload.Args(root.Kind), root.Args, &is) == nil
-	delete(was, s.calendar().Param()) // a time has another text in another zone
-	delete(is, s.calendar().Param())
-	return readable && kind == root.Kind && reflect.DeepEqual(was, is), nil
+	param := s.calendar().Param() // a time has another text in another zone
+	was := standing.ArgsOf(s.db.Cipher(), kind, args, param)
+	return was.Readable && kind == root.Kind && was == standing.ArgsOf(s.db.Cipher(), kind, root.Args, param), nil
 }

@@ -2,8 +2,10 @@ package endstate
 
 import (
 	"context"
+	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,17 +23,19 @@ type periodLink struct {
 // period has another tree or was given up. It uses the primary keys and period_runs_period.
 //
 // The period's current tree supersedes the others even if it has failed, so that a retry takes only one of them. If it was cancelled,
-// no retry would finish it, so the newest of the others takes its place.
+// no retry would finish it, so the newest of the others takes its place. A run that only may be the same work, such as one of a day's
+// uploads, is related to no other tree.
 func PeriodOf(root string) string {
-	return `(SELECT o.others, CASE WHEN p.root_id = own.root_id THEN NULL WHEN p.state IN ('running', 'completed', 'stalled', 'dead') THEN p.root_id
-				ELSE o.later END AS superseded_by,
+	return `(SELECT o.others, CASE WHEN p.root_id = own.root_id THEN NULL
+				WHEN p.root_id = ANY (o.others) AND p.state IN ('running', 'completed', 'stalled', 'dead') THEN p.root_id ELSE o.later END AS superseded_by,
 			CASE WHEN p.given_up_at IS NOT NULL THEN concat_ws(': ', p.given_up_by || ' has given up its period ' || p.value, p.given_up_why) END AS given_up
-		FROM (SELECT * FROM {s}.period_runs WHERE root_id = ` + root + ` OFFSET 0) own
+		FROM (SELECT *, NOT ` + period.MaybeSame + ` AS is_same FROM {s}.period_runs r WHERE root_id = ` + root + ` OFFSET 0) own
 		CROSS JOIN LATERAL (SELECT * FROM {s}.periods p
 			WHERE (p.schedule, p.starts_at, p.position, p.kind) = (own.schedule, own.starts_at, own.position, own.kind) OFFSET 0) p
-		CROSS JOIN LATERAL (SELECT array_agg(o.root_id) AS others,
-				max(o.root_id) FILTER (WHERE o.root_id > own.root_id AND o.state <> 'cancelled') AS later FROM {s}.period_runs o
-			WHERE (o.schedule, o.starts_at, o.position, o.kind) = (own.schedule, own.starts_at, own.position, own.kind) AND o.root_id <> own.root_id) o
+		CROSS JOIN LATERAL (SELECT array_agg(r.root_id) AS others,
+				max(r.root_id) FILTER (WHERE r.root_id > own.root_id AND r.state <> 'cancelled') AS later FROM {s}.period_runs r
+			WHERE (r.schedule, r.starts_at, r.position, r.kind) = (own.schedule, own.starts_at, own.position, own.kind) AND r.root_id <> own.root_id
+				AND own.is_same AND NOT ` + period.MaybeSame + `) o
 		WHERE o.others IS NOT NULL OR p.given_up_at IS NOT NULL OFFSET 0)`
 }
 
@@ -43,6 +47,15 @@ func (t *Tree) addPeriod(l link) {
 	if l.period.givenUp != "" {
 		t.facts[GivenUp] = &Fact{State: GivenUp, Tree: l.root, text: tree.Clip(l.period.givenUp, 500)}
 	}
+}
+
+// WithoutPeriodSuccessor returns the states that the tree would have if no trigger or insert had run its period again.
+func (t Tree) WithoutPeriodSuccessor() Tree {
+	if f := t.facts[Superseded]; f != nil && slices.Contains(t.ofPeriod, f.Tree) && !slices.Contains(t.Runs, f.Tree) {
+		t.facts = maps.Clone(t.facts)
+		delete(t.facts, Superseded)
+	}
+	return t
 }
 
 // SameWork returns Runs and the other trees of the tree's period, in ascending order.

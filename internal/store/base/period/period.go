@@ -1,7 +1,7 @@
 // Package period has the one record that a schedule keeps of each of its periods. docs/internals/schedules.md describes the protocol.
 //
 // calendar.go maps ticks to periods, read.go and summary.go read the records, and write.go has what schedulers and operators add.
-// match.go finds the period of a run that is started or edited by hand, and purge.go applies the retention.
+// needed.go and past.go find the periods that a need covers, and purge.go applies the retention.
 // Triggers follow the trees, and define which periods are missing (migrations/functions/periods.sql).
 package period
 
@@ -103,7 +103,10 @@ type Run struct {
 	Partial            bool // it completed without some of its jobs
 	Withheld           bool // an operator dismissed or completed one of its jobs, or its undo job did not complete
 	OtherChildren      bool // it died or was cancelled with children that are not among its steps, and may have done work
-	Uncompared         bool // set by [OfInsert] if it lacks the keys to compare the params
+
+	// These are for a trigger or an insert. Package standing decides them.
+	MaybeSame  bool // it only may be the work of the period that it names, so it neither supersedes nor is superseded
+	Uncompared bool // the program that records it lacks the keys to compare its params
 }
 
 // Step is one of the children that the root of a run was inserted with.

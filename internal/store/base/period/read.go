@@ -43,6 +43,10 @@ const (
 	periodOfRun = `(p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)`
 )
 
+// MaybeSame is [Run.MaybeSame] for row r of period_runs. Releases up to 0.5.0 do not store it, so for their runs it follows from the
+// current definition (schedules_pkey).
+const MaybeSame = `coalesce(r.maybe_same, r.kind IS NULL OR (r.cause = 'insert' AND (SELECT cron = '@manual' FROM {s}.schedules WHERE name = r.schedule)), false)`
+
 // targets returns the destinations of a schedule's name and recordColumns.
 func (r *Record) targets() []any {
 	return []any{
@@ -100,7 +104,7 @@ func collect[T any](ctx context.Context, db *pgdb.DB, tx pgdb.Tx, targets func(*
 const (
 	selectRuns = `SELECT r.root_id, r.schedule, coalesce(r.kind, ''), r.starts_at, coalesce(r.position, 0), coalesce(r.value, ''), r.tick, r.cause,
 		coalesce(r.rerun_of, 0), coalesce((SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `), 0), r.state, r.started_at, r.ended_at,
-		r.partial, r.other_children, ` + isWithheld + ` FROM {s}.period_runs r `
+		r.partial, r.other_children, ` + isWithheld + `, ` + MaybeSame + ` FROM {s}.period_runs r `
 	ofTreesSQL = selectRuns + `WHERE r.root_id = ANY ($1::bigint[])`
 	runsSQL    = selectRuns + `WHERE r.schedule = $1::text
 		AND r.starts_at BETWEEN coalesce($2::timestamptz, '-infinity') AND coalesce($3::timestamptz, 'infinity')
@@ -118,7 +122,7 @@ func (r *Run) targets() []any {
 		&r.Cause, &r.RerunOf, &r.Current, &r.State,
 		utc{&r.StartedAt},
 		utc{&r.EndedAt},
-		&r.Partial, &r.OtherChildren, &r.Withheld,
+		&r.Partial, &r.OtherChildren, &r.Withheld, &r.MaybeSame,
 	}
 }
 

@@ -11,17 +11,40 @@ import (
 
 // startSQL locks only new rows. The run exists already if it supersedes another.
 const startSQL = `WITH run AS (
-		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value, named_value)
+		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value, named_value, maybe_same)
 		VALUES ($1::bigint, $2::text, $3::timestamptz, $4::text, nullif($5::text, ''), CASE WHEN $5::text <> '' THEN $6::timestamptz END,
 			CASE WHEN $5::text <> '' THEN $7::integer END, CASE WHEN $5::text <> '' THEN $8::text END,
-			CASE WHEN $5::text = '' THEN nullif($8::text, '') END)
+			CASE WHEN $5::text = '' THEN nullif($8::text, '') END, CASE WHEN NOT $10::boolean THEN $9::boolean END)
 		ON CONFLICT (root_id) DO UPDATE SET tick = excluded.tick, cause = excluded.cause, kind = excluded.kind, starts_at = excluded.starts_at,
-			position = excluded.position, value = excluded.value, named_value = excluded.named_value
+			position = excluded.position, value = excluded.value, named_value = excluded.named_value, maybe_same = excluded.maybe_same
 	) INSERT INTO {s}.period_changes (root_id, job_id, event) VALUES ($1::bigint, $1::bigint, 'started') ON CONFLICT DO NOTHING`
 
 // Start records a tree that tx has inserted. At the commit, it becomes the current tree of its period.
 func Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
-	return db.ExecTx(ctx, tx, startSQL, int64(r.Root), r.Schedule, r.Tick, r.Cause, string(r.Kind), r.Start, int32(r.Position), r.Value)
+	return db.ExecTx(ctx, tx, startSQL, int64(r.Root), r.Schedule, r.Tick, r.Cause, string(r.Kind), r.Start, int32(r.Position), r.Value,
+		r.MaybeSame, r.Uncompared)
+}
+
+// leaveSQL takes the run $1 from its period, which goes back to its latest other run. Without one, a period that was due counts as
+// skipped. It uses the primary keys and period_runs_period, and locks the period.
+const leaveSQL = `WITH own AS (
+		SELECT r.*, p.tick <> r.tick OR r.cause IN ('tick', 'backfill') AS was_due, (SELECT max(o.root_id + 0) FROM {s}.period_runs o
+			WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND o.root_id <> r.root_id) AS other
+		FROM {s}.period_runs r JOIN {s}.periods p ON ` + periodOfRun + ` AND p.root_id = r.root_id WHERE r.root_id = $1::bigint
+	), skipped AS (
+		UPDATE {s}.periods p SET state = CASE WHEN r.other IS NULL THEN 'skipped' ELSE 'ended' END, reason = 'params', root_id = NULL FROM own r
+		WHERE ` + periodOfRun + ` AND (r.other IS NOT NULL OR r.was_due)
+	), forgotten AS (
+		DELETE FROM {s}.periods p USING own r WHERE ` + periodOfRun + ` AND r.other IS NULL AND NOT r.was_due
+	) INSERT INTO {s}.period_changes (root_id, job_id, event) SELECT other, other, 'retried' FROM own WHERE other IS NOT NULL
+	ON CONFLICT DO NOTHING`
+
+// Move takes a run from its period, and records it anew. Its root must be locked.
+func Move(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
+	if err := db.ExecTx(ctx, tx, leaveSQL, int64(r.Root)); err != nil {
+		return err
+	}
+	return Start(ctx, db, tx, r)
 }
 
 // onlyPaused is [Record.OnlyPaused] for row p.

@@ -12,13 +12,14 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// periodRuns holds the trees of a plan that are runs of periods or have needs, by the indexes of their roots.
+// periodRuns holds the trees of a plan that may be the work of periods or have needs, by the indexes of their roots.
 type periodRuns map[int]period.Run
 
-// findPeriodRuns finds the runs of pipeline files that have the params of a period. It returns a plan in which their jobs name the
+// findPeriodRuns finds the runs of pipeline files whose params name a period. It returns a plan in which their jobs name the
 // schedule, which makes triggers follow them. Other plans cost no statement. A nil tx means none.
 func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ *tree.Plan, runs periodRuns, _ error) {
 	for i := 1; i < len(plan.Specs); i++ {
@@ -31,7 +32,7 @@ func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 			return nil, nil, wrapInsert(db, err)
 		}
 		switch step := firstWithNeeds(plan, i-1); {
-		case step < 0 && run.Kind == "" && !run.Uncompared:
+		case step < 0 && run.Kind == "" && !run.MaybeSame:
 			continue
 		case run.Schedule == "" && root.Meta[reserved.Schedule] == "":
 			return nil, nil, &tree.InvalidError{
@@ -54,7 +55,7 @@ func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 	return plan, runs, nil
 }
 
-// runOfInsert is [period.OfInsert] for the root of a pipeline file that no scheduler or local run inserts.
+// runOfInsert is [standing.OfInsert] for the root of a pipeline file that no scheduler or local run inserts.
 func runOfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (period.Run, error) {
 	if !strings.HasPrefix(root.Kind, params.RootKindPrefix) || root.Meta[reserved.Schedule] != "" || strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix) {
 		return period.Run{}, nil
@@ -62,7 +63,7 @@ func runOfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) 
 	if tx == nil {
 		tx = db.Autocommit()
 	}
-	return period.OfInsert(ctx, db, tx, root)
+	return standing.OfInsert(ctx, db, tx, root)
 }
 
 // firstWithNeeds returns the index of the first step of a root that has needs, or -1.

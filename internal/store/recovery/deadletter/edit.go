@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -232,7 +232,7 @@ func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 			edit, err = edit.resolve(c, jobs[int64(id)])
 		}
 		if job := jobs[int64(id)]; err == nil && job.scheduledRoot && edit.Args != nil {
-			err = period.FollowEdit(ctx, db, tx, id, job.kind, edit.Args)
+			err = standing.FollowEdit(ctx, db, tx, id, job.kind, edit.Args)
 		}
 		if err == nil {
 			err = writeKey(ctx, db, tx, int64(id), edit.newKey(c, jobs[int64(id)]))

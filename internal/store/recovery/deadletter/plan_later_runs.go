@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +9,8 @@ import (
 
 	runparams "github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 )
 
@@ -21,9 +20,8 @@ import (
 // runInput identifies what a run was given. The zero value means that its root is no longer stored.
 type runInput struct {
 	kind      string
-	args      [sha256.Size]byte
+	args      standing.Args
 	hasParams bool
-	readable  bool // the args have not expired, and any key is at hand
 	record    runRecord
 
 	superseded bool // the plan says so already, and needs no guess
@@ -38,15 +36,9 @@ type runRecord struct {
 // runRecordColumns reads a [runRecord] from the row r of period_runs.
 const runRecordColumns = `CASE WHEN r.kind = 'tick' THEN '' ELSE coalesce(r.value, r.named_value, '') END, r.kind IS NOT NULL`
 
-func newRunInput(db *pgdb.DB, kind string, args []byte, record runRecord) runInput {
-	plain, err := db.Cipher().Decrypt(payload.Args(kind), args)
-	if err == nil { // without the key, only the same ciphertext is equal
-		args = plain
-	}
-	return runInput{
-		kind: kind, args: sha256.Sum256(args), readable: kind != "" && err == nil, record: record,
-		hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}",
-	}
+func newRunInput(db *pgdb.DB, kind string, stored []byte, record runRecord) runInput {
+	args := standing.ArgsOf(db.Cipher(), kind, stored)
+	return runInput{kind: kind, args: args, record: record, hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && !args.Empty}
 }
 
 // sameWork compares two runs of a schedule. If their args cannot be compared, it relies on the fact that only params vary by tick.
@@ -59,7 +51,8 @@ func (in runInput) sameWork(other runInput) bool {
 
 // maybeSameWork compares the records of two runs, if the args of either have expired or cannot be decrypted.
 func (in runInput) maybeSameWork(other runInput) bool {
-	return (!in.readable || !other.readable) && in.record != runRecord{} && in.record == other.record
+	readable := in.args.Readable && other.args.Readable
+	return !readable && in.record != runRecord{} && in.record == other.record
 }
 
 // completedRun is a run of a schedule.

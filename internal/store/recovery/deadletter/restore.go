@@ -211,6 +211,9 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 		return err
 	}
 	r.out.Refused = slices.DeleteFunc(slices.Concat(r.out.Refused, r.rs.refused, vanished), isJoined)
+	if slices.ContainsFunc(r.rs.restoredTrees(), func(root int64) bool { return states.onlySkipped[root] }) {
+		return pgdb.ErrTreeChanged // its newer jobs were cancelled before it was locked
+	}
 	changed := r.rs.changedTrees()
 	if err := r.write(ctx, roots); err != nil {
 		return err

@@ -84,6 +84,8 @@ type stateCheck struct {
 
 	trees   map[int64]endstate.Tree // of the current batch
 	started map[tree.ID]tree.ID     // by original, the run that this request restores
+
+	onlySkipped map[int64]bool // see admitReplaced
 }
 
 func newStateCheck(db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) *stateCheck {
@@ -97,6 +99,9 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 	}
 	if c.o.plainOnly {
 		return nil, nil, pgdb.ErrRollback
+	}
+	if err := c.admitReplaced(ctx, e); err != nil {
+		return nil, nil, err
 	}
 	obstacles := map[int64]*endstate.Fact{}
 	for root, t := range c.trees {
@@ -161,14 +166,20 @@ func (c *stateCheck) restorable(ctx context.Context, e entrySet, roots []int64) 
 	return rs.changedTrees(), err
 }
 
-// changedTrees returns the trees whose dead letters are restored, detached or skipped, in ascending order.
-func (rs *readSet) changedTrees() (roots []int64) {
+// restoredTrees returns the trees whose dead letters are restored or detached.
+func (rs *readSet) restoredTrees() (roots []int64) {
 	for _, root := range rs.chosen {
 		if rs.detached[root] {
 			root = rs.dead[root].root
 		}
 		roots = append(roots, root)
 	}
+	return roots
+}
+
+// changedTrees returns the trees whose dead letters are restored, detached or skipped, in ascending order.
+func (rs *readSet) changedTrees() []int64 {
+	roots := rs.restoredTrees()
 	for _, job := range rs.skip.jobs {
 		roots = append(roots, job.root)
 	}
@@ -203,7 +214,10 @@ func (c *stateCheck) confirm(ctx context.Context, roots []int64, out *Restored) 
 	if err != nil {
 		return err
 	}
-	for _, t := range trees {
+	for root, t := range trees {
+		if c.onlySkipped[root] {
+			t = t.WithoutPeriodSuccessor()
+		}
 		if c.o.obstacle(t) != nil {
 			return pgdb.ErrTreeChanged
 		}
