@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,8 +18,8 @@ type runCase struct {
 
 	schedule schedule
 	record   period.Record
-	runs     []*run // oldest first; they include the selected one
-	askedBy  string // what has asked for a run of the period that has no tree yet; "": nothing
+	runs     []*run                 // oldest first; they include the selected one
+	requests []standing.PendingWork // for runs of the period that have no tree yet
 
 	outdated      map[string]bool           // the steps of the period that are outdated
 	outdatedNeeds map[string][]tree.StepRef // by step: what it needs that is outdated, and that the action does not repeat
@@ -33,12 +35,18 @@ type schedule struct {
 	changed  bool // since it was created
 	steps    []Step
 	needs    map[string][]tree.Need
+
+	kind   string // of its root
+	params []params.Param
+	cron   *cron.Schedule // nil: this host lacks its zone
+	now    time.Time
 }
 
 // run is a tree that did the work of a period, or may have.
 type run struct {
 	root, original tree.ID // a tree and its reruns have the same original
-	otherParams    bool    // it only may be the period's work
+	maybeSame      bool    // it only may be the period's work
+	upload         bool    // that is because it was inserted into a schedule without ticks
 	state          period.State
 	startedAt      time.Time
 	endedAt        time.Time
@@ -93,10 +101,25 @@ func (c *runCase) selected() *run {
 
 // isSameWork reports whether a run is certainly the work of the intent. With other params, only a tree and its reruns are.
 func (c *runCase) isSameWork(r *run) bool {
-	if r.otherParams || c.Period.Kind == "" {
+	if r.maybeSame || c.onlyMayBePeriod() {
 		return r.original == c.selected().original
 	}
 	return true
+}
+
+// onlyMayBePeriod reports whether the intent's own run does not count as the work of its period.
+func (c *runCase) onlyMayBePeriod() bool {
+	return c.MaybeSame || c.Period.Kind == "" || c.selected().maybeSame
+}
+
+// dropOtherUploads is for a file without ticks that a program inserts for each upload. Their date says only when they came, so they have
+// nothing to do with each other. An insert that names another day is about that day.
+func (c *runCase) dropOtherUploads() {
+	own := c.selected()
+	isNewUpload := c.MaybeSame && c.Period.Kind != "" && c.isToday()
+	if own.upload || isNewUpload {
+		c.runs = slices.DeleteFunc(c.runs, func(r *run) bool { return r.upload && r.original != own.original })
+	}
 }
 
 // completeSteps adds the steps and the inputs that the intent leaves to the gate.

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +33,7 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	if err := r.locate(ctx, intents); err != nil || len(r.cases) == 0 {
 		return nil, err
 	}
-	for _, read := range []func(context.Context) error{r.readSchedules, r.readRecords, r.readRuns, r.readSteps, r.readStops} {
+	for _, read := range []func(context.Context) error{r.readSchedules, r.readRecords, r.readRequests, r.readRuns, r.readSteps, r.readStops} {
 		if err := read(ctx); err != nil {
 			return nil, err
 		}
@@ -78,16 +79,22 @@ func (r *reader) locate(ctx context.Context, intents []Intent) (err error) {
 }
 
 // schedulesSQL uses schedules_pkey.
-const schedulesSQL = `SELECT name, paused_at IS NOT NULL, coalesce(paused_by, ''), updated_at > created_at, job::text
+const schedulesSQL = `SELECT name, paused_at IS NOT NULL, coalesce(paused_by, ''), updated_at > created_at, job::text,
+		kind, cron, zone, coalesce(params::text, '[]'), now() + clock_offset_us * interval '1 microsecond'
 	FROM {s}.schedules WHERE name = ANY ($1::text[])`
 
 func (r *reader) readSchedules(ctx context.Context) error {
 	byName := map[string]schedule{}
-	var name, document string
+	var name, document, expression, zone, declared string
 	var s schedule
 	names := pgdb.SortedUnique(pgdb.Column(r.cases, func(c *runCase) string { return c.Schedule }))
-	err := r.query(ctx, schedulesSQL, []any{names}, []any{&name, &s.paused, &s.pausedBy, &s.changed, &document}, func() {
-		byName[name] = s.withDefinition(document)
+	targets := []any{&name, &s.paused, &s.pausedBy, &s.changed, &document, &s.kind, &expression, &zone, &declared, &s.now}
+	err := r.query(ctx, schedulesSQL, []any{names}, targets, func() {
+		full := s.withDefinition(document)
+		if parsed, err := cron.Parse(expression, zone); err == nil && json.Unmarshal([]byte(declared), &full.params) == nil {
+			full.cron = parsed
+		}
+		byName[name] = full
 	})
 	for _, c := range r.cases {
 		c.schedule = byName[c.Schedule]
@@ -153,27 +160,61 @@ func (r *reader) readRecords(ctx context.Context) error {
 	var p period.Record
 	return r.query(ctx, recordsSQL, r.caseArgs(), []any{&i, &p.State, &p.Root, &p.GivenUpAt, &p.GivenUpBy, &p.GivenUpWhy}, func() {
 		r.cases[i].record = p
-		if p.State == period.Queued {
-			r.cases[i].askedBy = "its queued tick"
-		}
 	})
 }
 
-// runsSQL lists the runs of each case's period, and those that name its value with other params. It uses period_runs_period and the
-// primary keys.
-var runsSQL = `SELECT u.i - 1, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id), r.kind IS NULL,
+// readRequests reads the work that has been asked for (rule 3).
+func (r *reader) readRequests(ctx context.Context) error {
+	cases := pgdb.Without(r.cases, func(c *runCase) bool { return c.Period.Kind == "" })
+	pending, err := standing.ReadPending(ctx, r.db, r.tx, pgdb.Column(cases, func(c *runCase) string { return c.Schedule }),
+		pgdb.Column(cases, func(c *runCase) period.Period { return c.Period }))
+	for i, work := range pending {
+		cases[i].requests = work
+	}
+	return err
+}
+
+// runsSQL lists the runs of each case's period, its selected tree with that tree's reruns, and the trees $8 for the cases $7. It uses
+// period_runs_period, reruns_original and the primary keys.
+var runsSQL = `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
+		` + period.MaybeSame + `, r.kind IS NOT NULL AND ` + period.MaybeSame + `,
 		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
-	FROM ` + eachCase + ` CROSS JOIN LATERAL (` + ofCase("period_runs") + `
-		UNION SELECT * FROM {s}.period_runs WHERE schedule = u.schedule AND starts_at IS NULL AND named_value = u.value
-		UNION SELECT * FROM {s}.period_runs WHERE root_id = u.root) r
+	FROM (SELECT u.i - 1, t.root_id FROM ` + eachCase + ` CROSS JOIN LATERAL (
+			SELECT root_id FROM (` + ofCase("period_runs") + `) t UNION SELECT u.root
+			UNION SELECT root_id FROM {s}.reruns WHERE u.kind = '' AND original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = u.root)) t
+		UNION SELECT * FROM unnest($7::bigint[], $8::bigint[])) AS found(i, root)
+	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = found.root OFFSET 0) r
 	ORDER BY 1, 2`
 
+// maybeSame returns the runs that only may be the work of the cases' periods, each with the index of its case.
+func (r *reader) maybeSame(ctx context.Context) (indexes, roots []int64, err error) {
+	byValue := map[standing.Value][]int64{}
+	for i, c := range r.cases {
+		if c.Period.Kind != period.ByTick {
+			value := standing.Value{Schedule: c.Schedule, Value: c.Period.Value}
+			byValue[value] = append(byValue[value], int64(i))
+		}
+	}
+	runs, err := standing.ReadMaybeSame(ctx, r.db, r.tx, slices.Collect(maps.Keys(byValue)))
+	for _, run := range runs {
+		for _, i := range byValue[standing.Value{Schedule: run.Schedule, Value: run.Value}] {
+			indexes = append(indexes, i)
+			roots = append(roots, int64(run.Root))
+		}
+	}
+	return indexes, roots, err
+}
+
 func (r *reader) readRuns(ctx context.Context) error {
+	indexes, roots, err := r.maybeSame(ctx)
+	if err != nil {
+		return err
+	}
 	var i int
 	var row run
 	var stopped bool
-	targets := []any{&i, &row.root, &row.original, &row.otherParams, &row.state, &row.startedAt, &row.endedAt, &stopped}
-	return r.query(ctx, runsSQL, r.caseArgs(), targets, func() {
+	targets := []any{&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.state, &row.startedAt, &row.endedAt, &stopped}
+	return r.query(ctx, runsSQL, append(r.caseArgs(), indexes, roots), targets, func() {
 		if r.runs[row.root] == nil {
 			r.runs[row.root] = new(row)
 			if stopped {
@@ -242,6 +283,9 @@ type place struct {
 
 // readOutdated finds the outdated steps of each period, and those that its running steps need.
 func (r *reader) readOutdated(ctx context.Context) error {
+	if !slices.ContainsFunc(r.cases, (*runCase).buildsOnEarlierWork) {
+		return nil
+	}
 	outdated, err := r.outdatedSteps(ctx)
 	if err != nil || len(outdated) == 0 {
 		return err
@@ -283,6 +327,10 @@ func (r *reader) readOutdated(ctx context.Context) error {
 			}
 		}
 	})
+}
+
+func (c *runCase) buildsOnEarlierWork() bool {
+	return len(c.running()) < len(c.Steps) || len(c.declaredNeeds()) > 0
 }
 
 // declaredNeeds returns the needs of the steps that run.

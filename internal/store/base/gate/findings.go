@@ -12,13 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// findings compares the intent with the facts. Each code has one function below.
+// findings compares the intent with the facts. Each code has one function.
 func (c *runCase) findings() []tree.Finding {
 	if c.Path.isInPlace() && len(c.running()) == 0 {
 		return nil
 	}
+	c.dropOtherUploads()
 	return slices.Concat(c.decided(), c.interrupted(), c.outdatedInputs(), c.absentInputs(), c.doneElsewhere(), c.pending(), c.paused(),
-		c.changedDefinition())
+		c.changedDefinition(), c.mixedDates())
 }
 
 // decided applies rule 4. A step is named once, with its latest decision. A dismissal comes before the cancellation that followed it.
@@ -52,14 +53,15 @@ func (c *runCase) decided() (found []tree.Finding) {
 }
 
 // mayOverrule reports whether a decision in a run can concern the intent. A retry restores only dead letters, so it overrules nothing in
-// its own tree: the rows that were dismissed stay so. And to cancel a run that has a successor only tidies up.
+// its own tree: the rows that were dismissed stay so. Nor does it overrule the cancellation of an earlier run, which the start of
+// its tree has already done. And to cancel a run that has a successor only tidies up.
 func (c *runCase) mayOverrule(r *run, d standing.Decision) bool {
 	if r.root == c.Tree {
 		return !c.Path.isInPlace() && (d.Job == d.Tree || !c.leavesJob(r, d.Job))
 	}
 	own := c.selected()
-	hadSuccessor := own.root > r.root && own.startedAt.Before(d.At)
-	return d.Withholds() || (c.isSameWork(r) && !hadSuccessor)
+	isPast := own.root > r.root && (c.Path.isInPlace() || own.startedAt.Before(d.At))
+	return d.Withholds() || (c.isSameWork(r) && !isPast)
 }
 
 // interrupted finds the jobs that may have half happened. Like a decision, that counts until the step has started again.
@@ -168,14 +170,29 @@ func (c *runCase) doneElsewhere() (found []tree.Finding) {
 		}
 		text := "this repeats %s, which tree %d has completed"
 		if !isSame {
-			text = "this may repeat %s, which tree %d has completed with other params"
+			text = "this may repeat %s, which tree %d has completed " + c.difference(r)
 		}
-		if c.Period.Kind == "" && c.Tree == 0 {
+		if c.Period.Kind == "" && c.Tree == 0 && !r.maybeSame {
 			text += "; the new run does not replace that one, so what was built on the period is not repeated"
 		}
 		found = append(found, c.finding(tree.FindingDoneElsewhere, r, steps, inspect(r), text, c.name(steps...), r.root))
 	}
 	return found
+}
+
+// difference says why a run only may be the intent's work.
+func (c *runCase) difference(r *run) string {
+	if r.upload || c.selected().upload {
+		return "in a separate run"
+	}
+	if c.schedule.cron != nil {
+		second, _ := c.schedule.calendar().Parse(c.Period.Value)
+		second.Position = 1
+		if _, exists := c.schedule.calendar().TickOf(second.Key); exists {
+			return "with other params or for another tick"
+		}
+	}
+	return "with other params"
 }
 
 // pending finds the other unfinished runs of the period (rule 3). A stalled run that has been superseded will not go on by itself.
@@ -184,10 +201,11 @@ func (c *runCase) pending() (found []tree.Finding) {
 		isOwn := r.root == c.Tree
 		switch {
 		case isOwn && (c.Replaces || c.Path.isInPlace()):
+		case c.Replaces && c.Tree == 0:
 		case r.state == period.Running:
-			text := "%s already has an unfinished run, tree %d, so its steps may run twice"
+			text := "%s already has an unfinished run, tree %d"
 			if !c.isSameWork(r) {
-				text = "%s has an unfinished run with other params, tree %d, which may do the same work"
+				text = "%s has an unfinished run, tree %d, which may do the same work"
 			}
 			found = append(found, c.finding(tree.FindingPending, r, nil, inspect(r), text, c.name(), r.root))
 		case r.state == period.Stalled && !isOwn && r.root == c.record.Root:
@@ -195,9 +213,17 @@ func (c *runCase) pending() (found []tree.Finding) {
 				"%s already has an unfinished run, tree %d, which is stalled", c.name(), r.root))
 		}
 	}
-	if c.askedBy != "" {
-		found = append(found, c.finding(tree.FindingPending, &run{}, nil, tree.Remedy{},
-			"%s is already going to run, because of %s", c.name(), c.askedBy))
+	for _, w := range c.requests {
+		by := "a " + string(w.Source)
+		switch {
+		case w.Source == standing.PendingRun, w.Source == standing.PendingBackfill && c.Path == Backfill: // a schedule has one backfill
+			continue
+		case w.Bulk != 0 && w.Bulk == c.Bulk:
+			continue
+		case w.Bulk != 0:
+			by = fmt.Sprintf("bulk operation %d", w.Bulk)
+		}
+		found = append(found, c.finding(tree.FindingPending, &run{}, nil, tree.Remedy{}, "%s is already waiting to run %s", by, c.name()))
 	}
 	return found
 }

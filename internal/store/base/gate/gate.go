@@ -68,15 +68,24 @@ type Intent struct {
 	Schedule string
 	Period   period.Period
 
+	// These are for a trigger or an insert.
+	Params    map[string]string // those that it was given
+	MaybeSame bool              // see [period.Run]
+
 	// Steps need not list all. With FromDefinition the others run. Otherwise they are reused, except that a path which goes on in the
 	// selected tree also runs the waiting steps that follow those listed.
 	Steps          []Step
 	FromDefinition bool  // the new tree has the steps of the schedule's definition, and not those of Tree
-	Replaces       bool  // the action cancels what is left of Tree
+	Replaces       bool  // the action cancels what is left of Tree, or without one the runs in progress
 	Bulk           int64 // the bulk operation that carries it out, whose own plans are not in its way; 0: none
 
 	// Repeats reports whether a job of Tree runs again. It is optional, for a path that can repeat one row of a step without the others.
 	Repeats func(job tree.ID) bool
+}
+
+// IntentOf returns the intent to run all steps of the definition, in a run with this record.
+func IntentOf(r period.Run) Intent {
+	return Intent{Path: Path(r.Cause), Schedule: r.Schedule, Period: r.Period, MaybeSame: r.MaybeSame, FromDefinition: true}
 }
 
 // Assessed is a list of intents that have passed the gate.
@@ -103,9 +112,18 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 }
 
 // Accepted passes intents without a statement, because nobody is there to be told. That is so for a regular tick, for a tree outside
-// schedules, and for work that was assessed when it was asked for, and whose turn has now come.
+// schedules, for an insert that returns no findings, and for work that was assessed
+// when it was asked for, and whose turn has now come.
 func Accepted(intents ...Intent) Assessed {
 	return Assessed{intents: slices.Clone(intents), findings: make([][]tree.Finding, len(intents)), overruled: make([][]standing.Decision, len(intents))}
+}
+
+// Start records the tree that tx has inserted for the one intent. At the commit, it becomes the current tree of its period.
+func (a Assessed) Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r period.Run) error {
+	if len(a.intents) != 1 {
+		return fmt.Errorf("tree %d of schedule %s has not passed the gate", r.Root, r.Schedule)
+	}
+	return period.Start(ctx, db, tx, r)
 }
 
 // Of returns the part for the intent with an index.
