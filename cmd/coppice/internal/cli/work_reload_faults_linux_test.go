@@ -16,12 +16,23 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
+// loseDatabase ends the worker's connections, and refuses new ones. A backend that is starting may have passed the limit before it
+// appears in pg_stat_activity. It holds locks meanwhile, so this waits for such backends first.
+func (w *reloadingWorker) loseDatabase() {
+	w.exec(`ALTER ROLE app CONNECTION LIMIT 0`)
+	w.exec(`DO $$ BEGIN
+		WHILE EXISTS (SELECT pid FROM pg_locks EXCEPT SELECT pid FROM pg_stat_activity) LOOP
+			PERFORM pg_sleep(0.01), pg_stat_clear_snapshot();
+		END LOOP;
+	END $$`)
+	w.exec(`SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'app'`)
+}
+
 func TestReloadTakesEffectWhenTheDatabaseIsBack(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	w := startReloading(t, onOwnServer(t).fixture)
-	w.exec(`ALTER ROLE app CONNECTION LIMIT 0`)
-	w.exec(`SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'app'`)
+	w.loseDatabase()
 	w.put("a", "steps: {s: {script: echo new >> $OUT/ran}}")
 	w.hangUp()
 	w.awaitText("log", "the reload waits for the database", 1)
