@@ -75,7 +75,8 @@
 //     IS 'Coppice schema version 3; oldest program version 1';
 //
 //   - Up only adds. It drops, renames and retypes nothing, and neither rewrites nor
-//     scans an existing table under a lock that blocks writers.
+//     scans an existing table under a lock that blocks writers. It may drop a function
+//     that only triggers call, which has a leading underscore, after locking their tables.
 //
 //   - An index on an existing table is built CONCURRENTLY, in a file that is marked
 //     NO TRANSACTION. Such a file must be able to run again after any failure, so

@@ -72,7 +72,7 @@ func migrated(t *testing.T) (all []definition) {
 			all = append(all, d)
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(d definition) bool { return strings.Contains(up, `DROP FUNCTION "coppice".`+d.name+";") })
 }
 
 func indexOf(all []definition, name string) int {
@@ -120,6 +120,11 @@ func migrationTo(t *testing.T, reference string) string {
 		} else if current[i].text != d.text {
 			up, down = up+create(d), down+create(current[i])
 		}
+	}
+	kept := definitions(reference)
+	for _, d := range slices.DeleteFunc(current, func(d definition) bool { return indexOf(kept, d.name) >= 0 }) {
+		up += "DROP FUNCTION " + schema + d.name + ";\n"
+		down += create(d) + "REVOKE ALL ON FUNCTION " + schema + d.name + " FROM PUBLIC;\n"
 	}
 	require.NotEmpty(t, up, "no function in the folder functions has changed")
 	latest := migrations.Latest()

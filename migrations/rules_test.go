@@ -53,11 +53,13 @@ func TestTheRulesCatchAnUnsafeUpgrade(t *testing.T) {
 	const declared = "COMMENT ON TABLE s.goose_db_version IS 'Coppice schema version 3; oldest program version 2';\n"
 	const concurrently = "CREATE INDEX CONCURRENTLY i ON s.jobs (kind);\n"
 	for up, want := range map[string]string{
-		"SELECT 1;":                             "declare",
-		strings.Replace(declared, "3", "2", 1):  "declare",
-		strings.Replace(declared, "2", "4", 1):  "declare",
-		declared + "DROP TABLE s.marks;":        "only add",
-		declared + "ALTER TABLE s.jobs DROP a;": "only add",
+		"SELECT 1;":                                     "declare",
+		strings.Replace(declared, "3", "2", 1):          "declare",
+		strings.Replace(declared, "2", "4", 1):          "declare",
+		declared + "DROP FUNCTION s._f;":                "only add",
+		declared + "LOCK TABLE s.t; DROP FUNCTION s.f;": "only add",
+		declared + "DROP TABLE s.marks;":                "only add",
+		declared + "ALTER TABLE s.jobs DROP a;":         "only add",
 
 		declared + "ALTER TABLE s.jobs RENAME a TO b;":              "only add",
 		declared + "ALTER TABLE s.jobs ALTER a TYPE bigint;":        "only add",
@@ -96,6 +98,7 @@ func unsafeUpgrade(version int64, s script) string {
 	for statement := range strings.SplitSeq(up, ";") {
 		index := createIndex.FindStringSubmatch(statement)
 		switch {
+		case has(`^\s*DROP FUNCTION [^,]*\._\w+$`, statement) && has(`LOCK TABLE`, up): // only triggers call it, and none is running
 		case has(`\b(DROP|RENAME|TRUNCATE)\b|\bALTER\b.*\bTYPE\b`, statement) && !has(`DROP INDEX CONCURRENTLY IF EXISTS`, statement):
 			return "it may only add: " + statement
 		case has(`ALTER TABLE.*(SET NOT NULL|\b(CHECK|UNIQUE|PRIMARY KEY|GENERATED|\w*serial)\b)`, statement) &&

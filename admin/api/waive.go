@@ -31,11 +31,13 @@ type waiveRequest struct {
 	Job      tree.ID  `json:"job,omitempty" minimum:"1" doc:"Only the needs of this step."`
 	Outdated bool     `json:"outdated,omitempty" doc:"Accept outdated steps instead."`
 	MaxNeeds int      `json:"max_needs,omitempty" minimum:"1" doc:"Refuse to waive more needs than this, which is the count of a dry run."`
+	Strict   bool     `json:"strict,omitempty" doc:"Change nothing, and fail, if there is a finding."`
 }
 
 func waiveNeeds(ctx context.Context, c *call, in *struct{ Body waiveRequest }) (out view.Waiver, err error) {
 	b := in.Body
 	options := waits.WaiveOptions{Schedule: b.Schedule, Step: b.Step, Job: b.Job, Outdated: b.Outdated, MaxNeeds: b.MaxNeeds, DryRun: b.DryRun}
+	options.Strict = b.Strict
 	by, err := c.by(b.Reason)
 	if err := cmp.Or(err, bodyProblem(ops.JoinList(&options.Periods, "periods", b.Periods))); err != nil {
 		return out, err

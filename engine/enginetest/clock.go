@@ -31,7 +31,7 @@ func movedColumns() map[string][]string {
 		"lifted_deadlines": {"due_at"},
 		"periods":          {"changed_at", "given_up_at"},
 		"period_runs":      {"started_at", "ended_at", "due_at"},
-		"period_steps":     {"started_at", "ended_at"},
+		"period_steps":     {"started_at", "ended_at", "outdated_at", "accepted_at"},
 		"period_changes":   {"started_at"},
 		"need_steps":       {"waiting_since", "timeout_at", "released_at"},
 		"need_edges":       {"used_at", "outdated_at", "waived_at"},

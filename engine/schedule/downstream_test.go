@@ -59,7 +59,7 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 			require.NoError(r.t, err)
 			plain, err := r.client.Store().RerunTree(r.t.Context(), spec.Tree, store.RerunOptions{FromKey: "load"}, ann())
 			require.NoError(r.t, err)
-			require.Equal(r.t, []int64{1, 1}, []int64{b.Outdates, plain.Outdates})
+			require.Equal(r.t, []int64{3, 3}, []int64{b.Outdates, plain.Outdates})
 			r.work()
 			r.requireDone("load1")
 			r.plan(ofDays("s", 1, 1), "sum1 mail1 copy1")

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -181,7 +180,7 @@ func TestNeedsFollowTheirUpstream(t *testing.T) {
 				f.complete("other pipeline:down")
 				f.requireOutdated("sum")
 			}
-			f.waive(needs.Waiver{Outdated: true})
+			f.succeeds(f.Waive(f.t.Context(), schedule.WaiveOptions{Job: f.newest("sum"), Outdated: true}, storetest.Actor()))
 			f.complete("load mail pipeline:s")
 			f.requireOutdated()
 			f.rerun("s", store.RerunOptions{})

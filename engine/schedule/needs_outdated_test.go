@@ -37,7 +37,7 @@ func (r *repairs) cancelRepairOfTotals() {
 	r.nights(1, 2, 3)
 	r.cancelRepair(r.fromLoad(), "load1 total1 total2 total3")
 	r.requireNight(4, "")
-	r.requireOutdated("total1", "total2", "total3")
+	r.requireAllOutdated("total1 total2 total3")
 }
 
 func TestOutdatedWorkDoesNotStopTheNextNight(t *testing.T) {
@@ -92,7 +92,7 @@ func TestWorkThatARepairLeftBehindMeetsNoNeed(t *testing.T) {
 			r.cancelRepairOfTotals()
 			r.succeeds(r.Waive(r.t.Context(), schedule.WaiveOptions{Schedule: "a"}, storetest.Actor()))
 			r.requireNight(5, "total4<total5")
-			r.requireOutdated("total1", "total2", "total3")
+			r.requireAllOutdated("total1 total2 total3")
 		},
 		"nor do the steps after it or its run, even without history": func(r *repairs) {
 			r.pipeline("a", "rates", "sum rates s:load", "draw sum", "mail draw")
@@ -123,7 +123,7 @@ func TestWorkThatARepairLeftBehindMeetsNoNeed(t *testing.T) {
 			r.exec(`UPDATE coppice.period_runs SET undo_failed = true WHERE schedule IN ('a', 'b')`)
 			require.Len(r.t, r.finish(id).Refusals, 2)
 			r.requireDone("load1")
-			r.requireOutdated("sum1", "copy1")
+			r.requireAllOutdated("sum1 copy1")
 		},
 	})
 }

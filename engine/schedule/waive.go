@@ -39,25 +39,32 @@ type WaiveOptions struct {
 	Periods string
 	// Job selects only the needs of this step.
 	Job tree.ID
-	// Outdated selects instead the needs that have run again, and accepts their steps as they are.
+	// Outdated selects instead the inputs that have changed. It accepts their steps as they are, with all that inherits from them.
 	Outdated bool
 	// MaxNeeds refuses to waive more than a dry run has counted. Zero means no limit.
 	MaxNeeds int
 	// DryRun only counts, and needs no reason.
 	DryRun bool
+	// Strict changes nothing, and fails with [tree.ErrStrict], if there is a finding.
+	Strict bool
 }
 
 // WaiveResult says which needs are waived.
 type WaiveResult struct {
 	// Needs counts them, once for each step and needed period.
 	Needs int
-	// Steps counts the steps that have them.
+	// Steps counts the steps that have them, and those that are accepted along with these.
 	Steps tree.Blocks
 	// Waived names the first 20 of the steps and runs that they needed.
 	Waived []tree.StepRef
 	// Dead lists the steps that are dead letters, as after a timeout. They start only after a retry.
 	Dead []tree.ID
+
+	findings []tree.Finding
 }
+
+// Findings says what the released steps would do to earlier work, or use of it, that the caller may not expect.
+func (r WaiveResult) Findings() []tree.Finding { return r.findings }
 
 // Waive lets steps do without the selected needs, for the required by.Reason. A scheduler then starts those that need nothing else.
 // Later runs and reruns wait again. Each step has its own transaction, so the result also counts what was done before an error.
@@ -72,5 +79,5 @@ func (s *Scheduler) Waive(ctx context.Context, options WaiveOptions, by By) (Wai
 		return WaiveResult{}, err
 	}
 	result, err := plan.Apply(ctx, by)
-	return WaiveResult(result), err
+	return WaiveResult{Needs: result.Needs, Steps: result.Steps, Waived: result.Waived, Dead: result.Dead, findings: result.Findings}, err
 }

@@ -1,4 +1,4 @@
--- Coppice schema version 122, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 125, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3481,11 +3481,9 @@ BEGIN
   UPDATE period_steps SET state = j.state, by_operator = j.by_operator, reused = j.copy_of IS NOT NULL, children = j.children,
     failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at),
     has_result = j.has_result, dependencies = coalesce(dependencies, source.dependencies),
-    dead_dependencies = coalesce(source.dead_dependencies, dead_dependencies), dead_conditions = coalesce(source.dead_conditions, dead_conditions)
+    conditions = coalesce(conditions, source.conditions), ran_in = CASE WHEN j.copy_of IS NOT NULL THEN source.ran_in
+      WHEN j.state = 'completed' OR (j.started_at IS NOT NULL AND j.state <> 'skipped') THEN run.root_id ELSE ran_in END
   WHERE root_id = run.root_id AND job_id = job;
-  IF j.state = 'dead' THEN
-    PERFORM _record_dependents(run.root_id, child_key) FROM dead_jobs WHERE id = job AND strpos(meta::text, '"coppice.optional":') > 0;
-  END IF;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_step FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._add_steps(run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS void
@@ -3496,9 +3494,11 @@ $$$$ DECLARE
 BEGIN
   FOR job IN
     WITH added AS (
-      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies)
+      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies, conditions)
       SELECT root, id, coalesce(child_key, kind), state, pending,
-        CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END FROM (SELECT DISTINCT ON (id) * FROM (
+        CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END,
+        CASE WHEN strpos(meta::text, '"coppice.if":') > 0 THEN ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) END
+      FROM (SELECT DISTINCT ON (id) * FROM (
         (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta FROM jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
         UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM dead_jobs
@@ -3544,7 +3544,7 @@ BEGIN
     run.partial := run.state = 'completed' AND (run.partial OR run.dismissed);
   END IF;
   IF run.state = 'completed' AND run.kind IS NULL THEN -- without a period, its steps cannot be outdated
-    run.partial := run.partial OR EXISTS (SELECT FROM _early_steps(run));
+    run.partial := run.partial OR EXISTS (SELECT FROM _changed_inputs(run));
   END IF;
   run.undo_failed := run.state IN ('dead', 'cancelled') AND coalesce((SELECT f.undoes AND NOT f.retried
     AND (SELECT completed FROM failure_jobs WHERE job_id = f.job_id) IS NOT TRUE AND (SELECT true FROM jobs WHERE id = f.job_id) IS NULL
@@ -3562,9 +3562,12 @@ $$$$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
+  was_missing boolean;
+  current_root bigint;
+  stands period_runs;
   lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
+  SELECT p.root_id, p.state = 'skipped', p.missing OR p.given_up_at IS NOT NULL INTO previous, lost_tick, was_missing FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -3606,18 +3609,32 @@ BEGIN
     UPDATE period_runs SET state = run.state, ended_at = run.ended_at, partial = run.partial, dismissed = run.dismissed,
       operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
-  IF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
+  current_root := previous;
+  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') AND NOT was_missing THEN
+    stands := _run_that_stands(run, of_root.started_at);
+  END IF;
+  IF stands.root_id IS NOT NULL THEN
+    current_root := stands.root_id;
+    UPDATE periods p SET state = stands.state, root_id = current_root, changed_at = now()
+    WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+  ELSIF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
     INSERT INTO periods AS p (schedule, starts_at, position, kind, value, tick, state, reason, root_id, expected)
     SELECT name, run.starts_at, run.position, run.kind, run.value, run.tick, run.state, why, root,
       run.kind <> 'tick' AND run.kind = _period_kind(params) FROM schedules WHERE name = run.schedule
     ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
       tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
     WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND p.state IN ('stalled', 'dead', 'cancelled'));
-    IF FOUND AND previous <> root THEN
-      UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+    IF FOUND THEN
+      current_root := root;
     END IF;
   END IF;
-  PERFORM _follow_needs(run, was.state, previous, changes);
+  IF previous <> current_root THEN
+    UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+  END IF;
+  IF current_root IS NOT NULL THEN
+    PERFORM _note_changed_inputs(run, current_root, previous);
+  END IF;
+  PERFORM _follow_needs(run, was.state, coalesce(stands.root_id, previous), changes);
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_run FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".record_periods() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -4126,12 +4143,17 @@ BEGIN
   SELECT p.root_id, p.state INTO root, outcome FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind);
   IF root IS NOT NULL AND e.step <> '' THEN
-    SELECT bool_and(s.state IN ('completed', 'skipped')), max(s.ended_at), bool_or(CASE
-      WHEN s.reused THEN false
-      WHEN e.used_at IS NULL THEN s.state = 'completed'
-      WHEN s.state IN ('pending', 'stalled') THEN true
-      ELSE s.ended_at > e.used_at AND (s.state = 'completed' OR (s.state <> 'skipped' AND s.started_at IS NOT NULL)) END)
-    INTO met, ended, newer FROM period_steps s WHERE s.root_id = root AND s.name = e.step;
+    SELECT bool_and(CASE (s.step).state WHEN 'skipped' THEN true WHEN 'completed' THEN s.standing = 'completed'
+        WHEN 'cancelled' THEN s.standing = 'completed' AND outcome = 'cancelled' AND s.changed_in IS NOT NULL ELSE false END),
+      max(greatest((s.done).ended_at, CASE WHEN (s.step).state = 'skipped' THEN (s.step).ended_at END)),
+      bool_or(CASE
+        WHEN s.changed_in IS NULL AND e.outdated_at IS NULL THEN false -- the change is from before the upgrade
+        WHEN s.changed_in = e.used_root AND e.waived_at IS NOT NULL THEN false -- an operator accepted that run while it was in progress
+        WHEN e.used_at IS NULL THEN s.standing = 'completed' AND (s.changed_at <= e.waived_at) IS NOT TRUE
+        WHEN s.standing = 'undone' THEN e.used_at <= (s.done).ended_at OR e.outdated_at IS NOT NULL
+        WHEN s.standing = 'absent' THEN (s.step).ended_at > e.used_at AND (s.step).ran_in IS NOT NULL -- the completion has left no record
+        ELSE s.changed_at > e.used_at END)
+    INTO met, ended, newer FROM standing_steps(schema_name, ARRAY[root], e.step) s;
   END IF;
   IF met IS NULL AND root IS NOT NULL THEN
     IF e.step = '' OR (SELECT count(*) FROM period_steps WHERE root_id = root) >= 1000 THEN
@@ -4139,7 +4161,7 @@ BEGIN
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
       IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
-        newer := (SELECT bool_or(started_at IS NOT NULL AND NOT reused) FROM period_steps WHERE root_id = root) IS NOT FALSE;
+        newer := (SELECT bool_or((coalesce(changed_at, (step).started_at) > e.used_at) IS TRUE) FROM standing_steps(schema_name, ARRAY[root], NULL)) IS NOT FALSE;
       END IF;
     ELSIF e.own THEN -- a new step has no predecessor
       met := e.step = (SELECT name FROM need_steps WHERE job_id = e.job_id);
@@ -4157,10 +4179,7 @@ BEGIN
     met := NOT EXISTS (SELECT FROM pending_requests(schema_name, e, true));
   END IF;
   IF met AND ended IS NOT NULL THEN
-    IF (SELECT job_id FROM need_edges WHERE outdated_at IS NOT NULL AND job_id > root ORDER BY job_id LIMIT 1) -- usually saves the call
-        <= (SELECT max(job_id) FROM period_steps WHERE root_id = root) THEN
-      met := (outdated_need(schema_name, root, e.step)).job_id IS NULL;
-    END IF;
+    met := NOT EXISTS (SELECT FROM period_steps WHERE root_id = root AND unrepaired AND state <> 'skipped' AND e.step IN ('', name));
   END IF;
   met := met IS TRUE;
   newer := newer IS TRUE AND (e.waived_at IS NULL OR e.used_root IS DISTINCT FROM root); -- an operator may have accepted this run
@@ -4227,10 +4246,11 @@ BEGIN
     IF n.newer OR (NOT n.met AND e.waived_at IS NULL) THEN
       early := early || e.job_id;
     END IF;
-    IF (n.newer AND e.outdated_at IS NULL) OR (NOT n.newer AND e.outdated_by = n.root) THEN
+    IF (CASE WHEN n.newer THEN e.outdated_at IS NULL
+        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' FROM period_runs WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
       PERFORM FROM need_edges WHERE job_id = e.job_id AND number = e.number FOR UPDATE SKIP LOCKED;
       IF FOUND THEN
-        UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END, unrepaired = false
+        UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END
         WHERE job_id = e.job_id AND number = e.number;
         IF NOT n.newer THEN
           cleared := cleared || e.job_id;
@@ -4241,8 +4261,7 @@ BEGIN
     END IF;
   END LOOP;
   IF cleared <> '{}' THEN -- those steps may meet needs again
-    INSERT INTO need_checks (upstream, starts_at, doubtful) SELECT schedule, starts_at, true FROM period_runs
-    WHERE root_id = ANY (ARRAY(SELECT root_id FROM need_steps WHERE job_id = ANY (cleared))) AND kind IS NOT NULL;
+    INSERT INTO need_checks (root_id) SELECT root_id FROM period_steps WHERE unrepaired LIMIT 1;
   END IF;
   skipped := skipped || ARRAY(SELECT id FROM (SELECT DISTINCT unnest(early) OFFSET 0) AS u(id) WHERE block_for_needs(schema_name, id) IS NULL);
   RETURN ARRAY(SELECT DISTINCT root_id FROM need_steps WHERE job_id = ANY (skipped));
@@ -4258,6 +4277,9 @@ $$$$ DECLARE
   steps bigint[];
   unwanted bigint[]; -- those whose conditions are not known to be true
 BEGIN
+  IF EXISTS (SELECT FROM period_steps WHERE root_id = ANY (roots) AND unrepaired) THEN
+    PERFORM review_unrepaired(schema_name);
+  END IF;
   steps := ARRAY(SELECT j.id FROM (
       SELECT job_id, root_id FROM need_steps WHERE root_id = ANY (roots) AND released_at IS NULL AND resolved ORDER BY job_id + 0 OFFSET 0) s
     CROSS JOIN LATERAL (SELECT id FROM jobs step WHERE id = s.job_id AND (closing IS NULL AND NOT EXISTS (
@@ -4385,13 +4407,10 @@ BEGIN
       UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
       DELETE FROM need_edges WHERE job_id = skipped.id;
       INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', skipped.id)) copy
-      WHERE e.job_id = skipped.job_id AND e.need <> -1;
+      WHERE e.job_id = skipped.job_id;
       took_over := true;
     END LOOP;
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
-  END IF;
-  IF run.state = 'completed' AND run.kind IS NOT NULL THEN
-    PERFORM _outdate_early_steps(run);
   END IF;
   IF run.state IN ('dead', 'cancelled') THEN
     is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
@@ -4450,7 +4469,7 @@ BEGIN
       PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM (SELECT DISTINCT schedule, starts_at FROM changed) r CROSS JOIN LATERAL (
         SELECT e FROM need_edges e WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM jobs WHERE id = e.job_id) OFFSET 0) x), true);
     ELSIF NOT EXISTS (SELECT FROM period_changes WHERE xact = pg_current_xact_id()::text::bigint AND event = 'started') THEN -- no new tree
-      PERFORM _outdate_unrepeated(TG_TABLE_SCHEMA, ARRAY(SELECT ROW(c.*)::need_repeats FROM changed c));
+      PERFORM _note_unrepaired(ARRAY(SELECT ROW(c.*)::need_repeats FROM changed c));
     END IF;
   ELSIF TG_TABLE_NAME = 'audit' THEN -- a signal completes even a blocked step, and its dependents would start
     IF (SELECT released_at IS NULL FROM need_steps WHERE job_id = NEW.job_id) THEN
@@ -4528,7 +4547,7 @@ BEGIN
   RETURN meta ->> 'coppice.if' IS NULL OR true = ANY (ARRAY(
     SELECT CASE WHEN r.value IS NULL THEN false
       WHEN left(r.value::text, 300) ~ E'^\\s*\\[\\s*"coppice[.]encrypted"' THEN r.is_true
-      ELSE r.value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$$' END
+      ELSE is_true_result(r.value) END
     FROM json_array_elements_text((meta ->> 'coppice.if')::json) AS k(key) CROSS JOIN LATERAL (
       SELECT * FROM results WHERE parent_id = parent AND child_key >= k.key AND child_key <= k.key ORDER BY child_key LIMIT 1) r));
 END $$$$;
@@ -4676,14 +4695,13 @@ $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   edge record;
 BEGIN
-  WITH RECURSIVE steps AS MATERIALIZED (
-    SELECT jsonb_object_agg(name, dependencies::jsonb) AS dependencies FROM period_steps WHERE root_id = root AND dependencies IS NOT NULL
-  ), earlier AS (
-    SELECT step_name COLLATE "C" AS name UNION SELECT jsonb_array_elements_text(dependencies -> name) COLLATE "C" FROM earlier, steps
-  ) SELECT e.* INTO edge FROM (SELECT * FROM need_edges WHERE outdated_at IS NOT NULL AND unrepaired
-      AND job_id BETWEEN root AND (SELECT max(job_id) FROM period_steps WHERE root_id = root) ORDER BY job_id OFFSET 0) e
-  WHERE (SELECT released_at IS NOT NULL FROM need_steps WHERE job_id = e.job_id) AND (
-    SELECT state = 'completed' AND (step_name = '' OR name IN (TABLE earlier)) FROM period_steps WHERE root_id = root AND job_id = e.job_id) LIMIT 1;
+  WITH RECURSIVE runs AS (
+    SELECT root_id FROM period_steps WHERE root_id = root AND unrepaired AND state = 'completed' AND step_name IN ('', name)
+    UNION SELECT (SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind))
+    FROM runs r CROSS JOIN LATERAL (
+      SELECT * FROM need_edges WHERE job_id = ANY (ARRAY(SELECT job_id FROM period_steps WHERE root_id = r.root_id AND unrepaired)) OFFSET 0) e
+  ) SELECT e.* INTO edge FROM runs r CROSS JOIN LATERAL (SELECT * FROM need_edges
+    WHERE job_id = ANY (ARRAY(SELECT job_id FROM period_steps WHERE root_id = r.root_id AND unrepaired)) AND outdated_at IS NOT NULL OFFSET 0) e LIMIT 1;
   RETURN edge;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".outdated_need FROM PUBLIC;
@@ -4763,7 +4781,7 @@ BEGIN
   WHERE d.actor IS NULL AND coalesce(d.started_at, d.finished_at) < o.finished_at
     AND (d.started_at <= o.started_at OR least(d.age_from, d.finished_at) < o.finished_at)
     AND CASE WHEN NOT d.skipped THEN (d.meta ->> 'coppice.after')::jsonb ? o.child_key
-      WHEN o.result::text NOT IN ('false', '"false"', 'null', '[]', '{}', '""') THEN (d.meta ->> 'coppice.if')::jsonb ? o.child_key END;
+      WHEN is_true_result(o.result) THEN (d.meta ->> 'coppice.if')::jsonb ? o.child_key END;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".early_steps_in_history FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._early_steps(run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS TABLE (job_id bigint, name text, lacked text, reused boolean)
@@ -4915,5 +4933,193 @@ BEGIN
   END IF;
 END $$$$;
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".pending_requests TO PUBLIC;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 122; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN maybe_same boolean;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps
+  ADD COLUMN ran_in bigint,
+  ADD COLUMN conditions text[],
+  ADD COLUMN outdated_by text[],
+  ADD COLUMN outdated_at timestamptz,
+  ADD COLUMN accepted_inputs text[],
+  ADD COLUMN accepted_at timestamptz,
+  ADD COLUMN accepted_run bigint,
+  ADD COLUMN unrepaired boolean NOT NULL DEFAULT false;
+CREATE INDEX period_steps_noted ON "${COPPICE_SCHEMA:-coppice}".period_steps (root_id) WHERE outdated_at IS NOT NULL OR unrepaired;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 125; oldest program version 1';
+WITH RECURSIVE left_behind AS (
+  SELECT n.root_id, n.name FROM "${COPPICE_SCHEMA:-coppice}".need_edges e JOIN "${COPPICE_SCHEMA:-coppice}".need_steps n USING (job_id)
+  WHERE e.outdated_at IS NOT NULL AND e.unrepaired AND n.released_at IS NOT NULL
+  UNION SELECT s.root_id, s.name FROM left_behind l JOIN "${COPPICE_SCHEMA:-coppice}".period_steps s ON s.root_id = l.root_id AND jsonb_exists(s.dependencies::jsonb, l.name)
+) UPDATE "${COPPICE_SCHEMA:-coppice}".period_steps s SET unrepaired = true FROM left_behind l WHERE s.root_id = l.root_id AND s.name = l.name AND s.state = 'completed';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".is_true_result(value json) RETURNS boolean
+IMMUTABLE LANGUAGE sql AS
+$$$$ SELECT value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$$' $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".is_true_result TO PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".standing_steps(schema_name text, roots bigint[], only_step text)
+RETURNS TABLE (step "${COPPICE_SCHEMA:-coppice}".period_steps, done "${COPPICE_SCHEMA:-coppice}".period_steps, standing text, changed_at timestamptz, changed_in bigint)
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN QUERY SELECT w.own, w.done, x.standing,
+    CASE x.standing WHEN 'pending' THEN 'infinity' WHEN 'undone' THEN 'infinity' WHEN 'doubtful' THEN (w.failed).ended_at ELSE (w.done).ended_at END,
+    CASE x.standing WHEN 'completed' THEN (w.done).ran_in WHEN 'doubtful' THEN (w.failed).ran_in ELSE u.root END
+  FROM unnest(roots) AS u(root) CROSS JOIN LATERAL (
+    SELECT r.undone, o.* FROM period_runs r CROSS JOIN LATERAL (
+      SELECT array_agg(o.root_id) AS runs, array_agg(o.root_id) FILTER (WHERE o.undone) AS undone_runs,
+        coalesce(max(o.root_id) FILTER (WHERE o.cause = 'tick' AND o.rerun_of IS NULL AND o.root_id <= r.root_id), 0) AS tick_run
+      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)) o
+    WHERE r.root_id = u.root OFFSET 0) p
+  CROSS JOIN LATERAL (
+    SELECT s AS own, CASE WHEN s.state = 'completed' THEN s END AS done, NULL::period_steps AS failed FROM period_steps s
+    WHERE coalesce(cardinality(p.runs), 1) = 1 AND s.root_id = u.root AND s.name = coalesce(only_step, s.name) -- the usual case, without sorting
+    UNION ALL SELECT (array_agg(s) FILTER (WHERE root_id = u.root))[1],
+      (array_agg(s ORDER BY ended_at DESC NULLS LAST, root_id = u.root DESC, root_id DESC) FILTER (WHERE state = 'completed'))[1],
+      (array_agg(s ORDER BY coalesce(started_at, ended_at) DESC)
+        FILTER (WHERE state IN ('dead', 'cancelled', 'dismissed') AND NOT reused AND num_nonnulls(ran_in, started_at) > 0))[1]
+    FROM (SELECT s, s.*, row_number() OVER (PARTITION BY name, root_id ORDER BY job_id) AS nth FROM period_steps s
+      WHERE cardinality(p.runs) > 1 AND s.root_id = ANY (p.runs) AND s.root_id + 0 >= p.tick_run AND s.name = coalesce(only_step, s.name)) all_runs
+    GROUP BY name, nth HAVING bool_or(root_id = u.root)) w
+  CROSS JOIN LATERAL (SELECT CASE
+    WHEN (w.own).state IN ('pending', 'stalled') THEN 'pending'
+    WHEN (w.done).job_id IS NULL THEN 'absent'
+    WHEN p.undone OR (w.done).root_id = ANY (p.undone_runs) THEN 'undone'
+    WHEN (w.own).state = 'completed' AND (w.failed).ran_in IS NULL THEN 'completed' -- release 0.5.0 had no doubts about it
+    WHEN coalesce((w.failed).started_at, (w.failed).ended_at) > coalesce((w.done).started_at, (w.done).ended_at)
+      AND (w.failed).ended_at > (w.done).ended_at THEN 'doubtful'
+    ELSE 'completed' END AS standing OFFSET 0) x;
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".standing_steps TO PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._went_on_without(dependent "${COPPICE_SCHEMA:-coppice}".period_steps, input "${COPPICE_SCHEMA:-coppice}".period_steps) RETURNS boolean
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  RETURN NOT dependent.by_operator AND (dependent.started_at <= input.started_at
+    OR least((SELECT age_from FROM history WHERE id = dependent.job_id LIMIT 1), dependent.ended_at)
+      < CASE WHEN input.by_operator OR EXISTS (SELECT FROM history WHERE id = input.job_id) THEN input.ended_at ELSE input.started_at END);
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._went_on_without FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._changed_inputs(run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS TABLE (job bigint, inputs text[])
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  RETURN QUERY WITH steps AS MATERIALIZED (
+    SELECT (step).name, * FROM standing_steps((current_schemas(false))[2], ARRAY[run.root_id], NULL)
+  ), uses AS MATERIALIZED ( -- a step that its condition skipped has used only that condition
+    SELECT d.step, n.name COLLATE "C" AS input, CASE WHEN c.skipped THEN d.step ELSE d.done END AS work, c.skipped
+    FROM steps d CROSS JOIN LATERAL (SELECT json_array_elements_text((d.step).dependencies::json) UNION SELECT unnest((d.step).conditions)) n(name)
+    CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions) AS skipped) c
+    WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
+  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
+    WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
+    WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
+    WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
+    WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
+      (u.work).root_id = run.root_id AND (i.step).state = 'completed' AND (i.step).ended_at < i.changed_at
+        AND ((i.step).has_result OR i.standing = 'doubtful')
+    WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
+      AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
+    WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)
+    ELSE true END
+  GROUP BY 1;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._changed_inputs FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._run_that_stands(run "${COPPICE_SCHEMA:-coppice}".period_runs, root_started_at timestamptz) RETURNS "${COPPICE_SCHEMA:-coppice}".period_runs
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  earlier period_runs;
+BEGIN
+  IF (run.cause = 'tick' AND run.rerun_of IS NULL) OR root_started_at IS NOT NULL THEN
+    RETURN NULL;
+  ELSIF NOT EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
+      UNION ALL SELECT actor FROM audit WHERE root_id = run.root_id AND action = 'cancel') a WHERE actor <> 'coppice') THEN
+    RETURN NULL;
+  END IF;
+  SELECT * INTO earlier FROM (
+    SELECT * FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind)
+      AND o.root_id <> run.root_id UNION ALL SELECT run.*) o
+  WHERE o.state <> 'cancelled' OR o.other_children OR o.undone
+    OR (SELECT f.undoes AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = o.root_id)
+    OR (SELECT bool_or(num_nonnulls(ran_in, started_at) > 0 OR state = 'dismissed') FROM period_steps WHERE root_id = o.root_id AND NOT reused)
+  ORDER BY o.root_id = run.root_id DESC, coalesce(o.ended_at, o.started_at) DESC LIMIT 1;
+  RETURN CASE WHEN earlier.state IN ('completed', 'running') THEN earlier END;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._run_that_stands FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_changed_inputs(changed "${COPPICE_SCHEMA:-coppice}".period_runs, root bigint, previous bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  run period_runs := changed;
+BEGIN
+  IF run.rerun_of IS NULL AND (SELECT true FROM audit WHERE root_id = run.root_id UNION ALL SELECT true FROM period_runs o
+      WHERE (o.schedule, o.starts_at, o.position) = (run.schedule, run.starts_at, run.position) AND o.root_id <> run.root_id LIMIT 1) IS NULL THEN
+    RETURN; -- it is alone in its period, and was never retried
+  END IF;
+  IF root <> changed.root_id THEN
+    SELECT * INTO run FROM period_runs WHERE root_id = root;
+  END IF;
+  IF previous <> root THEN
+    UPDATE period_steps s SET accepted_inputs = o.accepted_inputs, accepted_at = o.accepted_at, accepted_run = o.accepted_run,
+      outdated_by = coalesce(s.outdated_by, o.outdated_by),
+      outdated_at = coalesce(s.outdated_at, o.outdated_at), unrepaired = o.unrepaired AND s.state = 'completed'
+    FROM (SELECT * FROM period_steps WHERE root_id = previous AND (num_nonnulls(accepted_at, outdated_at) > 0 OR unrepaired) IS TRUE OFFSET 0) o
+    WHERE s.root_id = root AND s.name = o.name;
+  END IF;
+  IF changed.state = 'cancelled' AND previous = changed.root_id THEN -- it may have been a repair; review_unrepaired finds out
+    UPDATE period_steps SET unrepaired = true WHERE root_id = root AND job_id = ANY (ARRAY(
+      SELECT (step).job_id FROM standing_steps((current_schemas(false))[2], ARRAY[root], NULL) WHERE standing = 'completed'
+        AND (step).name IN (SELECT name FROM period_steps WHERE root_id = previous AND state = 'cancelled')));
+  END IF;
+  WITH found_inputs AS MATERIALIZED (
+    SELECT coalesce(c.job, s.job_id) AS job, c.inputs FROM _changed_inputs(run) c
+    FULL JOIN (SELECT job_id, outdated_by FROM period_steps WHERE root_id = root AND outdated_at IS NOT NULL) s ON s.job_id = c.job
+    WHERE c.inputs IS DISTINCT FROM s.outdated_by
+  ) UPDATE period_steps s SET outdated_by = f.inputs, outdated_at = CASE WHEN f.inputs <@ s.outdated_by THEN s.outdated_at WHEN f.inputs IS NOT NULL THEN now() END
+  FROM found_inputs f WHERE s.root_id = root AND s.job_id = ANY (ARRAY[f.job]);
+  INSERT INTO need_checks (root_id) SELECT root_id FROM period_steps WHERE root_id = root AND unrepaired LIMIT 1;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_changed_inputs FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_unrepaired(repeats "${COPPICE_SCHEMA:-coppice}".need_repeats[]) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  WITH noted AS (
+    UPDATE period_steps SET unrepaired = true WHERE ctid = ANY (ARRAY(SELECT s.ctid FROM unnest(repeats) r CROSS JOIN LATERAL (
+      SELECT ctid FROM period_steps WHERE root_id = (
+          SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind))
+        AND r.step IN ('', name) FOR UPDATE SKIP LOCKED) s)) RETURNING root_id
+  ) INSERT INTO need_checks (root_id) SELECT DISTINCT root_id FROM noted;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_unrepaired FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".review_unrepaired(schema_name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  WITH RECURSIVE noted AS MATERIALIZED (
+    SELECT s.root_id, s.job_id, s.name, s.state, s.outdated_at, r.schedule, r.starts_at, r.position, r.kind,
+      s.root_id = (SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)) AS is_current
+    FROM period_steps s CROSS JOIN LATERAL (SELECT * FROM period_runs WHERE root_id = s.root_id OFFSET 0) r WHERE s.unrepaired
+  ), outdated AS (
+    SELECT root_id, job_id, name, state FROM noted n WHERE is_current AND CASE WHEN state = 'cancelled'
+      THEN outdated_at IS NOT NULL OR (SELECT bool_or(outdated_at IS NOT NULL) FROM need_edges WHERE job_id = ANY (ARRAY(
+        SELECT (done).job_id FROM standing_steps(schema_name, ARRAY[n.root_id], n.name))))
+      ELSE (SELECT bool_or(outdated_at IS NOT NULL) FROM need_edges WHERE job_id = n.job_id)
+        AND (SELECT released_at IS NOT NULL FROM need_steps WHERE job_id = n.job_id) END
+    UNION SELECT d.root_id, d.job_id, d.name, d.state FROM outdated o CROSS JOIN LATERAL (
+      SELECT * FROM period_steps WHERE root_id = o.root_id AND unrepaired AND (dependencies::jsonb ? o.name OR o.name = ANY (conditions))
+        AND (o.name = ANY (accepted_inputs) AND accepted_at > ended_at) IS NOT TRUE
+      UNION ALL SELECT s.* FROM period_runs r CROSS JOIN LATERAL (SELECT job_id FROM need_edges e
+        WHERE (e.upstream, e.starts_at, e.position, e.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND e.step IN ('', o.name)
+          AND e.used_at IS NOT NULL AND (e.used_at >= e.waived_at) IS NOT TRUE OFFSET 0) e
+      CROSS JOIN LATERAL (SELECT * FROM period_steps
+        WHERE root_id = (SELECT root_id FROM need_steps WHERE job_id = e.job_id) AND job_id = e.job_id AND unrepaired OFFSET 0) s
+      WHERE r.root_id = o.root_id AND o.state = 'completed' OFFSET 0) d
+    WHERE (d.root_id IN (SELECT root_id FROM noted WHERE is_current)) IS TRUE
+  ), cleared AS (
+    UPDATE period_steps s SET unrepaired = false FROM (SELECT root_id, job_id FROM noted EXCEPT SELECT root_id, job_id FROM outdated) n
+    WHERE s.root_id = ANY (ARRAY[n.root_id]) AND s.job_id = ANY (ARRAY[n.job_id]) RETURNING s.root_id
+  ) INSERT INTO need_checks (upstream, starts_at) SELECT DISTINCT schedule, starts_at FROM noted WHERE (root_id IN (TABLE cleared)) IS TRUE AND is_current;
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".review_unrepaired TO PUBLIC;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._early_steps;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_early_steps;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_unrepeated;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_dependents;

@@ -2,8 +2,13 @@
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 
+-- Reports whether a result is other than empty or false. Package control has the same pattern, for encrypted results.
+CREATE FUNCTION coppice.is_true_result(value json) RETURNS boolean
+IMMUTABLE LANGUAGE sql AS
+$$ SELECT value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$' $$;
+
 -- Reports whether any condition in a step's metadata has a result other than empty or false. It returns NULL if that depends on an
--- encrypted result that no process has evaluated. Package control has the same pattern. It uses results_child, without locks.
+-- encrypted result that no process has evaluated. It uses results_child, without locks.
 CREATE FUNCTION coppice.conditions_hold(schema_name text, parent bigint, meta json) RETURNS boolean
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -13,7 +18,7 @@ BEGIN
   RETURN meta ->> 'coppice.if' IS NULL OR true = ANY (ARRAY(
     SELECT CASE WHEN r.value IS NULL THEN false
       WHEN left(r.value::text, 300) ~ E'^\\s*\\[\\s*"coppice[.]encrypted"' THEN r.is_true
-      ELSE r.value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$' END
+      ELSE is_true_result(r.value) END
     FROM json_array_elements_text((meta ->> 'coppice.if')::json) AS k(key) CROSS JOIN LATERAL (
       SELECT * FROM results WHERE parent_id = parent AND child_key >= k.key AND child_key <= k.key ORDER BY child_key LIMIT 1) r));
 END $$;
@@ -91,7 +96,7 @@ $$ BEGIN
   WHERE id = ANY (ARRAY(SELECT DISTINCT unnest(path) FROM below WHERE age_from = statement_timestamp()));
 END $$;
 
--- Lists the steps of a completed tree that went on without an optional step which has completed since. It judges as _early_steps does,
+-- Lists the steps of a completed tree that went on without an optional step which has completed since. It judges as _went_on_without does,
 -- but by the history, so the tree needs no record. A reused step has the times of its original. It uses history_tree and history_id.
 CREATE FUNCTION coppice.early_steps_in_history(schema_name text, root bigint) RETURNS TABLE (step text, lacked text, lacked_id bigint) ROWS 1
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
@@ -119,7 +124,7 @@ BEGIN
   WHERE d.actor IS NULL AND coalesce(d.started_at, d.finished_at) < o.finished_at
     AND (d.started_at <= o.started_at OR least(d.age_from, d.finished_at) < o.finished_at)
     AND CASE WHEN NOT d.skipped THEN (d.meta ->> 'coppice.after')::jsonb ? o.child_key
-      WHEN o.result::text NOT IN ('false', '"false"', 'null', '[]', '{}', '""') THEN (d.meta ->> 'coppice.if')::jsonb ? o.child_key END;
+      WHEN is_true_result(o.result) THEN (d.meta ->> 'coppice.if')::jsonb ? o.child_key END;
 END $$;
 
 -- Follows an optional step into and out of the dead-letter queue, so that its root tolerates exactly the optional steps that are dead.

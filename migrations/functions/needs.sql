@@ -2,9 +2,8 @@
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 
--- Returns an outdated edge of a completed step that is the named step of a run or comes before it, if there is one. An empty name means
--- any step. Only an edge that a repair left behind counts, because a plain rerun or a skip must not stop later runs. It uses
--- need_edges_outdated and the primary keys.
+-- Explains why the named step of a run meets no need although it has completed: a repair left it behind. It returns an edge at which that
+-- repair stopped, which may be several runs upstream. An empty name means any step. It uses period_steps_noted and the primary keys.
 CREATE FUNCTION coppice.outdated_need(schema_name text, root bigint, step_name text) RETURNS coppice.need_edges
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -12,19 +11,18 @@ $$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   edge record;
 BEGIN
-  WITH RECURSIVE steps AS MATERIALIZED (
-    SELECT jsonb_object_agg(name, dependencies::jsonb) AS dependencies FROM period_steps WHERE root_id = root AND dependencies IS NOT NULL
-  ), earlier AS (
-    SELECT step_name COLLATE "C" AS name UNION SELECT jsonb_array_elements_text(dependencies -> name) COLLATE "C" FROM earlier, steps
-  ) SELECT e.* INTO edge FROM (SELECT * FROM need_edges WHERE outdated_at IS NOT NULL AND unrepaired
-      AND job_id BETWEEN root AND (SELECT max(job_id) FROM period_steps WHERE root_id = root) ORDER BY job_id OFFSET 0) e
-  WHERE (SELECT released_at IS NOT NULL FROM need_steps WHERE job_id = e.job_id) AND (
-    SELECT state = 'completed' AND (step_name = '' OR name IN (TABLE earlier)) FROM period_steps WHERE root_id = root AND job_id = e.job_id) LIMIT 1;
+  WITH RECURSIVE runs AS (
+    SELECT root_id FROM period_steps WHERE root_id = root AND unrepaired AND state = 'completed' AND step_name IN ('', name)
+    UNION SELECT (SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind))
+    FROM runs r CROSS JOIN LATERAL (
+      SELECT * FROM need_edges WHERE job_id = ANY (ARRAY(SELECT job_id FROM period_steps WHERE root_id = r.root_id AND unrepaired)) OFFSET 0) e
+  ) SELECT e.* INTO edge FROM runs r CROSS JOIN LATERAL (SELECT * FROM need_edges
+    WHERE job_id = ANY (ARRAY(SELECT job_id FROM period_steps WHERE root_id = r.root_id AND unrepaired)) AND outdated_at IS NOT NULL OFFSET 0) e LIMIT 1;
   RETURN edge;
 END $$;
 
--- Reads what an edge needs in the current run of its period, by the primary keys. ended is when that completed or was skipped. newer is
--- true if it does or did work that a released step has not seen. A full record may lack the step, and then the whole run counts.
+-- Reads what stands of the work that an edge needs. root is the current run of its period, and ended is when the work completed or was
+-- skipped. newer is true if it has changed since a released step used it. A full record may lack the step, and then the whole run counts.
 CREATE FUNCTION coppice.need_state(
   schema_name text, e coppice.need_edges, OUT met boolean, OUT root bigint, OUT ended timestamptz, OUT newer boolean
 ) STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
@@ -36,12 +34,17 @@ BEGIN
   SELECT p.root_id, p.state INTO root, outcome FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind);
   IF root IS NOT NULL AND e.step <> '' THEN
-    SELECT bool_and(s.state IN ('completed', 'skipped')), max(s.ended_at), bool_or(CASE
-      WHEN s.reused THEN false
-      WHEN e.used_at IS NULL THEN s.state = 'completed'
-      WHEN s.state IN ('pending', 'stalled') THEN true
-      ELSE s.ended_at > e.used_at AND (s.state = 'completed' OR (s.state <> 'skipped' AND s.started_at IS NOT NULL)) END)
-    INTO met, ended, newer FROM period_steps s WHERE s.root_id = root AND s.name = e.step;
+    SELECT bool_and(CASE (s.step).state WHEN 'skipped' THEN true WHEN 'completed' THEN s.standing = 'completed'
+        WHEN 'cancelled' THEN s.standing = 'completed' AND outcome = 'cancelled' AND s.changed_in IS NOT NULL ELSE false END),
+      max(greatest((s.done).ended_at, CASE WHEN (s.step).state = 'skipped' THEN (s.step).ended_at END)),
+      bool_or(CASE
+        WHEN s.changed_in IS NULL AND e.outdated_at IS NULL THEN false -- the change is from before the upgrade
+        WHEN s.changed_in = e.used_root AND e.waived_at IS NOT NULL THEN false -- an operator accepted that run while it was in progress
+        WHEN e.used_at IS NULL THEN s.standing = 'completed' AND (s.changed_at <= e.waived_at) IS NOT TRUE
+        WHEN s.standing = 'undone' THEN e.used_at <= (s.done).ended_at OR e.outdated_at IS NOT NULL
+        WHEN s.standing = 'absent' THEN (s.step).ended_at > e.used_at AND (s.step).ran_in IS NOT NULL -- the completion has left no record
+        ELSE s.changed_at > e.used_at END)
+    INTO met, ended, newer FROM standing_steps(schema_name, ARRAY[root], e.step) s;
   END IF;
   IF met IS NULL AND root IS NOT NULL THEN
     IF e.step = '' OR (SELECT count(*) FROM period_steps WHERE root_id = root) >= 1000 THEN
@@ -49,7 +52,7 @@ BEGIN
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
       IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
-        newer := (SELECT bool_or(started_at IS NOT NULL AND NOT reused) FROM period_steps WHERE root_id = root) IS NOT FALSE;
+        newer := (SELECT bool_or((coalesce(changed_at, (step).started_at) > e.used_at) IS TRUE) FROM standing_steps(schema_name, ARRAY[root], NULL)) IS NOT FALSE;
       END IF;
     ELSIF e.own THEN -- a new step has no predecessor
       met := e.step = (SELECT name FROM need_steps WHERE job_id = e.job_id);
@@ -67,10 +70,7 @@ BEGIN
     met := NOT EXISTS (SELECT FROM pending_requests(schema_name, e, true));
   END IF;
   IF met AND ended IS NOT NULL THEN
-    IF (SELECT job_id FROM need_edges WHERE outdated_at IS NOT NULL AND job_id > root ORDER BY job_id LIMIT 1) -- usually saves the call
-        <= (SELECT max(job_id) FROM period_steps WHERE root_id = root) THEN
-      met := (outdated_need(schema_name, root, e.step)).job_id IS NULL;
-    END IF;
+    met := NOT EXISTS (SELECT FROM period_steps WHERE root_id = root AND unrepaired AND state <> 'skipped' AND e.step IN ('', name));
   END IF;
   met := met IS TRUE;
   newer := newer IS TRUE AND (e.waived_at IS NULL OR e.used_root IS DISTINCT FROM root); -- an operator may have accepted this run
@@ -141,10 +141,11 @@ BEGIN
     IF n.newer OR (NOT n.met AND e.waived_at IS NULL) THEN
       early := early || e.job_id;
     END IF;
-    IF (n.newer AND e.outdated_at IS NULL) OR (NOT n.newer AND e.outdated_by = n.root) THEN
+    IF (CASE WHEN n.newer THEN e.outdated_at IS NULL
+        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' FROM period_runs WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
       PERFORM FROM need_edges WHERE job_id = e.job_id AND number = e.number FOR UPDATE SKIP LOCKED;
       IF FOUND THEN
-        UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END, unrepaired = false
+        UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END
         WHERE job_id = e.job_id AND number = e.number;
         IF NOT n.newer THEN
           cleared := cleared || e.job_id;
@@ -155,8 +156,7 @@ BEGIN
     END IF;
   END LOOP;
   IF cleared <> '{}' THEN -- those steps may meet needs again
-    INSERT INTO need_checks (upstream, starts_at, doubtful) SELECT schedule, starts_at, true FROM period_runs
-    WHERE root_id = ANY (ARRAY(SELECT root_id FROM need_steps WHERE job_id = ANY (cleared))) AND kind IS NOT NULL;
+    INSERT INTO need_checks (root_id) SELECT root_id FROM period_steps WHERE unrepaired LIMIT 1;
   END IF;
   skipped := skipped || ARRAY(SELECT id FROM (SELECT DISTINCT unnest(early) OFFSET 0) AS u(id) WHERE block_for_needs(schema_name, id) IS NULL);
   RETURN ARRAY(SELECT DISTINCT root_id FROM need_steps WHERE job_id = ANY (skipped));
@@ -175,6 +175,9 @@ $$ DECLARE
   steps bigint[];
   unwanted bigint[]; -- those whose conditions are not known to be true
 BEGIN
+  IF EXISTS (SELECT FROM period_steps WHERE root_id = ANY (roots) AND unrepaired) THEN
+    PERFORM review_unrepaired(schema_name);
+  END IF;
   steps := ARRAY(SELECT j.id FROM (
       SELECT job_id, root_id FROM need_steps WHERE root_id = ANY (roots) AND released_at IS NULL AND resolved ORDER BY job_id + 0 OFFSET 0) s
     CROSS JOIN LATERAL (SELECT id FROM jobs step WHERE id = s.job_id AND (closing IS NULL AND NOT EXISTS (
@@ -261,54 +264,6 @@ BEGIN
   RETURN FOUND;
 END $$;
 
--- Lists the steps of a completed run that went on without an optional step which has completed since. Reused steps keep their times, so
--- a rerun has them too. It uses the primary keys, audit_tree and history_id.
-CREATE FUNCTION coppice._early_steps(run coppice.period_runs) RETURNS TABLE (job_id bigint, name text, lacked text, reused boolean)
-LANGUAGE plpgsql AS
-$$ BEGIN
-  IF run.rerun_of IS NULL AND (SELECT true FROM audit WHERE root_id = run.root_id LIMIT 1) IS NULL THEN -- a retry is audited
-    RETURN;
-  END IF;
-  RETURN QUERY WITH steps AS MATERIALIZED (
-    SELECT s.*, h.* FROM period_steps s LEFT JOIN LATERAL (SELECT meta, result, age_from FROM history WHERE id = s.job_id LIMIT 1) h ON true
-    WHERE s.root_id = run.root_id AND s.state IN ('completed', 'skipped')
-  ), optional AS MATERIALIZED (
-    SELECT * FROM steps s WHERE state = 'completed'
-      AND (strpos(meta::text, '"coppice.optional":') > 0 OR s.name IN (SELECT unnest(dead_dependencies || dead_conditions) FROM steps))
-  ) SELECT d.job_id, d.name, o.name, d.reused AND o.reused FROM optional o, steps d
-  WHERE NOT d.by_operator AND coalesce(d.started_at, d.ended_at) < o.ended_at
-    -- A start is the time of its transaction, so it alone does not prove the order. Nor does an end without history, which is that of the commit.
-    AND (d.started_at <= o.started_at
-      OR least(d.age_from, d.ended_at) < CASE WHEN o.meta IS NULL AND NOT o.by_operator THEN o.started_at ELSE o.ended_at END)
-    AND CASE WHEN d.state = 'completed' THEN o.name = ANY (d.dead_dependencies) OR (d.meta ->> 'coppice.after')::jsonb ? o.name
-      WHEN o.has_result AND coalesce(o.result::text, '') NOT IN ('false', '"false"', 'null', '[]', '{}', '""')
-      THEN o.name = ANY (d.dead_conditions) OR (d.meta ->> 'coppice.if')::jsonb ? o.name END;
-END $$;
-
--- Gives each of those steps an outdated edge to the optional one, with the need -1. It uses the primary keys.
-CREATE FUNCTION coppice._outdate_early_steps(run coppice.period_runs) RETURNS void
-LANGUAGE plpgsql AS
-$$ DECLARE
-  early record;
-  accepted need_edges;
-BEGIN
-  FOR early IN SELECT * FROM _early_steps(run) LOOP
-    CONTINUE WHEN EXISTS (SELECT FROM need_edges WHERE job_id = early.job_id AND (need = -1 AND step = early.lacked) IS TRUE);
-    INSERT INTO need_steps AS s (job_id, root_id, name, declared, released_at, resolved) VALUES (early.job_id, run.root_id, early.name, '[]', now(), true)
-    ON CONFLICT (job_id) DO UPDATE SET released_at = now(), resolved = true WHERE s.released_at IS NULL;
-    IF FOUND THEN -- a skipped step has used none of its declared needs
-      DELETE FROM need_edges WHERE job_id = early.job_id;
-    END IF;
-    SELECT e.* INTO accepted FROM need_steps s CROSS JOIN LATERAL (SELECT * FROM need_edges WHERE job_id = s.job_id OFFSET 0) e
-    WHERE early.reused AND s.root_id = run.rerun_of AND s.name = early.name AND e.need = -1 AND e.step = early.lacked AND e.outdated_at IS NULL;
-    INSERT INTO need_edges (job_id, number, need, upstream, step, kind, starts_at, position, value, tick, outdated_at, waived_at, waived_by, waived_why)
-    SELECT early.job_id, coalesce(max(number) + 1, 0), -1, run.schedule, early.lacked, run.kind, run.starts_at, run.position, run.value, run.tick,
-      CASE WHEN accepted.waived_at IS NULL THEN now() END, accepted.waived_at, accepted.waived_by, accepted.waived_why
-    FROM need_edges WHERE job_id = early.job_id;
-    UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id AND NOT has_needs;
-  END LOOP;
-END $$;
-
 -- Applies a transaction's changes of a run to its own steps with needs, and to the steps that need it. previous was the current tree of
 -- its period, which is locked. It uses the primary keys, need_steps_run and need_edges_upstream.
 CREATE FUNCTION coppice._follow_needs(run coppice.period_runs, was text, previous bigint, changes coppice.period_changes[]) RETURNS void
@@ -354,13 +309,10 @@ BEGIN
       UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
       DELETE FROM need_edges WHERE job_id = skipped.id;
       INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', skipped.id)) copy
-      WHERE e.job_id = skipped.job_id AND e.need <> -1;
+      WHERE e.job_id = skipped.job_id;
       took_over := true;
     END LOOP;
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
-  END IF;
-  IF run.state = 'completed' AND run.kind IS NOT NULL THEN
-    PERFORM _outdate_early_steps(run);
   END IF;
   IF run.state IN ('dead', 'cancelled') THEN
     is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
@@ -405,39 +357,6 @@ $$ BEGIN
   END IF;
 END $$;
 
--- Marks the steps that an operation will not repeat after all, so that those which are outdated meet no need. A step that was built on
--- one of them gets a copy of its edge, with the need -2, so that one command repeats or accepts them all. A step was released after those
--- that it used, so one pass in that order reaches all. It uses the primary keys and need_steps_run.
-CREATE FUNCTION coppice._outdate_unrepeated(schema_name text, repeats coppice.need_repeats[]) RETURNS void
-LANGUAGE plpgsql AS
-$$ DECLARE
-  left_out record;
-  cause need_edges;
-BEGIN
-  FOR left_out IN
-    SELECT s.* FROM unnest(repeats) r CROSS JOIN LATERAL (SELECT * FROM need_steps WHERE root_id = (
-        SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind))
-      AND r.step IN ('', name) AND released_at IS NOT NULL OFFSET 0) s ORDER BY s.released_at
-  LOOP
-    UPDATE need_edges SET unrepaired = true WHERE job_id = left_out.job_id AND number = ANY (ARRAY(SELECT number FROM need_edges
-      WHERE job_id = left_out.job_id AND outdated_at IS NOT NULL AND need <> -1 FOR UPDATE SKIP LOCKED)); -- -1: the work was optional
-    CONTINUE WHEN FOUND;
-    SELECT o.* INTO cause FROM need_edges e CROSS JOIN LATERAL outdated_need(schema_name, (
-      SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind)), e.step) o
-    WHERE e.job_id = left_out.job_id AND e.used_at IS NOT NULL AND o.job_id IS NOT NULL LIMIT 1;
-    CONTINUE WHEN NOT FOUND;
-    cause.job_id := left_out.job_id;
-    cause.number := (SELECT least(min(number), 0) - 1 FROM need_edges WHERE job_id = left_out.job_id); -- a releaser counts upward
-    cause.need := -2;
-    cause.own := false;
-    cause.waived_at := NULL;
-    cause.waived_by := NULL;
-    cause.waived_why := NULL;
-    INSERT INTO need_edges SELECT cause.* ON CONFLICT DO NOTHING;
-    INSERT INTO need_checks (root_id, doubtful) VALUES (left_out.root_id, true); -- the cause may be ending
-  END LOOP;
-END $$;
-
 -- Follows what else can change a need: a definition, a planned repeat, the deletion of a run's record, and an attempt that ends while
 -- the needed step runs again. A check that names the upstream schedule also reaches the edges that a releaser has not committed yet.
 CREATE FUNCTION coppice.follow_needs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -455,7 +374,7 @@ BEGIN
       PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM (SELECT DISTINCT schedule, starts_at FROM changed) r CROSS JOIN LATERAL (
         SELECT e FROM need_edges e WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM jobs WHERE id = e.job_id) OFFSET 0) x), true);
     ELSIF NOT EXISTS (SELECT FROM period_changes WHERE xact = pg_current_xact_id()::text::bigint AND event = 'started') THEN -- no new tree
-      PERFORM _outdate_unrepeated(TG_TABLE_SCHEMA, ARRAY(SELECT ROW(c.*)::need_repeats FROM changed c));
+      PERFORM _note_unrepaired(ARRAY(SELECT ROW(c.*)::need_repeats FROM changed c));
     END IF;
   ELSIF TG_TABLE_NAME = 'audit' THEN -- a signal completes even a blocked step, and its dependents would start
     IF (SELECT released_at IS NULL FROM need_steps WHERE job_id = NEW.job_id) THEN

@@ -40,20 +40,6 @@ $$ BEGIN
     ELSE left_as END);
 END $$;
 
--- Notes the death of an optional step in the rows of the steps that name it, because their metadata may leave no history. The run must be
--- locked. It uses the primary keys and history_id.
-CREATE FUNCTION coppice._record_dependents(root bigint, step text) RETURNS void
-LANGUAGE plpgsql AS
-$$ BEGIN
-  UPDATE period_steps s SET
-    dead_dependencies = CASE WHEN d.in_after THEN array_remove(s.dead_dependencies, step) || step ELSE s.dead_dependencies END,
-    dead_conditions = CASE WHEN d.in_if THEN array_remove(s.dead_conditions, step) || step ELSE s.dead_conditions END
-  FROM (SELECT p.job_id, (j.meta ->> 'coppice.after')::jsonb ? step AS in_after, (j.meta ->> 'coppice.if')::jsonb ? step AS in_if
-    FROM period_steps p CROSS JOIN LATERAL (SELECT meta FROM jobs WHERE id = p.job_id UNION ALL SELECT meta FROM history WHERE id = p.job_id LIMIT 1) j
-    WHERE p.root_id = root OFFSET 0) d
-  WHERE s.root_id = root AND s.job_id = d.job_id AND (d.in_after OR d.in_if);
-END $$;
-
 -- Brings the row of a step up to date. change has what is known if the job has left no history. The run must be locked. It uses the
 -- primary keys, history_id and history_tree.
 CREATE FUNCTION coppice._record_step(run coppice.period_runs, job bigint, change coppice.period_changes) RETURNS void
@@ -94,11 +80,9 @@ BEGIN
   UPDATE period_steps SET state = j.state, by_operator = j.by_operator, reused = j.copy_of IS NOT NULL, children = j.children,
     failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at),
     has_result = j.has_result, dependencies = coalesce(dependencies, source.dependencies),
-    dead_dependencies = coalesce(source.dead_dependencies, dead_dependencies), dead_conditions = coalesce(source.dead_conditions, dead_conditions)
+    conditions = coalesce(conditions, source.conditions), ran_in = CASE WHEN j.copy_of IS NOT NULL THEN source.ran_in
+      WHEN j.state = 'completed' OR (j.started_at IS NOT NULL AND j.state <> 'skipped') THEN run.root_id ELSE ran_in END
   WHERE root_id = run.root_id AND job_id = job;
-  IF j.state = 'dead' THEN
-    PERFORM _record_dependents(run.root_id, child_key) FROM dead_jobs WHERE id = job AND strpos(meta::text, '"coppice.optional":') > 0;
-  END IF;
 END $$;
 
 -- Adds the steps of a run: the first 1,000 of the children that its root was inserted with. It uses the indexes of trees and results_pkey.
@@ -110,9 +94,11 @@ $$ DECLARE
 BEGIN
   FOR job IN
     WITH added AS (
-      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies)
+      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies, conditions)
       SELECT root, id, coalesce(child_key, kind), state, pending,
-        CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END FROM (SELECT DISTINCT ON (id) * FROM (
+        CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END,
+        CASE WHEN strpos(meta::text, '"coppice.if":') > 0 THEN ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) END
+      FROM (SELECT DISTINCT ON (id) * FROM (
         (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta FROM jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
         UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM dead_jobs
@@ -160,7 +146,7 @@ BEGIN
     run.partial := run.state = 'completed' AND (run.partial OR run.dismissed);
   END IF;
   IF run.state = 'completed' AND run.kind IS NULL THEN -- without a period, its steps cannot be outdated
-    run.partial := run.partial OR EXISTS (SELECT FROM _early_steps(run));
+    run.partial := run.partial OR EXISTS (SELECT FROM _changed_inputs(run));
   END IF;
   run.undo_failed := run.state IN ('dead', 'cancelled') AND coalesce((SELECT f.undoes AND NOT f.retried
     AND (SELECT completed FROM failure_jobs WHERE job_id = f.job_id) IS NOT TRUE AND (SELECT true FROM jobs WHERE id = f.job_id) IS NULL
@@ -180,9 +166,12 @@ $$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
+  was_missing boolean;
+  current_root bigint;
+  stands period_runs;
   lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
+  SELECT p.root_id, p.state = 'skipped', p.missing OR p.given_up_at IS NOT NULL INTO previous, lost_tick, was_missing FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -224,18 +213,32 @@ BEGIN
     UPDATE period_runs SET state = run.state, ended_at = run.ended_at, partial = run.partial, dismissed = run.dismissed,
       operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
-  IF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
+  current_root := previous;
+  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') AND NOT was_missing THEN
+    stands := _run_that_stands(run, of_root.started_at);
+  END IF;
+  IF stands.root_id IS NOT NULL THEN
+    current_root := stands.root_id;
+    UPDATE periods p SET state = stands.state, root_id = current_root, changed_at = now()
+    WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+  ELSIF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
     INSERT INTO periods AS p (schedule, starts_at, position, kind, value, tick, state, reason, root_id, expected)
     SELECT name, run.starts_at, run.position, run.kind, run.value, run.tick, run.state, why, root,
       run.kind <> 'tick' AND run.kind = _period_kind(params) FROM schedules WHERE name = run.schedule
     ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
       tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
     WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND p.state IN ('stalled', 'dead', 'cancelled'));
-    IF FOUND AND previous <> root THEN
-      UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+    IF FOUND THEN
+      current_root := root;
     END IF;
   END IF;
-  PERFORM _follow_needs(run, was.state, previous, changes);
+  IF previous <> current_root THEN
+    UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+  END IF;
+  IF current_root IS NOT NULL THEN
+    PERFORM _note_changed_inputs(run, current_root, previous);
+  END IF;
+  PERFORM _follow_needs(run, was.state, coalesce(stands.root_id, previous), changes);
 END $$;
 
 -- Applies all changes of a transaction when it commits, in the order of their periods. By then it waits for no job, so the records

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -102,7 +103,7 @@ func (s *locked) countOutdated(ctx context.Context, selected []BackfillPeriod, r
 			repeated[step.Root] = append(repeated[step.Root], step.Name)
 		}
 	}
-	return period.Outdates(ctx, s.db, s.tx, repeated)
+	return standing.Outdates(ctx, s.db, s.tx, repeated)
 }
 
 // Lock locks a schedule, if it exists. That must come before any lock on a job.

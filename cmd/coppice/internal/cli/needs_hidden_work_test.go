@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -53,7 +52,7 @@ func TestRetryOfAnOptionalStepOutdatesTheStepsThatWentOnWithoutIt(t *testing.T) 
 		d.runWords(command).ok()
 		d.serveFile()
 		d.ran(ran)
-		require.Equal(t, outdated, d.column("SELECT coalesce(string_agg(s.name, ' ' ORDER BY s.name), '') "+needs.FromOutdated), command)
+		require.Equal(t, outdated, d.outdatedSteps(), command)
 	}
 	d.serveFile()
 	do("schedule trigger p --param day=2025-01-01", "extra", "extra last other", "")

@@ -77,7 +77,7 @@ func TestARunWithOtherParamsIsOutdatedAndRepaired(t *testing.T) {
 		func() []string { return f.problems("outdated_steps", "--queue", "report")[0].Command },
 		func() []string { return strings.Fields("schedule waive orders --outdated --why fine") },
 	} {
-		require.Contains(t, f.runWords(rerun+" --dry-run").ok(), "outdates 1 step")
+		require.Contains(t, f.runWords(rerun+" --dry-run").ok(), "outdates 2 steps")
 		f.runWords(rerun).ok()
 		f.drain("orders")
 		require.Len(t, f.problems("outdated_steps"), 1)

@@ -4,13 +4,16 @@ package cli
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/tree"
 )
 
 const yearlyPeriodsHeader = `name: p
@@ -29,7 +32,7 @@ func TestAnOutdatedStepThatItsConditionSkipsStaysOutdated(t *testing.T) {
 		t.Helper()
 		d.runWords(command).ok()
 		d.serveFile().ok()
-		require.Equal(t, outdated, d.column("SELECT r.value "+needs.FromOutdated), command)
+		require.Equal(t, outdated, d.outdated(func(s tree.StepRef) string { return s.Period }), command)
 	}
 	d.serveFile()
 	for _, day := range []string{"2024-01-01", "2025-01-01"} {
@@ -127,4 +130,16 @@ func TestRetryOfAnOptionalConditionNamesTheRerunOfItsBranch(t *testing.T) {
 	d.runWords(rerun + " --yes").ok()
 	d.serveFile().ok()
 	d.ran("fresh load")
+}
+
+// outdated lists one field of all outdated steps, in order.
+func (f *fixture) outdated(field func(tree.StepRef) string) string {
+	f.t.Helper()
+	found, err := standing.ReadOutdated(f.t.Context(), pgdb.Of(f.store), pgdb.Of(f.store).Autocommit())
+	require.NoError(f.t, err)
+	return strings.Join(pgdb.SortedUnique(pgdb.Column(found.Steps, func(s *standing.OutdatedStep) string { return field(s.StepRef) })), " ")
+}
+
+func (f *fixture) outdatedSteps() string {
+	return f.outdated(func(s tree.StepRef) string { return s.Step })
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -50,7 +49,7 @@ func TestRowsThatAreRetriedWithAnOptionalStepWaitForIt(t *testing.T) {
 	d.runWords("tree dead-letter --yes " + root()).ok()
 	retry()
 	serve("", "extra leaf middle sum total x z")
-	require.Equal(t, "rollup rows", d.column("SELECT string_agg(s.name, ' ' ORDER BY s.name) "+needs.FromOutdated))
+	require.Equal(t, "rollup rows", d.outdatedSteps())
 
 	d.runWords("tree rerun --yes " + root() + " --from " + d.column("SELECT id FROM {s}.history WHERE kind = 'leaf'")).ok()
 	serve("", "leaf middle")
@@ -107,7 +106,7 @@ func TestRetriedOptionalStepOutdatesLaterStepsThatLeftNoHistory(t *testing.T) {
 	d.runWords("dlq retry --all --yes").ok()
 	d.serveFile().ok()
 	d.ran("extra late other")
-	require.Equal(t, "branch last", d.column("SELECT coalesce(string_agg(s.name, ' ' ORDER BY s.name), '') "+needs.FromOutdated))
+	require.Equal(t, "branch last", d.outdatedSteps())
 }
 
 func TestResumedLocalRunNamesTheStepsThatWentOnWithoutAnOptionalOne(t *testing.T) {

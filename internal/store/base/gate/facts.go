@@ -267,12 +267,15 @@ func (r *reader) readStops(ctx context.Context) error {
 
 // outdatedSteps returns the names of all outdated steps, by the current trees of their periods.
 func (r *reader) outdatedSteps(ctx context.Context) (map[tree.ID][]string, error) {
+	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
+	if err != nil {
+		return nil, err
+	}
 	found := map[tree.ID][]string{}
-	var root tree.ID
-	var name string
-	return found, r.query(ctx, `SELECT DISTINCT s.root_id, s.name `+needs.FromOutdated, nil, []any{&root, &name}, func() {
-		found[root] = append(found[root], name)
-	})
+	for _, s := range outdated.Steps {
+		found[s.Tree] = append(found[s.Tree], s.Step)
+	}
+	return found, nil
 }
 
 // place identifies a period among those of all schedules.

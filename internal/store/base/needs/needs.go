@@ -1,6 +1,6 @@
 // Package needs releases the steps that need steps of other runs (docs/internals/needs.md). checks.go takes the runs that triggers
-// have noted, resolve.go gives their steps edges, release.go starts or ends the steps, and waive.go has the operator's decisions.
-// skipped.go extends a need of the previous period over skipped steps.
+// have noted, resolve.go gives their steps edges, release.go starts or ends the steps, and waive.go and accept.go have the operator's
+// decisions. skipped.go extends a need of the previous period over skipped steps.
 package needs
 
 import (
@@ -14,7 +14,7 @@ import (
 
 // These conditions are for a row e of need_edges.
 const (
-	// Met is true if what the edge needs has completed in the current run of its period, and no repair of it is unfinished.
+	// Met is true if what the edge needs stands or was skipped, and no repair of it is unfinished.
 	Met = `({s}.need_state({name}, e)).met`
 	// Unmet is true if the edge keeps its step from starting.
 	Unmet = `(e.waived_at IS NULL AND NOT ` + Met + `)`

@@ -20,31 +20,23 @@ const maxAudited = 100
 
 // Waiver selects the edges of a step that an operator does without.
 type Waiver struct {
-	Job      tree.ID
-	Match    func(Edge) bool // nil: all
-	Outdated bool            // accept the outdated edges of a released step, instead of waiving the unmet ones of a waiting step
-	DryRun   bool
+	Job    tree.ID
+	Match  func(Edge) bool // nil: all
+	DryRun bool
 }
 
 // These statements use the primary keys.
 const (
-	// waivableSQL returns the run and the queue of the step $1, if it is released ($2), or else if it is live or dead and not released.
-	waivableSQL = `SELECT s.root_id, coalesce(j.queue, (SELECT queues[1] FROM {s}.schedules
-			WHERE name = (SELECT schedule FROM {s}.period_runs WHERE root_id = s.root_id)))
-		FROM {s}.need_steps s LEFT JOIN (
-			SELECT queue FROM {s}.jobs WHERE id = $1::bigint UNION ALL SELECT queue FROM {s}.dead_jobs WHERE id = $1::bigint) j ON true
-		WHERE s.job_id = $1::bigint AND (s.released_at IS NOT NULL) = $2::boolean AND ($2::boolean OR j.queue IS NOT NULL)`
-	// waiveSQL counts an accepted run ($5) as used, so that its completion does not mark the edge again. The steps that need
-	// the accepted one may then start.
-	waiveSQL = `WITH waived AS (
-			UPDATE {s}.need_edges e SET waived_at = now(), waived_by = $3::text, waived_why = $4::text, outdated_at = NULL, outdated_by = NULL,
-				(used_root, used_at) = (SELECT root, clock_timestamp() FROM {s}.need_state({name}, e) WHERE $5::boolean)
-			WHERE job_id = $1::bigint AND number = ANY ($2::integer[])
-		), checked AS (
-			INSERT INTO {s}.need_checks (upstream, starts_at)
-			SELECT schedule, starts_at FROM {s}.period_runs WHERE root_id = $6::bigint AND $5::boolean AND kind IS NOT NULL
-		) INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-		VALUES ($6::bigint, $1::bigint, 'waive_need', $7::text, $3::text, $4::text, $8::text::json)`
+	// waivableSQL returns the run of the step $1, if that is live or dead and not released.
+	waivableSQL = `SELECT root_id FROM {s}.need_steps WHERE job_id = $1::bigint AND released_at IS NULL AND ` + queueOfJob + ` IS NOT NULL`
+	queueOfJob  = `(SELECT queue FROM {s}.jobs WHERE id = $1::bigint UNION ALL SELECT queue FROM {s}.dead_jobs WHERE id = $1::bigint LIMIT 1)`
+
+	waiveSQL = `UPDATE {s}.need_edges SET waived_at = now(), waived_by = $3::text, waived_why = $4::text, outdated_at = NULL, outdated_by = NULL,
+		used_root = NULL, used_at = NULL WHERE job_id = $1::bigint AND number = ANY ($2::integer[])`
+
+	auditSQL = `INSERT INTO {s}.audit (job_id, root_id, action, queue, actor, reason, detail)
+		VALUES ($1::bigint, $2::bigint, 'waive_need', coalesce(` + queueOfJob + `, (SELECT queues[1] FROM {s}.schedules
+			WHERE name = (SELECT schedule FROM {s}.period_runs WHERE root_id = $2::bigint))), $3::text, $4::text, $5::text::json)`
 )
 
 // Waive records that a step does without the selected edges, and returns them. A releaser then starts the step if it needs nothing else.
@@ -73,8 +65,7 @@ func (w Waiver) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By
 		return nil, err
 	}
 	var root int64
-	var queue string
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(waivableSQL), []any{int64(w.Job), w.Outdated}, pgdb.ScanTxRow(&root, &queue)); err != nil {
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(waivableSQL), []any{int64(w.Job)}, pgdb.ScanTxRow(&root)); err != nil {
 		return nil, err
 	}
 	if root == 0 {
@@ -83,11 +74,7 @@ func (w Waiver) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By
 	if err := resolve(ctx, db, tx, []int64{root}); err != nil {
 		return nil, err
 	}
-	condition := Unmet
-	if w.Outdated {
-		condition = `outdated_at IS NOT NULL`
-	}
-	edges, err := readEdges(ctx, db, tx, w.Job, condition)
+	edges, err := readEdges(ctx, db, tx, w.Job, Unmet)
 	if err != nil {
 		return nil, err
 	}
@@ -95,14 +82,27 @@ func (w Waiver) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By
 	if len(edges) == 0 || w.DryRun {
 		return edges, pgdb.ErrRollback
 	}
-	detail, _ := json.Marshal(struct { // strings always encode
-		Needs    []string `json:"needs"`
-		Count    int      `json:"count"`
-		Outdated bool     `json:"outdated,omitzero"`
-	}{pgdb.Column(edges[:min(len(edges), maxAudited)], Edge.String), len(edges), w.Outdated})
 	numbers := pgdb.Column(edges, func(e Edge) int32 { return int32(e.Number) })
-	if err := db.ExecTx(ctx, tx, waiveSQL, int64(w.Job), numbers, by.Actor, by.Reason, w.Outdated, root, queue, string(detail)); err != nil {
+	if err := db.ExecTx(ctx, tx, waiveSQL, int64(w.Job), numbers, by.Actor, by.Reason); err != nil {
 		return nil, err
 	}
-	return edges, Check(ctx, db, tx, root)
+	return edges, waiverDetail{Needs: pgdb.Column(edges, Edge.String)}.record(ctx, db, tx, w.Job, root, by)
+}
+
+// waiverDetail is the detail of a row of the audit log.
+type waiverDetail struct {
+	Needs    []string `json:"needs"`
+	Count    int      `json:"count"`
+	Outdated bool     `json:"outdated,omitzero"`
+}
+
+// record audits a decision about a step, and has a releaser examine its run.
+func (d waiverDetail) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job tree.ID, root int64, by jobsql.By) error {
+	d.Count = len(d.Needs)
+	d.Needs = d.Needs[:min(d.Count, maxAudited)]
+	detail, _ := json.Marshal(d) // strings always encode
+	if err := db.ExecTx(ctx, tx, auditSQL, int64(job), root, by.Actor, by.Reason, string(detail)); err != nil {
+		return err
+	}
+	return Check(ctx, db, tx, root)
 }

@@ -51,10 +51,16 @@ const purgeSQL = `WITH expired AS MATERIALIZED (
 			SELECT r.root_id FROM {s}.period_runs r WHERE ` + periodOfRun + ` OFFSET 0) r))
 	) SELECT count(*) FROM deleted`
 
+// holdsStandingWork is true if run p has a step's last completion, or the failure that makes it doubtful, and the current run of its
+// period does not. It uses the primary keys and period_runs_period.
+const holdsStandingWork = `EXISTS (SELECT FROM {s}.standing_steps({name}, ARRAY(SELECT (SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `)
+		FROM {s}.period_runs r WHERE r.root_id = p.root_id), NULL)
+	WHERE (done).root_id = p.root_id OR (standing = 'doubtful' AND changed_in = p.root_id))`
+
 // purgeRunsSQL examines up to $1 runs that are due (period_runs_due, SKIP LOCKED). A run stays for as long as its period if it is the
-// current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored. A run with other
-// params also stays while the period that it names is missing (periods_attention), so that a backfill can warn of it. For the sake
-// of a retry, it stays while another such run of that period has failed (period_runs_period).
+// current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored or its work stands.
+// A run with other params also stays while the period that it names is missing (periods_attention), so that a backfill can warn
+// of it. For the sake of a retry, it stays while another such run of that period has failed (period_runs_period).
 const purgeRunsSQL = `WITH due AS MATERIALIZED (
 		SELECT r.root_id, r.schedule, r.named_value, r.state, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
 			FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
@@ -64,7 +70,7 @@ const purgeRunsSQL = `WITH due AS MATERIALIZED (
 			SELECT DISTINCT schedule, named_value FROM {s}.period_runs
 			WHERE schedule = d.schedule AND starts_at IS NULL AND named_value IS NOT NULL AND state IN ('stalled', 'dead')) f
 	), checked AS MATERIALIZED (
-		SELECT p.*, p.stays OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id
+		SELECT p.*, p.stays OR ` + holdsStandingWork + ` OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id
 			UNION ALL SELECT true FROM {s}.periods WHERE p.named_value IS NOT NULL AND schedule = p.schedule AND missing AND value = p.named_value
 			UNION ALL SELECT true FROM failed WHERE p.state = 'completed' AND schedule = p.schedule AND named_value = p.named_value
 			UNION ALL SELECT true FROM {s}.failures WHERE root_id = p.root_id LIMIT 1) IS TRUE AS needed FROM due p

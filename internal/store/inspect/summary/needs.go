@@ -4,27 +4,29 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 )
 
 // needFindings holds what a status says of needs.
 type needFindings struct {
-	anyWaits           bool
-	waiting            int64
-	blockers, outdated []waits.Finding
+	anyWaits, anyOutdated bool
+	waiting               int64
+	blockers, outdated    []waits.Finding
 }
 
-func (f *needFindings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
-	return []pgdb.Step{
-		{SQL: db.SQL(`SELECT ` + waits.AnyWaitsSQL), Rows: pgdb.ScanRow(&f.anyWaits)},
-		waits.Reader{DB: db, Queues: queues}.ReadOutdated(limit, &f.outdated),
-	}
+func (f *needFindings) steps(db *pgdb.DB) []pgdb.Step {
+	return []pgdb.Step{{SQL: db.SQL(`SELECT ` + waits.AnyWaitsSQL + `, ` + standing.AnyOutdatedSQL), Rows: pgdb.ScanRow(&f.anyWaits, &f.anyOutdated)}}
 }
 
-// addBlockers follows the waiting steps to their causes, if the steps of f have found any.
-func (f *needFindings) addBlockers(ctx context.Context, db *pgdb.DB, queues []string) (err error) {
+// addCauses follows the waiting and outdated steps to their causes, if the steps of f have found any.
+func (f *needFindings) addCauses(ctx context.Context, db *pgdb.DB, queues []string) (err error) {
+	r := waits.Reader{DB: db, Queues: queues}
 	if f.anyWaits {
-		f.blockers, f.waiting, err = waits.Reader{DB: db, Queues: queues}.Blockers(ctx)
+		f.blockers, f.waiting, err = r.Blockers(ctx)
+	}
+	if f.anyOutdated && err == nil {
+		f.outdated, err = r.Outdated(ctx)
 	}
 	return err
 }

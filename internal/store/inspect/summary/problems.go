@@ -101,7 +101,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 		{SQL: db.SQL(unfinishedRunsSQL), Args: args, Rows: pgdb.ScanRows(&f.runs, pgx.RowToStructByPos[unfinishedRun])},
 		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
-	}, f.needs.steps(db, queues, limit), f.pipelines.steps(db, queues, limit))
+	}, f.needs.steps(db), f.pipelines.steps(db, queues, limit))
 }
 
 // problems returns all problems, without their changes: by type, then those that need attention, then the largest.
@@ -135,7 +135,7 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addUnhandled(ctx, db, f.missing); err != nil {
 		return err
 	}
-	if err := f.needs.addBlockers(ctx, db, queues); err != nil {
+	if err := f.needs.addCauses(ctx, db, queues); err != nil {
 		return err
 	}
 	f.pipelines.addOtherNodes(ctx, db)
@@ -176,7 +176,7 @@ func (r Gauges) Problems(ctx context.Context) ([]Problem, error) {
 	if err := addUnhandled(ctx, r.DB, f.missing); err != nil {
 		return nil, err
 	}
-	if err := f.needs.addBlockers(ctx, r.DB, nil); err != nil {
+	if err := f.needs.addCauses(ctx, r.DB, nil); err != nil {
 		return nil, err
 	}
 	f.pipelines.addOtherNodes(ctx, r.DB)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/needs"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
@@ -61,9 +60,6 @@ const (
 	runPeriod   = `coalesce(r.value, r.named_value, '')`
 	joinCurrent = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) =
 		(r.schedule, r.starts_at, r.position, r.kind) AND p.root_id = r.root_id OFFSET 0) p ON true `
-	// mayBeOutdated is true after joinCurrent if the outdated steps of run r matter.
-	mayBeOutdated = `((p.root_id IS NOT NULL AND p.given_up_at IS NULL) OR ` + period.CurrentWithoutPeriod + `)`
-
 	// stalledAhead is the stalled run behind which the other runs of schedule c wait. It uses periods_attention.
 	stalledAhead = `(SELECT root_id FROM {s}.periods WHERE schedule = c.name AND state = 'stalled'
 		AND NOT c.continue_on_failure AND c.on_overlap IN ('skip', 'queue', 'wait') ORDER BY starts_at LIMIT 1)`

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,9 +27,9 @@ const (
 	All                   // every step with needs, and also the needs that are met
 )
 
-// involvedSQL reports whether the runs $1 have needs, have unreleased steps, and are needed by a step while any waits. It uses the
-// primary keys, need_steps_run, need_steps_waiting and need_edges_upstream.
-const involvedSQL = `SELECT bool_or(r.has_needs) IS TRUE,
+// involvedSQL reports whether the runs $1 have needs or changed inputs, have unreleased steps, and are needed by a step while any waits.
+// It uses the primary keys, need_steps_run, need_steps_waiting and need_edges_upstream.
+const involvedSQL = `SELECT bool_or(r.has_needs OR (SELECT true FROM {s}.period_steps WHERE root_id = u.root AND outdated_at IS NOT NULL LIMIT 1)) IS TRUE,
 	bool_or(r.state IN ('running', 'stalled') AND (SELECT true FROM {s}.need_steps WHERE root_id = u.root AND released_at IS NULL LIMIT 1)) IS TRUE,
 	bool_or((r.state <> 'completed' OR r.partial) AND ` + AnyWaitsSQL + `
 		AND (SELECT true FROM {s}.need_edges WHERE upstream = r.schedule AND starts_at >= r.starts_at ORDER BY starts_at LIMIT 1)) IS TRUE
@@ -40,17 +41,17 @@ const AnyWaitsSQL = `((SELECT true FROM {s}.need_steps WHERE waiting_since IS NO
 // foreignUpstream is true if the schedule that edge e needs has a job outside the queues $1.
 const foreignUpstream = `((SELECT NOT queues <@ $1::text[] FROM {s}.schedules WHERE name = e.upstream AND $1::text[] IS NOT NULL) IS TRUE)`
 
-// needsSQL lists up to $4 edges for each step of the runs $2, or only for the step $3. $5 includes those that are met. The edges to
-// other queues count as one, because their number tells of those schedules. It uses the primary keys and need_steps_run.
+// needsSQL lists up to $4 edges for each step of the runs $2, or only for the step $3. $5 includes those that are met. $6 and $7 are
+// the outdated edges. The edges to other queues count as one, because their number tells of those schedules.
+// It uses the primary keys and need_steps_run.
 const needsSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, ` + upstreamColumns + `,
-	(ARRAY['outdated', 'waiting', 'waived', 'met'])[e.rank], e.hidden, e.total, e.waived_at, coalesce(e.waived_by, ''), coalesce(e.waived_why, ''),
-	r.kind IS NOT NULL, ` + obstacleColumns + `
-FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r` + joinCurrent + `
+	(ARRAY['outdated', 'waiting', 'waived', 'met'])[e.rank], e.hidden, e.total, e.waived_at, coalesce(e.waived_by, ''), coalesce(e.waived_why, '')
+FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps s WHERE root_id = u.root AND $3::bigint IN (0, job_id + 0) AND coalesce(
 	nullif(released_at IS NOT NULL, false), (SELECT true FROM {s}.jobs WHERE id = s.job_id), (SELECT true FROM {s}.dead_jobs WHERE id = s.job_id)) OFFSET 0) s
 CROSS JOIN LATERAL (SELECT *, count(*) OVER () AS total FROM (
 	SELECT DISTINCT ON (CASE WHEN NOT hidden THEN number END) * FROM (
-		SELECT e.*, ` + foreignUpstream + ` AS hidden, CASE WHEN ` + needs.Outdated + ` AND ` + mayBeOutdated + ` THEN 1
+		SELECT e.*, ` + foreignUpstream + ` AS hidden, CASE WHEN (e.job_id, e.number) IN (SELECT * FROM unnest($6::bigint[], $7::integer[])) THEN 1
 			WHEN e.waived_at IS NOT NULL THEN 3 WHEN s.released_at IS NOT NULL THEN 4 WHEN ` + needs.Met + ` THEN 4 ELSE 2 END AS rank
 		FROM {s}.need_edges e WHERE job_id = s.job_id OFFSET 0) e
 	WHERE rank < 4 OR $5::boolean ORDER BY CASE WHEN NOT hidden THEN number END, rank) e
@@ -61,9 +62,6 @@ type needRow struct {
 	step  tree.StepRef
 	need  tree.NeededStep
 	total int
-
-	hasPeriod bool
-	run       obstacles
 }
 
 func scanNeed(row pgx.CollectableRow) (r needRow, err error) {
@@ -73,9 +71,8 @@ func scanNeed(row pgx.CollectableRow) (r needRow, err error) {
 	targets := []any{
 		&r.step.Schedule, &r.step.Period, &r.step.Step, &r.step.Job, &r.step.Tree,
 		&r.need.Schedule, &r.need.Period, &r.need.Step, &r.need.Job, &r.need.Tree, &r.need.State, &hidden, &r.total, &at, &waived.By, &waived.Reason,
-		&r.hasPeriod,
 	}
-	err = row.Scan(append(targets, r.run.targets()...)...)
+	err = row.Scan(targets...)
 	if hidden {
 		r.need.StepRef = hiddenRef()
 	}
@@ -120,7 +117,7 @@ func (r Reader) steps(ctx context.Context, roots []tree.ID, only tree.ID, detail
 		if needed && (detail == All || n.waitsFor == nil) {
 			found.Blocks = g.blocks(n)
 		}
-		i, listed := slices.BinarySearchFunc(steps, n.Job, func(s tree.StepNeeds, id tree.ID) int { return cmp.Compare(s.Job, id) })
+		i, listed := findStep(steps, n.Job)
 		switch {
 		case listed:
 			steps[i].Cause = found.Cause
@@ -137,7 +134,25 @@ func (r Reader) listNeeds(ctx context.Context, roots []tree.ID, only tree.ID, de
 	if detail == Cells {
 		listed = 3
 	}
-	rows, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanNeed, needsSQL, r.Queues, pgdb.Bigints(roots), int64(only), listed, detail == All)
+	o, err := r.readOutdated(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wanted := pgdb.SetOf(roots)
+	stale := pgdb.Without(o.Steps, func(s *standing.OutdatedStep) bool {
+		return !wanted[s.Tree] || cmp.Or(only, s.Job) != s.Job || s.IsLeftToItsRun()
+	})
+	var jobs []int64
+	var numbers []int32
+	for _, s := range stale {
+		for _, in := range slices.Concat(s.Changed, s.Inherited) {
+			if in.Edge != nil {
+				jobs = append(jobs, int64(in.Edge.Job))
+				numbers = append(numbers, in.Edge.Number)
+			}
+		}
+	}
+	rows, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanNeed, needsSQL, r.Queues, pgdb.Bigints(roots), int64(only), listed, detail == All, jobs, numbers)
 	for _, row := range rows {
 		if len(steps) == 0 || steps[len(steps)-1].Job != row.step.Job {
 			steps = append(steps, tree.StepNeeds{StepRef: row.step, MoreNeeds: row.total})
@@ -145,26 +160,44 @@ func (r Reader) listNeeds(ctx context.Context, roots []tree.ID, only tree.ID, de
 		s := &steps[len(steps)-1]
 		s.Needs = append(s.Needs, row.need)
 		s.MoreNeeds--
-		if row.need.State == "outdated" {
-			s.Outdated = true
-			s.Repair = repairCommand(s.Schedule, s.Period)
-			if !row.hasPeriod {
-				s.Repair = rerunCommand(s.StepRef)
-			}
-			s.Repair = row.run.remedy(s.Tree, row.hasPeriod).command(s.Repair)
+	}
+	for _, s := range stale {
+		i, found := findStep(steps, s.Job)
+		if !found && !slices.ContainsFunc(s.Causes(), func(in *standing.Input) bool { return in.Edge == nil }) {
+			continue // its edges have gone since they were read
 		}
+		if !found {
+			steps = slices.Insert(steps, i, tree.StepNeeds{StepRef: s.StepRef})
+		}
+		o.describe(&steps[i], s, int(listed))
 	}
 	return steps, err
+}
+
+func findStep(steps []tree.StepNeeds, job tree.ID) (int, bool) {
+	return slices.BinarySearchFunc(steps, job, func(s tree.StepNeeds, id tree.ID) int { return cmp.Compare(s.Job, id) })
+}
+
+// describe marks a step as outdated, and lists the inputs in its own run that make it so.
+func (o *outdated) describe(into *tree.StepNeeds, s *standing.OutdatedStep, listed int) {
+	var all []tree.NeededStep
+	for _, in := range s.Causes() {
+		if in.Edge == nil {
+			all = append(all, tree.NeededStep{StepRef: in.StepRef, State: "outdated"})
+		}
+	}
+	all = append(all, into.Needs...)
+	into.Needs = all[:min(len(all), listed)]
+	into.MoreNeeds += len(all) - len(into.Needs)
+	into.Outdated = true
+	if source := s.Source; !o.hides(source.Schedule) {
+		into.Repair = o.runs[source.Tree].remedy(source.Tree, source.Start != nil).command(s.Repair().Command())
+	}
 }
 
 // repairCommand repeats what is outdated in some periods of a schedule, or downstream of them.
 func repairCommand(schedule, periods string) []string {
 	return []string{"schedule", "backfill", schedule, "--period", periods, "--downstream"}
-}
-
-// rerunCommand repeats a step of a run that has no period, and that no backfill of its schedule selects.
-func rerunCommand(step tree.StepRef) []string {
-	return []string{"tree", "rerun", step.Tree.String(), "--from", step.Job.String(), "--downstream"}
 }
 
 // InRun reports whether a job's metadata names a schedule. Other jobs have no part in needs, and cost no query.

@@ -1,6 +1,7 @@
 package waits
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -25,14 +28,16 @@ type WaiveOptions struct {
 	Outdated                bool    // accept outdated steps instead
 	MaxNeeds                int     // refuse to waive more; zero: no limit
 	DryRun                  bool    // only count
+	Strict                  bool    // refuse if there is a finding
 }
 
 // WaiveResult counts the needs that are waived. For the fields, see the public schedule.WaiveResult.
 type WaiveResult struct {
-	Needs  int
-	Steps  tree.Blocks
-	Waived []tree.StepRef
-	Dead   []tree.ID
+	Needs    int
+	Steps    tree.Blocks
+	Waived   []tree.StepRef
+	Dead     []tree.ID
+	Findings []tree.Finding
 }
 
 // Waiver is the plan of a waiver.
@@ -40,6 +45,9 @@ type Waiver struct {
 	db      *pgdb.DB
 	options WaiveOptions
 	steps   [][]waivable // by step
+
+	outdated *outdated // if it accepts such steps
+	findings []tree.Finding
 }
 
 // waivable is a row of waivableSQL.
@@ -48,25 +56,27 @@ type waivable struct {
 	Upstream, UpstreamStep, UpstreamPeriod string
 	Start                                  *time.Time
 	Hidden, Dead                           bool
+
+	input *standing.Input // of an outdated step
 }
 
 func (w waivable) needed() tree.StepRef {
 	return tree.StepRef{Schedule: w.Upstream, Step: w.UpstreamStep, Period: w.UpstreamPeriod}
 }
 
-// waivableSQL lists the unmet edges, or with $5 the outdated ones, of the steps in the queues $1. They belong to job $2 if that is not
+// waivableSQL lists the unmet edges of the steps in the queues $1. They belong to job $2 if that is not
 // 0 (need_edges_pkey), and name the schedule $3 (need_edges_upstream) and the step $4 if those are not empty.
 const waivableSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, e.upstream, e.step, coalesce(e.value, ''), e.starts_at,
 	` + foreignUpstream + `, j.dead IS TRUE
 FROM (SELECT job_id, number FROM {s}.need_edges WHERE job_id = $2::bigint AND $3::text IN ('', upstream || '')
-	UNION ALL SELECT job_id, number FROM {s}.need_edges WHERE upstream = $3::text AND $2::bigint = 0 AND (outdated_at IS NOT NULL OR NOT $5::boolean) OFFSET 0) k
-CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = k.job_id AND (released_at IS NOT NULL) = $5::boolean OFFSET 0) s
+	UNION ALL SELECT job_id, number FROM {s}.need_edges WHERE upstream = $3::text AND $2::bigint = 0 OFFSET 0) k
+CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = k.job_id AND released_at IS NULL OFFSET 0) s
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE job_id = s.job_id AND number = k.number AND $4::text IN ('', step)
-	AND CASE WHEN $5::boolean THEN ` + needs.Outdated + ` ELSE ` + needs.Unmet + ` END OFFSET 0) e
-CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) r` + joinCurrent + `
+	AND ` + needs.Unmet + ` OFFSET 0) e
+CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) r
 LEFT JOIN LATERAL (SELECT queue, false AS dead FROM {s}.jobs WHERE id = s.job_id
 	UNION ALL SELECT queue, true FROM {s}.dead_jobs WHERE id = s.job_id LIMIT 1) j ON true
-WHERE CASE WHEN $5::boolean THEN ` + mayBeOutdated + ` ELSE j.queue IS NOT NULL END
+WHERE j.queue IS NOT NULL
 	AND ($1::text[] IS NULL OR (SELECT array_remove(queues || j.queue, NULL) <@ $1::text[] FROM {s}.schedules WHERE name = r.schedule))
 ORDER BY s.job_id + 0, e.number`
 
@@ -94,13 +104,13 @@ func (o WaiveOptions) check(by jobsql.By) error {
 }
 
 // PlanWaiver finds the selected needs of the steps in the reader's queues. The caller has checked that it may name the schedule.
-// Errors: [schedule.ErrInvalid], [schedule.ErrNotFound], [schedule.ErrConflict].
+// Errors: [schedule.ErrInvalid], [schedule.ErrNotFound], [schedule.ErrConflict], [tree.ErrStrict].
 func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*Waiver, error) {
 	if err := o.check(by); err != nil {
 		return nil, schedule.Classify(err, schedule.ErrInvalid)
 	}
-	rows, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, pgx.RowToStructByPos[waivable], waivableSQL,
-		r.Queues, int64(o.Job), o.Schedule, o.Step, o.Outdated)
+	w := &Waiver{db: r.DB, options: o}
+	rows, err := w.read(ctx, r)
 	if err == nil && len(rows) == 0 {
 		err = r.checkExists(ctx, o)
 	}
@@ -110,7 +120,6 @@ func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*
 	if err != nil {
 		return nil, fmt.Errorf("waive needs: %w", r.DB.ExplainMissing(err))
 	}
-	w := &Waiver{db: r.DB, options: o}
 	for i, row := range rows {
 		if i == 0 || rows[i-1].Job != row.Job {
 			w.steps = append(w.steps, nil)
@@ -120,7 +129,78 @@ func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*
 	if n := w.Result().Needs; o.MaxNeeds > 0 && n > o.MaxNeeds {
 		return nil, schedule.Classify(fmt.Errorf("%d needs match by now, but the plan had %d; make a new plan", n, o.MaxNeeds), schedule.ErrConflict)
 	}
-	return w, nil
+	if err := w.assess(ctx); err != nil {
+		return nil, err
+	}
+	return w, gate.Strict(o.Strict, w.findings, "")
+}
+
+// assess passes the steps that the waiver releases through the gate. An acceptance runs nothing, and a dead step waits for its retry.
+func (w *Waiver) assess(ctx context.Context) error {
+	var intents []gate.Intent
+	for _, edges := range w.steps {
+		step := edges[0]
+		if w.options.Outdated || step.Dead {
+			continue
+		}
+		if len(intents) == 0 || intents[len(intents)-1].Tree != step.Tree {
+			intents = append(intents, gate.Intent{Path: gate.Waive, Tree: step.Tree})
+		}
+		last := &intents[len(intents)-1]
+		last.Steps = append(last.Steps, gate.Step{Name: step.Step, Action: gate.Run})
+	}
+	assessed, err := gate.Assess(ctx, w.db, w.db.Autocommit(), intents...)
+	w.findings = assessed.Findings()
+	return err
+}
+
+// read lists the selected needs, in any period. Without a job, an acceptance selects only origins: a step that inherits through the
+// named schedule from further upstream is another problem.
+func (w *Waiver) read(ctx context.Context, r Reader) (rows []waivable, err error) {
+	o := w.options
+	if !o.Outdated {
+		return pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, pgx.RowToStructByPos[waivable], waivableSQL, r.Queues, int64(o.Job), o.Schedule, o.Step)
+	}
+	if w.outdated, err = r.readOutdated(ctx); err != nil {
+		return nil, err
+	}
+	for _, s := range w.outdated.Steps {
+		if w.outdated.hides(s.Schedule) || cmp.Or(o.Job, s.Job) != s.Job {
+			continue
+		}
+		inputs := s.Changed
+		if o.Job != 0 {
+			inputs = slices.Concat(s.Changed, s.Inherited)
+		}
+		for _, in := range inputs {
+			if cmp.Or(o.Schedule, in.Schedule) == in.Schedule && cmp.Or(o.Step, in.Step) == in.Step {
+				rows = append(rows, waivable{
+					StepRef: s.StepRef, Upstream: in.Schedule, UpstreamStep: in.Step, UpstreamPeriod: in.Period, Start: in.Start,
+					Hidden: w.outdated.hides(in.Schedule), input: in,
+				})
+			}
+		}
+	}
+	return rows, nil
+}
+
+func inputsOf(rows []waivable) []*standing.Input {
+	return pgdb.Column(rows, func(row waivable) *standing.Input { return row.input })
+}
+
+// affected lists the steps whose needs are waived, and those that are accepted along with them.
+func (w *Waiver) affected() []tree.StepRef {
+	steps := pgdb.Column(w.steps, func(edges []waivable) tree.StepRef { return edges[0].StepRef })
+	if !w.options.Outdated {
+		return steps
+	}
+	listed := pgdb.SetOf(steps)
+	for _, s := range w.outdated.Accepting(inputsOf(slices.Concat(w.steps...))) {
+		if !listed[s.StepRef] && !w.outdated.hides(s.Schedule) {
+			steps = append(steps, s.StepRef)
+		}
+	}
+	return steps
 }
 
 // checkExists explains an empty selection that is likely a mistake.
@@ -168,7 +248,7 @@ func (w *Waiver) Trees() []tree.ID {
 // Result counts the plan. A step's needs of other queues count as one.
 func (w *Waiver) Result() WaiveResult {
 	const listed = 20
-	out := WaiveResult{Steps: count(pgdb.Column(w.steps, func(edges []waivable) tree.StepRef { return edges[0].StepRef }), false)}
+	out := WaiveResult{Steps: count(w.affected(), false), Findings: w.findings}
 	for _, edges := range w.steps {
 		seen := map[tree.StepRef]bool{}
 		for _, e := range edges {
@@ -182,7 +262,7 @@ func (w *Waiver) Result() WaiveResult {
 			}
 		}
 		out.Needs += len(seen)
-		if edges[0].Dead && !w.options.Outdated {
+		if edges[0].Dead {
 			out.Dead = append(out.Dead, edges[0].Job)
 		}
 	}
@@ -194,21 +274,32 @@ func (w *Waiver) Apply(ctx context.Context, by jobsql.By) (WaiveResult, error) {
 	if w.options.DryRun {
 		return w.Result(), nil
 	}
+	done := Waiver{options: w.options, outdated: w.outdated, findings: w.findings}
+	for _, edges := range w.steps {
+		switch waived, err := w.applyTo(ctx, edges, by); {
+		case errors.Is(err, needs.ErrNotWaiting): // it has started, ended or been replaced since the plan
+		case err != nil:
+			return done.Result(), fmt.Errorf("%w; this was after %s, so repeat it for the others", err, human.Plural(len(done.steps), "step"))
+		case len(waived) > 0:
+			done.steps = append(done.steps, waived)
+		}
+	}
+	if w.options.Outdated {
+		return done.Result(), needs.ReviewUnrepaired(ctx, w.db)
+	}
+	return done.Result(), nil
+}
+
+// applyTo waives the planned needs of one step, and returns those that it changed.
+func (w *Waiver) applyTo(ctx context.Context, edges []waivable, by jobsql.By) ([]waivable, error) {
+	if w.options.Outdated {
+		return edges, needs.Accept(ctx, w.db, inputsOf(edges), by)
+	}
 	refOf := func(e needs.Edge) tree.StepRef {
 		return tree.StepRef{Schedule: e.Upstream, Step: e.Step, Period: e.Value}
 	}
-	done := Waiver{options: w.options}
-	for _, edges := range w.steps {
-		planned := pgdb.SetOf(pgdb.Column(edges, waivable.needed))
-		changed, err := needs.Waive(ctx, w.db, needs.Waiver{
-			Job: edges[0].Job, Outdated: w.options.Outdated, Match: func(e needs.Edge) bool { return planned[refOf(e)] },
-		}, by)
-		if err != nil && !errors.Is(err, needs.ErrNotWaiting) { // otherwise it has started or ended since the plan
-			return done.Result(), fmt.Errorf("%w; this was after %s, so repeat it for the others", err, human.Plural(len(done.steps), "step"))
-		}
-		if waived := pgdb.SetOf(pgdb.Column(changed, refOf)); len(waived) > 0 {
-			done.steps = append(done.steps, slices.DeleteFunc(slices.Clone(edges), func(e waivable) bool { return !waived[e.needed()] }))
-		}
-	}
-	return done.Result(), nil
+	planned := pgdb.SetOf(pgdb.Column(edges, waivable.needed))
+	changed, err := needs.Waive(ctx, w.db, needs.Waiver{Job: edges[0].Job, Match: func(e needs.Edge) bool { return planned[refOf(e)] }}, by)
+	waived := pgdb.SetOf(pgdb.Column(changed, refOf))
+	return pgdb.Without(edges, func(e waivable) bool { return !waived[e.needed()] }), err
 }

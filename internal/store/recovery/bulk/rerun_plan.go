@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -315,7 +316,7 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 	}
 	p.Unchecked, p.Trees = int64(len(p.Trees)-checked), append(accepted, p.Trees[checked:]...)
 	p.Warnings = append(p.Warnings, warnings.Lines()...)
-	p.Outdates, err = period.Outdates(ctx, db, db.Autocommit(), steps)
+	p.Outdates, err = standing.Outdates(ctx, db, db.Autocommit(), steps)
 	return err
 }
 

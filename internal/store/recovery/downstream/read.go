@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -181,7 +182,8 @@ const outdatedEdge = needs.Outdated
 // stepsSQL reads the recorded steps of the trees $1. It uses the primary keys. A repair starts only from the steps that are directly
 // outdated, and reaches those that inherit from them. Repeated alone, such a step would read the same old input again.
 const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result,
-		d.outdated IS TRUE, d.waived IS TRUE, p.started_at, coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
+		d.outdated IS TRUE OR ` + standing.RepairsWithinRun + `, d.waived IS TRUE, p.started_at,
+		coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
 	CROSS JOIN LATERAL (SELECT bool_or(` + outdatedEdge + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
 		FROM {s}.need_steps s CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e WHERE s.job_id = p.job_id) d

@@ -37,6 +37,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
@@ -105,7 +106,7 @@ func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) 
 		err = db.Transact(ctx, pgdb.TxOptions{Snapshot: o.DryRun}, func(tx pgx.Tx) (err error) {
 			out, err = run(ctx, db, pgdb.PgxTx(tx), named.RootID, o, by)
 			if err == nil && out.Schedule != "" {
-				out.Outdates, err = period.Outdates(ctx, db, pgdb.PgxTx(tx), map[tree.ID][]string{out.Source: out.Steps})
+				out.Outdates, err = standing.Outdates(ctx, db, pgdb.PgxTx(tx), map[tree.ID][]string{out.Source: out.Steps})
 			}
 			return err
 		})

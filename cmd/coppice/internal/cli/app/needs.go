@@ -69,7 +69,7 @@ func DescribeNeed(n tree.NeededStep) string {
 	var states []string
 	switch n.State {
 	case "outdated":
-		states = []string{"has run since, so this step is outdated"}
+		states = []string{"is outdated or has run since, so this step is outdated"}
 	case "waiting":
 		states = []string{"not met"}
 	case "met":

@@ -1,6 +1,7 @@
 package schedulecmd
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -54,7 +56,7 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 				return err
 			}
 			defer hintScheduler(a, view.NewSchedule(target.Schedule))
-			defer hintOutdated(a, target.Name, page)
+			defer hintOutdated(cmd.Context(), a, pgdb.Of(target.store), page)
 			if next != "" {
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --cursor "+next)
 			}
@@ -69,17 +71,19 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 	return cmd
 }
 
-// hintOutdated suggests the repair of a page's outdated periods.
-func hintOutdated(a *app.App, name string, page []schedules.Period) {
-	var outdated []string
-	for _, p := range slices.Backward(page) {
-		if p.Outdated > 0 {
-			outdated = append(outdated, p.Value)
+// hintOutdated suggests the repair of a page's outdated periods, if one command does that. It may start in another schedule.
+func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules.Period) {
+	page = pgdb.Without(page, func(p schedules.Period) bool { return p.Outdated == 0 })
+	if len(page) == 0 {
+		return
+	}
+	if outdated, err := standing.ReadOutdated(ctx, db, db.Autocommit()); err == nil {
+		if repair, ok := outdated.RepairOf(pgdb.Column(page, func(p schedules.Period) tree.ID { return p.JobID })); ok {
+			a.Hint("to repeat the outdated steps, run %s", a.Invocation.Command(repair.Command()...))
+			return
 		}
 	}
-	if outdated != nil {
-		a.Hint("to repeat the outdated steps, run coppice schedule backfill %s --period %s --downstream", name, strings.Join(outdated, ","))
-	}
+	a.Hint("for the origins of the outdated steps, run coppice status")
 }
 
 func writePeriods(a *app.App, page []schedules.Period) error {

@@ -32,7 +32,7 @@ NAME, --step and --period select what is needed, and --job the one step that nee
 "none" selects the needs for which NAME has no period. Later runs and reruns wait again.
 
 A step becomes outdated if a waived need completes later, or a need runs again. --outdated accepts
-such steps as they are.`,
+such steps as they are, with all that was built on them.`,
 		Example: `  coppice schedule waive orders --period 2026-03-02 --why "the shop was closed"
   coppice schedule waive --job 4711 --outdated --why "the totals did not change"`,
 		Args: func(cmd *cobra.Command, args []string) error { return app.Operands()(cmd, args[min(len(args), 1):]) },
@@ -70,11 +70,13 @@ such steps as they are.`,
 	cmd.Flags().BoolVar(&options.Outdated, "outdated", false, "accept outdated steps instead")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "count the needs, without changing anything")
 	a.AddChangeFlags(cmd)
+	a.AddStrictFlag(cmd)
 	app.UsualFlags(cmd, "step", "period", "job", "outdated", "why", "dry-run")
 	return cmd
 }
 
 func waive(a *app.App, cmd *cobra.Command, st *store.Store, options waits.WaiveOptions) error {
+	options.Strict = a.Flags.Strict
 	plan, err := waits.Reader{DB: pgdb.Of(st)}.PlanWaiver(cmd.Context(), options, a.Flags.By)
 	if err != nil {
 		return err
@@ -86,6 +88,7 @@ func waive(a *app.App, cmd *cobra.Command, st *store.Store, options waits.WaiveO
 			" (" + human.OneLine(names, 1000) + app.TextIf(len(w.Waived) > shown, ", ...") + ")"
 	}
 	shown := view.NewWaiver(plan.Result(), options.DryRun)
+	a.WarnOfFindings(shown.Findings)
 	if shown.Needs > 0 && !options.DryRun {
 		effect := "A step that needs nothing else then starts."
 		if options.Outdated {

@@ -1,0 +1,87 @@
+//go:build unix
+
+package cli
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+)
+
+func TestStatusReportsEachOriginOnce(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load", "draw total")
+	f.define("mail", "send report:draw")
+	orders := f.start("orders", 1)
+	report := f.start("report", 1)
+	mail := f.start("mail", 1)
+	drain := func() { f.drain("orders", "report", "mail") }
+	drain()
+	requireOne := func(text string, flags ...string) []string {
+		t.Helper()
+		problems := f.problems("outdated_steps", flags...)
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[0].Text, text)
+		return problems[0].Command
+	}
+
+	f.runWords(fmt.Sprint("tree rerun --yes --skip draw ", report)).ok()
+	drain()
+	f.follow(requireOne("2 steps in 2 runs of 2 pipelines, because report:draw for 2025-03-01 was skipped"))
+	require.Empty(t, f.problems("outdated_steps"))
+
+	require.Contains(t, f.runWords(fmt.Sprint("tree rerun --dry-run ", orders)).ok(), "outdates 3 steps")
+	f.runWords(fmt.Sprint("tree rerun --yes ", orders)).ok()
+	drain()
+	requireOne("orders:load for 2025-03-01 has a new run, which has outdated 3 steps in 2 runs")
+	require.NotContains(t, fmt.Sprint(f.problems("outdated_steps", "--queue", "mail")), "report")
+	require.Contains(t, requireOne("1 step in 1 run of mail", "--queue", "mail"), "waive")
+	require.Contains(t, f.schedule("periods mail").err, "backfill report --period 2025-03-01 --downstream")
+	f.follow(f.needsOf(mail + 1).Repair)
+	drain()
+	require.Empty(t, f.problems("outdated_steps"))
+}
+
+func TestADayStaysDoneIfItsRerunIsCancelledUnstarted(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, yearlyPeriodsHeader+"  invoice: {command: [sh, do, invoice]}\non_failure: {command: [sh, do, alert]}\n")
+	current := func() string { return d.column("SELECT root_id FROM {s}.periods") }
+	d.serveFile()
+	d.runWords("schedule trigger p --param day=2025-01-01").ok()
+	d.serveFile().ok()
+	d.ran("invoice")
+	good := current()
+	d.runWords("tree rerun --yes " + good).ok()
+	cancelled := d.runWords("tree cancel --yes " + current())
+	require.Contains(t, cancelled.ok()+cancelled.err, "failure job")
+	require.Equal(t, good, current())
+	d.runWords("schedule backfill p --missing --yes").ok()
+	d.serveFile().ok()
+	d.ran("alert")
+	d.run("status", "--strict").ok()
+}
+
+func TestAWaiverPassesTheGate(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("rates", "load")
+	f.define("report", "total orders:load", "convert total rates:load")
+	orders := f.start("orders", 1)
+	f.start("report", 1)
+	f.drain("orders", "report")
+	f.schedule("waive rates --strict --dry-run").ok()
+	f.runWords(fmt.Sprint("tree rerun --yes ", orders)).ok()
+	f.schedule("waive rates --strict --why closed --yes").fails(exitFailed, "would run on outdated work")
+	waived := f.schedule("waive rates --why closed --yes")
+	require.Contains(t, waived.ok(), "waived 1 need")
+	require.Contains(t, waived.err, "would run on outdated work")
+}

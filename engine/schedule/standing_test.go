@@ -1,0 +1,173 @@
+package schedule_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// requireAllOutdated compares the outdated steps, including those that inherit.
+func (r *repairs) requireAllOutdated(want string) {
+	r.t.Helper()
+	db := pgdb.Of(r.client.Store())
+	found, err := standing.ReadOutdated(r.t.Context(), db, db.Autocommit())
+	require.NoError(r.t, err)
+	require.ElementsMatch(r.t, strings.Fields(want), pgdb.Column(found.Steps, func(s *standing.OutdatedStep) string { return s.Step + s.Period[9:] }))
+}
+
+// rerunDay reruns the first day of a schedule, and returns how many steps that outdates.
+func (r *repairs) rerunDay(name, from string, skip ...string) int64 {
+	r.t.Helper()
+	out, err := r.client.Store().RerunTree(r.t.Context(), r.tree(name, 1), store.RerunOptions{FromKey: from, Skip: skip}, ann())
+	require.NoError(r.t, err)
+	return out.Outdates
+}
+
+func (r *repairs) cancelDay(name string) {
+	r.t.Helper()
+	r.succeeds(r.client.Cancel(r.t.Context(), r.tree(name, 1), engine.ScopeTree, ann()))
+}
+
+// accept returns how many steps it has accepted.
+func (r *repairs) accept(o schedule.WaiveOptions) int {
+	r.t.Helper()
+	o.Outdated = true
+	out, err := r.Waive(r.t.Context(), o, storetest.Actor())
+	require.NoError(r.t, err)
+	return out.Steps.Steps
+}
+
+func (r *repairs) jobOfStep(name, step string) tree.ID {
+	return column[tree.ID](r.fixture, `SELECT job_id FROM coppice.period_steps WHERE root_id = $1 AND name = $2`, int64(r.tree(name, 1)), step)[0]
+}
+
+// expireRuns removes the history, and then the records that nothing needs.
+func (r *repairs) expireRuns() {
+	r.t.Helper()
+	r.expire()
+	r.exec(`UPDATE coppice.period_runs SET due_at = now()`)
+	_, _, err := period.Purge(r.t.Context(), pgdb.Of(r.client.Store()), 0)
+	require.NoError(r.t, err)
+}
+
+func TestTheLastRealCompletionStands(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const state = `SELECT state || ' ' || missing FROM coppice.periods WHERE schedule = 's'`
+	repairScenarios(t, map[string]func(*repairs){
+		"when a rerun is cancelled before it starts": func(r *repairs) {
+			r.pipeline("a", "week s:load:-1d", "all s::-1d")
+			r.nights(1)
+			good := r.tree("s", 1)
+			for _, from := range []string{"", "load"} {
+				r.rerunDay("s", from)
+				r.requireAllOutdated("week1 all1")
+				r.cancelDay("s")
+				r.requireAllOutdated("")
+				require.Equal(r.t, good, r.tree("s", 1))
+				require.Equal(r.t, "completed false", r.jobs.QueryText(state))
+			}
+			r.requireNight(2, "week2 all2")
+			r.repair(r.fromLoad(), "load1 week1 all1 week2 all2")
+		},
+		"but not after a repeat has failed": func(r *repairs) {
+			r.pipeline("a", "week s:load:-1d", "other s:tidy:-1d")
+			r.nights(1)
+			r.failing = "fetch1"
+			r.rerunDay("s", "fetch")
+			r.work()
+			r.cancelDay("s")
+			require.Equal(r.t, "cancelled true", r.jobs.QueryText(state))
+			r.requireAllOutdated("load1 week1")
+			r.requireNight(2, "other2")
+		},
+		"and a copy does not remove the doubt": func(r *repairs) {
+			r.pipeline("a", "week s:load:-1d")
+			r.nights(1)
+			good := r.tree("s", 1)
+			r.failing = "load1"
+			r.rerunDay("s", "load")
+			r.work()
+			r.cancelDay("s")
+			r.succeeds(r.client.Store().RerunTree(r.t.Context(), good, store.RerunOptions{FromKey: "tidy"}, ann()))
+			r.work()
+			r.requireAllOutdated("week1")
+			r.requireNight(2, "")
+		},
+		"when it is skipped, also without history": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			r.rerunDay("report", "", "sum", "rates")
+			r.work()
+			r.expireRuns()
+			r.requireAllOutdated("")
+			r.succeeds(r.TriggerWith(r.t.Context(), "s", schedule.TriggerOptions{}, ann()))
+			r.work()
+			r.requireAllOutdated("sum1 mail1 copy1")
+		},
+	})
+}
+
+func TestOutdatedSpreads(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	repairScenarios(t, map[string]func(*repairs){
+		"through after, needs, whole runs and previous": func(r *repairs) {
+			r.chain()
+			r.pipeline("books", "total report: previous")
+			r.nights(1, 2)
+			require.EqualValues(r.t, 5, r.rerunDay("s", "load"))
+			r.nights(3)
+			const all = "sum1 mail1 copy1 total1 total2 total3"
+			r.requireAllOutdated(all)
+			r.repair(ofDays("s", 1, 1), all)
+			r.requireAllOutdated("")
+		},
+		"until its origin is accepted, which covers the repeat in progress": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			r.rerunDay("s", "load")
+			require.Zero(r.t, r.accept(schedule.WaiveOptions{Schedule: "report"}))
+			require.Equal(r.t, 3, r.accept(schedule.WaiveOptions{Schedule: "s"}))
+			r.work()
+			r.rerunDay("s", "tidy")
+			r.work()
+			r.requireAllOutdated("")
+			r.rerunDay("s", "load")
+			r.requireAllOutdated("sum1 mail1 copy1")
+		},
+		"but not to a step that is accepted": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			r.rerunDay("s", "load")
+			r.work()
+			r.accept(schedule.WaiveOptions{Job: r.jobOfStep("report", "mail")})
+			r.requireAllOutdated("sum1 copy1")
+			r.accept(schedule.WaiveOptions{Job: r.jobOfStep("export", "copy")})
+			r.requireAllOutdated("sum1")
+		},
+		"from a skipped step, which no repair repeats unasked": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			require.EqualValues(r.t, 3, r.rerunDay("s", "fetch", "load"))
+			r.work()
+			r.requireAllOutdated("load1 sum1 mail1 copy1")
+			r.plan(ofDays("s", 1, 1), "")
+			r.accept(schedule.WaiveOptions{Schedule: "s"})
+			r.rerunDay("s", "tidy", "load")
+			r.work()
+			r.requireAllOutdated("")
+		},
+	})
+}

@@ -1,0 +1,54 @@
+package standing
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Rule 5: one problem gets one next command, and that command must change something.
+//
+// If export:copy is outdated because report:sum is, then repeating the copy would only use the old sum again. So the advice on any
+// outdated step starts at its source. If a repair would leave the source as it is, the advice is to accept it. Package waits groups
+// the steps into problems, and adds the options that their runs need.
+
+// Repair returns the action that brings the step up to date, together with all that was built on its source.
+func (s *OutdatedStep) Repair() tree.Remedy {
+	source := s.Source
+	if source.Start == nil || source.StaysSkipped(source.Changed[0]) { // a backfill would not select it
+		return tree.Remedy{Action: tree.RemedyRerun, Tree: source.Tree, From: source.Job.String(), Downstream: true}
+	}
+	return tree.Remedy{Action: tree.RemedyBackfill, Schedule: source.Schedule, Periods: []string{source.Period}, Downstream: true}
+}
+
+// RepairOf returns the backfill that brings all outdated steps of some runs up to date, if one does.
+func (o *Outdated) RepairOf(runs []tree.ID) (all tree.Remedy, ok bool) {
+	wanted := pgdb.SetOf(runs)
+	for _, s := range pgdb.Without(o.Steps, func(s *OutdatedStep) bool { return !wanted[s.Tree] }) {
+		one := s.Repair()
+		if one.Action != tree.RemedyBackfill || cmp.Or(all.Schedule, one.Schedule) != one.Schedule {
+			return tree.Remedy{}, false
+		}
+		one.Periods = pgdb.Union(all.Periods, one.Periods)
+		all = one
+	}
+	return all, all.Action != ""
+}
+
+// StaysSkipped reports whether a repair would leave the step as it is, although this input has changed. Its condition would skip it
+// again. Or an operator skipped it in the very run that changed the input, as with a mail that must not be sent twice.
+func (s *OutdatedStep) StaysSkipped(in *Input) bool {
+	switch {
+	case s.Recorded != period.Skipped:
+		return false
+	case s.ByOperator:
+		return in.Edge == nil
+	}
+	return !slices.ContainsFunc(s.changedInputs, func(name string) bool { return slices.Contains(s.conditions, name) })
+}
+
+// RepairsWithinRun is true for a row p of period_steps whose inputs in its own run have changed, unless it [OutdatedStep.StaysSkipped].
+const RepairsWithinRun = `(p.outdated_by IS NOT NULL AND (p.state <> 'skipped' OR (NOT p.by_operator AND p.outdated_by && p.conditions))) IS TRUE`

@@ -1,0 +1,282 @@
+package standing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// These bound the search for the steps that inherit. Every origin is found regardless.
+const (
+	maxSteps  = 500_000
+	maxRounds = 1_000 // each of which follows one more need
+)
+
+const (
+	// currentRun is the run under which the steps of run r are judged, or NULL if they no longer matter. A run that was replaced matters
+	// only if its replacement ended before all steps. It uses the primary keys.
+	currentRun = `CASE WHEN r.kind IS NULL THEN CASE WHEN ` + period.CurrentWithoutPeriod + ` THEN r.root_id END ELSE (
+		SELECT p.root_id FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)
+			AND p.given_up_at IS NULL AND (p.root_id = r.root_id OR p.state IN ('cancelled', 'dead', 'stalled'))) END`
+
+	// edgeColumns and joinUser describe the edge e of a released step. An acceptance counts the present work as used.
+	edgeColumns = `c.root, s.name, e.job_id, e.number, e.upstream, e.step, coalesce(e.value, ''), e.starts_at, e.outdated_at,
+		CASE WHEN e.used_at IS NOT NULL THEN e.waived_at END`
+	joinUser = ` CROSS JOIN LATERAL (SELECT root_id, name FROM {s}.need_steps WHERE job_id = e.job_id AND released_at IS NOT NULL OFFSET 0) s
+		CROSS JOIN LATERAL (SELECT ` + currentRun + ` AS root FROM {s}.period_runs r WHERE root_id = s.root_id OFFSET 0) c WHERE c.root IS NOT NULL`
+
+	// changedEdgesSQL reads the newest entries of need_edges_outdated.
+	changedEdgesSQL = `SELECT 0::bigint, (SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE, ` + edgeColumns + `
+		FROM (SELECT * FROM {s}.need_edges WHERE outdated_at IS NOT NULL ORDER BY job_id DESC OFFSET 0) e` + joinUser + ` LIMIT 100000`
+
+	// changedRunsSQL lists the current runs in which an input has changed. It uses period_steps_noted and the primary keys.
+	changedRunsSQL = `SELECT n.root_id FROM (SELECT DISTINCT root_id FROM {s}.period_steps WHERE outdated_at IS NOT NULL OFFSET 0) n
+		WHERE n.root_id = (SELECT ` + currentRun + ` FROM {s}.period_runs r WHERE root_id = n.root_id)`
+
+	// usersSQL lists the edges that need the steps $2 of the periods of the runs $1. Without $3, it leaves out those that did without
+	// the work. It uses need_edges_upstream and the primary keys.
+	usersSQL = `SELECT u.root, false, ` + edgeColumns + `
+		FROM (SELECT root, array_agg(step) || ''::text AS steps FROM unnest($1::bigint[], $2::text[]) AS u(root, step) GROUP BY root) u
+		CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) o
+		CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE (upstream, starts_at, position, kind) = (o.schedule, o.starts_at, o.position, o.kind)
+			AND (step = ANY (u.steps) AND (used_at IS NOT NULL OR $3::boolean)) IS TRUE OFFSET 0) e` + joinUser
+
+	// currentOfSQL pairs the trees $1 with the current runs of their periods. It uses the primary keys.
+	currentOfSQL = `SELECT r.root_id, coalesce((SELECT p.root_id FROM {s}.periods p
+			WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)), r.root_id)
+		FROM {s}.period_runs r WHERE root_id = ANY ($1::bigint[])`
+
+	// AnyOutdatedSQL is false if no step is outdated. It reads one entry each of need_edges_outdated and period_steps_noted.
+	AnyOutdatedSQL = `(EXISTS (SELECT FROM {s}.need_edges WHERE outdated_at IS NOT NULL) OR EXISTS (SELECT FROM {s}.period_steps WHERE outdated_at IS NOT NULL))`
+)
+
+// stepName names the steps of a run that share a name. Usually that is one.
+type stepName struct {
+	root tree.ID
+	name string
+}
+
+// search reads what was built on some steps, without locks. It reads each run once, and all runs at one distance together.
+type search struct {
+	db *pgdb.DB
+	tx pgdb.Tx
+
+	runs       map[tree.ID][]*Work
+	named      map[stepName][]*Work
+	dependents map[stepName][]*Work
+	edges      map[Edge]*Input
+
+	uses    map[*Work][]*Input // has an entry for each step that was reached
+	partial bool
+}
+
+func newSearch(db *pgdb.DB, tx pgdb.Tx) *search {
+	return &search{
+		db: db, tx: tx, runs: map[tree.ID][]*Work{}, named: map[stepName][]*Work{}, dependents: map[stepName][]*Work{},
+		edges: map[Edge]*Input{}, uses: map[*Work][]*Input{},
+	}
+}
+
+func (x *search) readRuns(ctx context.Context, roots []tree.ID) error {
+	roots = pgdb.Without(pgdb.SortedUnique(roots), func(root tree.ID) bool { return x.runs[root] != nil })
+	if len(roots) == 0 {
+		return nil
+	}
+	steps, err := ReadSteps(ctx, x.db, x.tx, roots)
+	for _, s := range steps {
+		x.add(s)
+	}
+	return err
+}
+
+func (x *search) add(s *Work) {
+	x.runs[s.Tree] = append(x.runs[s.Tree], s)
+	own := stepName{s.Tree, s.Step}
+	x.named[own] = append(x.named[own], s)
+	for _, name := range s.Inputs {
+		input := stepName{s.Tree, name}
+		x.dependents[input] = append(x.dependents[input], s)
+	}
+}
+
+// sibling returns the input that a step has in its own run.
+func (s *Work) sibling(name string) *Input {
+	in := &Input{StepRef: tree.StepRef{Schedule: s.Schedule, Period: s.Period, Step: name}, User: s, Start: s.Start, changedAt: s.changedAt}
+	if slices.Contains(s.acceptedInputs, name) {
+		in.acceptedAt = s.acceptedAt
+	}
+	return in
+}
+
+// eachEdge reads edges and the runs of their steps, and calls visit with each edge that still counts, and the run that it needs.
+func (x *search) eachEdge(ctx context.Context, text string, args []any, visit func(needed tree.ID, in *Input)) error {
+	type edgeRow struct {
+		Input
+
+		needed tree.ID
+		user   stepName
+		edge   Edge
+	}
+	var rows []edgeRow
+	var r edgeRow
+	targets := []any{
+		&r.needed, &r.Undone, &r.user.root, &r.user.name, &r.edge.Job, &r.edge.Number, &r.Schedule, &r.Step, &r.Period, &r.Start, &r.changedAt, &r.acceptedAt,
+	}
+	if err := pgdb.QueryTx(ctx, x.tx, x.db.SQL(text), args, pgdb.ScanEach(targets, func() { rows = append(rows, r) })); err != nil {
+		return err
+	}
+	if err := x.readRuns(ctx, pgdb.Column(rows, func(r edgeRow) tree.ID { return r.user.root })); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		r.Edge = &r.edge
+		if r.User = x.userOf(r.user, r.edge.Job); r.User != nil {
+			x.edges[r.edge] = cmp.Or(x.edges[r.edge], &r.Input)
+			visit(r.needed, x.edges[r.edge])
+		}
+	}
+	return nil
+}
+
+// userOf returns the step whose work was built on the needs of a job, or nil if later work has replaced that.
+func (x *search) userOf(user stepName, job tree.ID) *Work {
+	if i := slices.IndexFunc(x.named[user], func(s *Work) bool { return s.hasEdgesOf(job) }); i >= 0 {
+		return x.named[user][i]
+	}
+	recorded := x.runs[user.root]
+	if len(recorded) < maxRecordedSteps || job < recorded[maxRecordedSteps-1].Job {
+		return nil
+	}
+	s := &Work{StepRef: recorded[0].StepRef, Start: recorded[0].Start, State: Completed, Recorded: period.Completed}
+	s.Step = user.name
+	s.Job = job
+	x.add(s)
+	return s
+}
+
+// maxRecordedSteps is how many steps of a run have records. Of a later one, only its needs are known.
+const maxRecordedSteps = 1000
+
+func usersArgs(steps []stepName, withWaived bool) []any {
+	return []any{
+		pgdb.Column(steps, func(s stepName) int64 { return int64(s.root) }), pgdb.Column(steps, func(s stepName) string { return s.name }), withWaived,
+	}
+}
+
+// follow fills in uses, from the given steps on. Only completed work is built on anything, and has anything built on it. The users of
+// other work have a changed input of their own.
+func (x *search) follow(ctx context.Context, next []*Work) error {
+	link := func(s *Work, in *Input) {
+		if in.User.State == Completed {
+			x.uses[s] = append(x.uses[s], in)
+			next = append(next, in.User)
+		}
+	}
+	for round := 0; len(next) > 0; round++ {
+		if x.partial = round > 0 && (round == maxRounds || len(x.named) > maxSteps); x.partial {
+			return nil
+		}
+		level := map[stepName][]*Work{} // an empty name has all of a run's steps, for the needs of whole runs
+		for ; len(next) > 0; next = next[1:] {
+			s := next[0]
+			if _, reached := x.uses[s]; reached {
+				continue
+			}
+			x.uses[s] = nil
+			if s.State != Completed && s.changedInputs == nil { // a step that its condition should not have skipped is wrong too
+				continue
+			}
+			for _, name := range []stepName{{s.Tree, s.Step}, {s.Tree, ""}} {
+				level[name] = append(level[name], s)
+			}
+			for _, d := range x.dependents[stepName{s.Tree, s.Step}] {
+				link(s, d.sibling(s.Step))
+			}
+		}
+		err := x.eachEdge(ctx, usersSQL, usersArgs(slices.Collect(maps.Keys(level)), false), func(needed tree.ID, in *Input) {
+			for _, s := range level[stepName{needed, in.Step}] {
+				link(s, in)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReadOutdated finds the outdated steps. Its cost grows with their number, and not with that of the periods.
+func ReadOutdated(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (*Outdated, error) {
+	x := newSearch(db, tx)
+	changed, err := x.readChanged(ctx)
+	if err == nil {
+		err = x.follow(ctx, pgdb.Column(changed, func(in *Input) *Work { return in.User }))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the outdated steps: %w", db.ExplainMissing(err))
+	}
+	out := spread(changed, x.uses)
+	out.Partial = x.partial
+	return out, nil
+}
+
+func (x *search) readChanged(ctx context.Context) (changed []*Input, err error) {
+	var roots []tree.ID
+	var root tree.ID
+	if err := pgdb.Queue(ctx, x.tx, x.db.SQL(changedRunsSQL), nil, pgdb.ScanEach([]any{&root}, func() { roots = append(roots, root) })); err != nil {
+		return nil, err
+	}
+	if err := x.eachEdge(ctx, changedEdgesSQL, nil, func(_ tree.ID, in *Input) { changed = append(changed, in) }); err != nil {
+		return nil, err
+	}
+	err = x.readRuns(ctx, roots)
+	for _, root := range roots {
+		for _, s := range x.runs[root] {
+			changed = append(changed, pgdb.Column(s.changedInputs, s.sibling)...)
+		}
+	}
+	return changed, err
+}
+
+// Outdates counts the other steps that are outdated once some steps run again, which are given by their trees.
+func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]string) (int64, error) {
+	if len(steps) == 0 {
+		return 0, nil
+	}
+	var repeated []stepName
+	var root, current tree.ID
+	err := pgdb.QueryTx(ctx, tx, db.SQL(currentOfSQL), []any{pgdb.Bigints(slices.Collect(maps.Keys(steps)))}, pgdb.ScanEach([]any{&root, &current}, func() {
+		for _, name := range append([]string{""}, steps[root]...) {
+			repeated = append(repeated, stepName{current, name})
+		}
+	}))
+	if err != nil || repeated == nil {
+		return 0, err
+	}
+	x := newSearch(db, tx)
+	if err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root })); err != nil {
+		return 0, err
+	}
+	var users []*Work
+	if err := x.eachEdge(ctx, usersSQL, usersArgs(repeated, true), func(_ tree.ID, in *Input) { users = append(users, in.User) }); err != nil {
+		return 0, err
+	}
+	isNamed := pgdb.SetOf(repeated)
+	for _, name := range repeated {
+		for _, s := range x.dependents[name] { // those that are not repeated too are skipped, as the caller knows
+			if s.State == Completed && s.Start != nil {
+				isNamed[stepName{s.Tree, s.Step}] = true
+				users = append(users, s)
+			}
+		}
+	}
+	err = x.follow(ctx, users)
+	maps.DeleteFunc(x.uses, func(s *Work, _ []*Input) bool { return isNamed[stepName{s.Tree, s.Step}] })
+	return int64(len(x.uses)), err
+}

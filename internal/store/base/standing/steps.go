@@ -1,0 +1,91 @@
+package standing
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// State says what stands of a step of a period (rule 1). The SQL function standing_steps decides it.
+type State string
+
+// The states.
+const (
+	Completed State = "completed" // its last real completion stands, in whichever tree
+	Pending   State = "pending"   // the period's current run has yet to end it
+	Doubtful  State = "doubtful"  // a repeat started and did not finish
+	Undone    State = "undone"    // an undo job has removed its work
+	Absent    State = "absent"    // it has never completed
+)
+
+// Work is a step of a period. Its Job and Tree are those of the period's current run.
+type Work struct {
+	tree.StepRef
+
+	State             State
+	DoneJob, DoneTree tree.ID      // its last completion, or a copy of that; 0: none
+	Recorded          period.State // how the current run has ended it
+	ByOperator        bool         // an operator completed or skipped it there
+	Start             *time.Time   // of its period; nil: the run has other params than the period that it names
+	Inputs            []string     // the steps of its own run that it comes after, or has as conditions
+
+	conditions     []string
+	changedInputs  []string // the inputs that have changed since its work began
+	changedAt      *time.Time
+	acceptedInputs []string // those for which an operator has accepted that
+	acceptedAt     *time.Time
+}
+
+// hasEdgesOf reports whether the needs of a job say what the step's work was built on. A run that ended without starting the step has
+// used nothing, so the job that did the work still counts.
+func (s *Work) hasEdgesOf(job tree.ID) bool {
+	return job == s.Job || (job == s.DoneJob && s.State == Completed && s.Recorded != period.Skipped)
+}
+
+// stepsSQL reads the steps of the runs $1. It uses the primary keys and period_runs_period, without locks.
+const stepsSQL = `SELECT (step).root_id, (step).job_id, (step).name, standing, coalesce((done).job_id, 0), coalesce((done).root_id, 0), (step).state,
+	(step).by_operator, coalesce((step).dependencies, '[]'), (step).conditions, (step).outdated_by, (step).outdated_at, (step).accepted_inputs, (step).accepted_at
+	FROM {s}.standing_steps({name}, $1::bigint[], NULL)`
+
+// periodsOfRunsSQL uses period_runs_pkey, without locks.
+const periodsOfRunsSQL = `SELECT root_id, schedule, coalesce(value, named_value, ''), starts_at FROM {s}.period_runs WHERE root_id = ANY ($1::bigint[])`
+
+// ReadSteps returns what stands of the steps of some runs, in the order of their jobs. Each run should be the current one of its period.
+func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (steps []*Work, err error) {
+	args := []any{pgdb.Bigints(roots)}
+	runs := map[tree.ID]Work{}
+	var run Work
+	err = pgdb.Queue(ctx, tx, db.SQL(periodsOfRunsSQL), args,
+		pgdb.ScanEach([]any{&run.Tree, &run.Schedule, &run.Period, &run.Start}, func() { runs[run.Tree] = run }))
+	if err != nil {
+		return nil, err
+	}
+	parsed := map[string][]string{} // every period has the same few lists
+	err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		s := &Work{}
+		var after string
+		err := row.Scan((*int64)(&s.Tree), (*int64)(&s.Job), &s.Step, (*string)(&s.State), (*int64)(&s.DoneJob), (*int64)(&s.DoneTree),
+			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt)
+		if s.Inputs = parsed[after]; err == nil && s.Inputs == nil {
+			err = json.Unmarshal([]byte(after), &s.Inputs)
+			parsed[after] = s.Inputs
+		}
+		if s.conditions != nil {
+			s.Inputs = pgdb.SortedUnique(slices.Concat(s.Inputs, s.conditions))
+		}
+		of := runs[s.Tree]
+		s.Schedule = of.Schedule
+		s.Period = of.Period
+		s.Start = of.Start
+		steps = append(steps, s)
+		return err
+	}))
+	slices.SortFunc(steps, func(a, b *Work) int { return cmp.Compare(a.Job, b.Job) })
+	return steps, err
+}
