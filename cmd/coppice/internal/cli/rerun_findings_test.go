@@ -25,6 +25,6 @@ func TestRerunPrintsEachFindingOnceAndCanBeStrict(t *testing.T) {
 		f.runWords(command+" --strict --yes").fails(exitFailed, "without the result of extract")
 	}
 	require.Zero(t, f.jobs.QueryInt(`SELECT count(*) FROM coppice.jobs`))
-	f.define("orders", "extract", "check", "load extract check")
-	require.Contains(t, f.runWords("tree rerun --dry-run "+root).ok(), "it lacks check")
+	f.schedule("pause orders --yes").ok()
+	require.Contains(t, f.runWords("tree rerun --dry-run "+root).ok(), "coppice schedule resume orders")
 }
