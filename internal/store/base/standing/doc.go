@@ -1,0 +1,18 @@
+// Package standing says which work of a schedule stands, and what it was built on. docs/reference/standing.md gives users the same rules.
+//
+// A period can have many trees. Monday's report ran, was rerun from its second step, and was triggered once more, but that run was
+// cancelled. The latest tree then says little: its steps are cancelled, although the mail went out. So the unit here is not a tree,
+// but a step of a period, and five rules apply to it:
+//
+//  1. Its last real completion stands, in whichever tree: steps.go.
+//  2. It is outdated if an input has changed since, or is itself outdated: outdated.go, with the reads in outdated_read.go.
+//  3. It is pending from the moment that it is asked for: pending.go.
+//  4. An operator's decision belongs to it, and not to one of its jobs: decisions.go.
+//  5. Advice on it must change something: advice.go.
+//
+// same_work.go says which runs are a period's work at all.
+//
+// A need must stop being met in the very commit that starts a repeat, whichever release makes that commit. The parts of rules 1 to 3
+// that decide this are therefore SQL functions, in migrations/functions/standing.sql and pending.sql. This package calls them, and
+// does not restate them. Package gate compares an action with what this package finds.
+package standing
