@@ -112,6 +112,7 @@ type backfillRequest struct {
 	Missing  bool     `json:"missing,omitempty" doc:"Only the missing periods. To confirm a dry run, also pass its periods."`
 	Skip     []string `json:"skip,omitempty" doc:"The keys of steps to leave out of every run."`
 	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
+	Strict   bool     `json:"strict,omitempty" doc:"Start nothing if there is a finding. Also fail if a period is left out, but run the others."`
 }
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
@@ -146,6 +147,7 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 		}
 	}
 	options.DryRun = in.Body.DryRun
+	options.Strict = in.Body.Strict
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
 	if c.limited() { // those steps may be in any queue
 		backfill.Outdates = 0

@@ -204,6 +204,10 @@ type ListOptions = rows.ListOptions
 //	Missing  bool      // only the missing periods
 //	Skip     string    // the keys of steps to leave out of every run, separated by commas
 //	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
+//	Strict   bool      // return the plan with tree.ErrStrict if it has a finding or leaves out a period
+//
+// With a finding, a strict backfill starts nothing. If it only leaves periods out, the others run. Periods that have already run do not
+// count as left out. It also omits a period that has a finding at its turn.
 //
 // From and To alone select the ticks that have never started. Periods and Missing also make up cancelled runs, but repeat no
 // completed work without Rerun. A period that was given up runs only if Periods names it alone.
@@ -233,7 +237,9 @@ type BackfillOptions = rows.BackfillOptions
 // In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
 // It also says if stalled runs are replaced and therefore cancelled, and the int64 CancelsJobs counts their live jobs.
 // The int64 Outdates counts the steps that needed the repeated periods. store.Store.PlanDownstream repeats those too.
-// Afterwards, Warning says if a change of the schedule has ended the backfill. The result also has these lists of periods:
+// The method Findings() []tree.Finding lists all that the backfill would do to earlier work, and that you may not expect.
+// Afterwards, Warning says if a change of the schedule has ended the backfill, or if Strict has left a period out.
+// The result also has these lists of periods:
 //
 //	Continued       string // their cancelled runs continue, and reuse the completed jobs
 //	Retryable       string // left out: a retry of their dead letters can finish them

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // ScheduleBackfill is the plan and the progress of a backfill.
@@ -34,6 +35,8 @@ type ScheduleBackfill struct {
 	Skip    []string       `json:"skip,omitempty"`    // the steps that do not run
 	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
 	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
+
+	Findings []tree.Finding `json:"findings,omitempty"` // at the start and in a dry run
 }
 
 // BackfillNote names periods that a backfill leaves out, or does not run from the start.
@@ -71,6 +74,7 @@ const maxCommandItems = 50
 // NewBackfillPlan returns the view of a backfill that was just planned or started, with its notes.
 func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
 	out := NewScheduleBackfill(b)
+	out.Findings = b.Findings()
 	note := func(reason, list, text, command string) {
 		if periods := schedule.SplitList(list); periods != nil {
 			out.Notes = append(out.Notes, BackfillNote{reason, periods, DescribePeriods(b.Param, periods) + ": " + text, command})

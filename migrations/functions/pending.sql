@@ -1,4 +1,4 @@
--- Defines the work that has been asked for, and has no tree yet (docs/internals/needs.md, Pending work).
+-- Defines the work that has been asked for, and has no tree yet (docs/internals/schedules.md, Pending work).
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -30,6 +31,7 @@ type backfillPlan struct {
 	Params    []params.Param `json:"params,omitempty"`    // only the param of the period
 	ByPeriod  bool           `json:"by_period,omitempty"` // it was given periods, or takes the missing ones
 	Unchecked bool           `json:"unchecked,omitempty"` // Remaining is a whole range, with the ticks that the count left out
+	Strict    bool           `json:"strict,omitempty"`    // a period that has a finding at its turn is left out
 	Reason    string         `json:"reason,omitempty"`    // the operator's
 	Started   []stretch      `json:"started,omitempty"`
 	Remaining []stretch      `json:"remaining"`
@@ -65,29 +67,27 @@ func (b *backfillState) finish(now time.Time) {
 	b.Earlier = nil
 }
 
-// StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers.
+// StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
+// the plan with a [*tree.StrictError].
 func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by jobsql.By) (Backfill, error) {
 	planned, err := snapshot(ctx, r.DB, name)
 	if err != nil {
 		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	b, warning, err := planned.planBackfill(ctx, r.Client, o)
-	if err == nil {
-		warning, err = planned.warnOfOutdated(ctx, b, warning)
-	}
 	if err != nil {
 		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	b.Actor = by.Actor
 	b.Plan.Reason = by.Reason
-	if !o.DryRun {
+	if !o.DryRun && gate.Strict(o.Strict, b.Findings(), "") == nil {
 		err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, b, by) })
 		if err != nil {
 			return Backfill{}, err
 		}
 	}
 	b.Warning = warning
-	return b.Backfill, nil
+	return b.Backfill, gate.Strict(o.Strict, b.Findings(), b.describeLeftOut())
 }
 
 func (s *locked) checkCanBackfill() error {

@@ -3,16 +3,12 @@ package schedule
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -27,6 +23,7 @@ func (s *locked) planBackfill(ctx context.Context, client Client, o BackfillOpti
 		Param: t.Param(), Missing: o.Missing, Skip: o.Skip,
 	}}
 	b.Plan.ByPeriod = o.Missing || o.Periods != ""
+	b.Plan.Strict = o.Strict
 	list, err := t.parseList(o.Periods)
 	if err := cmp.Or(err, s.checkBackfill(b, o.MaxTicks), s.checkCanBackfill()); err != nil {
 		return nil, "", err
@@ -174,17 +171,24 @@ func (s *locked) isInBounds(tick time.Time) bool {
 func (r *backfillRules) count(ctx context.Context, candidates []candidate, list periodList) (running []candidate, err error) {
 	b := r.state
 	t := r.timeline()
-	for _, c := range candidates {
-		one := stretch{First: c.Period, Last: c.Period, GivenUp: c.isGivenUp() && list.single[c.Start]}
-		v, err := r.decide(ctx, &c, one.GivenUp)
-		if err != nil {
+	decided := make([]*candidate, len(candidates))
+	for i := range candidates {
+		c := &candidates[i]
+		decided[i] = c
+		if c.verdict, err = r.decide(ctx, c, c.isGivenUp() && list.single[c.Start]); err != nil {
 			return nil, err
 		}
-		b.addSelected(c, v, one.GivenUp)
+	}
+	if err := r.assess(ctx, decided...); err != nil {
+		return nil, err
+	}
+	for _, c := range candidates {
+		one := stretch{First: c.Period, Last: c.Period, GivenUp: c.isGivenUp() && list.single[c.Start]}
+		b.addSelected(c, c.verdict, one.GivenUp)
 		if b.Rerun && len(c.trees) > 0 {
 			b.Earlier[c.Tick.UnixMicro()] = c.trees
 		}
-		switch v {
+		switch c.verdict {
 		case runWhole, runRest, runLater:
 			b.Ticks++
 			b.Plan.Remaining = t.extend(b.Plan.Remaining, one)
@@ -203,6 +207,13 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 	b.listVerdicts(t, b.selected)
 	b.unfinishedTrees = listUnfinishedTrees(running)
 	return running, nil
+}
+
+// describeLeftOut names the selected periods that a plan does not run, or returns "". Those that have already run do not count: without
+// Rerun, nobody has asked for them.
+func (b *backfillState) describeLeftOut() string {
+	lists := slices.DeleteFunc([]string{b.Retryable, b.PartlyDone, b.WithheldPeriods, b.GivenUp, b.OutOfBounds}, func(list string) bool { return list == "" })
+	return human.OneLine(strings.Join(lists, ","), 300)
 }
 
 // listVerdicts names the periods that continue or are left out.
@@ -224,56 +235,6 @@ func (b *Backfill) listVerdicts(t timeline, selected []BackfillPeriod) {
 	b.retryTrees = strings.Join(retry, ",")
 }
 
-// warnOfOutdated adds to a warning if cancelled runs continue although they have outdated steps.
-func (s *locked) warnOfOutdated(ctx context.Context, b *backfillState, warning string) (string, error) {
-	if b.Continued == "" {
-		return warning, nil
-	}
-	marks, err := needs.ReadMarks(ctx, s.db, s.Name)
-	t := s.timeline()
-	var outdated []stretch
-	for _, p := range b.selected {
-		if p.Continues && slices.ContainsFunc(p.Trees, func(root tree.ID) bool { return marks[root].Outdated > 0 }) {
-			outdated = t.extend(outdated, stretch{First: p.Period, Last: p.Period})
-		}
-	}
-	if outdated == nil {
-		return warning, err
-	}
-	if warning != "" {
-		warning += ". Also, "
-	}
-	return warning + "runs may continue from the old results of outdated steps (" + t.format(outdated) +
-		"); the option downstream repeats those steps first", nil
-}
-
-// warnOfBackfill returns all warnings of a plan as one text.
-func (r *backfillRules) warnOfBackfill(ctx context.Context, running []candidate) (string, error) {
-	b := r.state
-	otherUnit, err := r.warnOfOtherUnit(ctx, b)
-	if err != nil || len(running) == 0 {
-		return strings.Join(otherUnit, ""), err
-	}
-	older, err := r.checkOlderWorkers(ctx, b)
-	if err != nil {
-		return "", err
-	}
-	replaced, err := r.warnOfReplaced(ctx, b, running)
-	if err != nil {
-		return "", err
-	}
-	skips, err := r.warnOfSkips(ctx, b, running)
-	if err != nil {
-		return "", err
-	}
-	otherParams, err := r.warnOfOtherParams(ctx, running)
-	if err != nil {
-		return "", err
-	}
-	stalled, err := r.warnOfStalled(ctx)
-	return strings.Join(slices.Concat(older, replaced, skips, otherParams, stalled, otherUnit), ". Also, "), err
-}
-
 // checkBranches refuses to skip a condition without its branch. Errors: [ErrInvalid].
 func (r *backfillRules) checkBranches(ctx context.Context) error {
 	if r.state.Skip == "" {
@@ -287,62 +248,4 @@ func (r *backfillRules) checkBranches(ctx context.Context) error {
 		return invalidf("%w", err)
 	}
 	return nil
-}
-
-// stalledRunSQL finds a stalled run that takes turns in the schedule $1. It uses the primary keys, without locks.
-const stalledRunSQL = `SELECT job_id FROM {s}.schedule_runs r WHERE schedule = $1::text AND started_at IS NOT NULL
-	AND (SELECT state FROM {s}.period_runs WHERE root_id = r.job_id) = 'stalled' LIMIT 1`
-
-// warnOfStalled names a run that holds up the backfill until an operator acts.
-func (s *locked) warnOfStalled(ctx context.Context) ([]string, error) {
-	if s.ContinueOnFailure || s.Overlap == OverlapAllow {
-		return nil, nil
-	}
-	var root tree.ID
-	err := pgdb.QueryTx(ctx, s.tx, s.db.SQL(stalledRunSQL), []any{s.Name}, pgdb.ScanTxRow(&root))
-	if err != nil || root == 0 {
-		return nil, err
-	}
-	return []string{fmt.Sprintf("nothing starts while tree %d is stalled; retry its dead letters, or cancel it", root)}, nil
-}
-
-// warnOfReplaced sets CancelsJobs. It describes the stalled runs that the backfill cancels, and the work that runs again although an
-// operator stopped it or it was interrupted.
-func (s *locked) warnOfReplaced(ctx context.Context, b *backfillState, running []candidate) ([]string, error) {
-	var replaced []tree.ID
-	current := map[tree.ID]period.Period{}
-	for _, c := range running {
-		replaced = append(replaced, c.trees...)
-		if c.record.Root != 0 {
-			current[c.record.Root] = c.Period
-		}
-	}
-	if len(replaced) == 0 {
-		return nil, nil
-	}
-	stopped, err := endstate.FirstStopped(ctx, s.db, s.tx, slices.Collect(maps.Keys(current)), nil)
-	if err != nil {
-		return nil, err
-	}
-	if b.CancelsJobs, err = countStalledJobs(ctx, s.db, replaced); err != nil {
-		return nil, err
-	}
-	var warnings []string
-	if b.CancelsJobs > 0 {
-		warnings = append(warnings, "the stalled runs of these ticks are cancelled, with "+human.Plural(b.CancelsJobs, "waiting job")+
-			"; to finish them instead, retry their dead letters")
-	}
-	if len(stopped) > 0 {
-		remedy := "to leave a tick out, narrow the range"
-		if b.Missing {
-			remedy = "to leave a period out, give it up"
-		}
-		warnings = append(warnings, fmt.Sprintf("work that an operator stopped runs again in %d of the ticks, as in that of %s: %v; %s",
-			len(stopped), s.timeline().name(current[stopped[0].Tree]), stopped[0], remedy))
-	}
-	interrupted, err := endstate.WarnOfInterrupted(ctx, s.db, s.tx, slices.Collect(maps.Keys(current)), func(_ tree.ID, kind string) bool {
-		_, step, _ := strings.Cut(kind, ":")
-		return !slices.Contains(SplitList(b.Skip), step)
-	})
-	return append(warnings, interrupted...), err
 }

@@ -3,10 +3,12 @@ package schedule
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -28,7 +30,10 @@ const (
 	leaveToRetry                    // a retry of its dead letters can finish it
 	leavePartlyDone                 // its run did some work, and cannot be continued
 	leaveOutOfBounds                // of the schedule's start and end
+	leaveForFinding                 // that a strict backfill's plan did not have
 )
+
+func (v verdict) runs() bool { return v == runWhole || v == runRest || v == runLater }
 
 // candidate is a period that a backfill may run, with what is known of it.
 type candidate struct {
@@ -39,13 +44,31 @@ type candidate struct {
 	skip   []string      // the steps that a new run leaves out; set by [backfillRules.decide]
 	retry  tree.ID       // the run that a retry can finish; likewise
 
-	failed   []period.Run // those of its runs that are stalled or dead
-	withheld []tree.ID    // those of its runs that an operator has decided about
+	failed []period.Run  // those of its runs that are stalled or dead
+	roots  []tree.ID     // of all its runs
+	steps  []period.Step // of its current run
+
+	verdict  verdict
+	assessed gate.Assessed // if it runs
 
 	otherChildren bool // see [period.Run]; of its current run
 }
 
 func (c *candidate) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
+
+func (c *candidate) stepsThat(match func(period.Step) bool) (names []string) {
+	for _, s := range c.steps {
+		if match(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// skipped returns the steps that an operator left out of its current run.
+func (c *candidate) skipped() []string {
+	return c.stepsThat(func(s period.Step) bool { return s.State == period.Skipped && s.ByOperator })
+}
 
 // readCandidates reads the records of some ascending periods, without locks.
 func (s *locked) readCandidates(ctx context.Context, periods []period.Period) ([]candidate, error) {
@@ -69,7 +92,7 @@ func (s *locked) readCandidates(ctx context.Context, periods []period.Period) ([
 		}
 	}
 	candidates := make([]candidate, len(periods))
-	var roots []int64
+	byRoot := map[tree.ID]*candidate{}
 	for i, p := range periods {
 		c := &candidates[i]
 		c.Period = p
@@ -79,10 +102,18 @@ func (s *locked) readCandidates(ctx context.Context, periods []period.Period) ([
 		}
 		c.addRuns(slices.Concat(beforeParam[period.Key{Kind: period.ByTick, Start: p.Tick}], runs[p.Key]))
 		if c.record.Root != 0 {
-			roots = append(roots, int64(c.record.Root))
+			byRoot[c.record.Root] = c
 		}
 	}
-	states, err := endstate.OfTrees(ctx, s.db, s.tx, roots)
+	roots := slices.Sorted(maps.Keys(byRoot))
+	steps, err := period.Steps(ctx, s.db, s.tx, roots)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range steps {
+		byRoot[step.Root].steps = append(byRoot[step.Root].steps, step)
+	}
+	states, err := endstate.OfTrees(ctx, s.db, s.tx, pgdb.Bigints(roots))
 	for i := range candidates {
 		candidates[i].states = states[int64(candidates[i].record.Root)]
 	}
@@ -106,9 +137,7 @@ func (c *candidate) addRuns(runs []period.Run) {
 		if r.State.Failed() {
 			c.failed = append(c.failed, r)
 		}
-		if r.Withheld {
-			c.withheld = append(c.withheld, r.Root)
-		}
+		c.roots = append(c.roots, r.Root)
 		if r.Root == c.record.Root {
 			c.otherChildren = r.OtherChildren
 		}
@@ -223,12 +252,9 @@ const liveSagaSQL = `SELECT (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHER
 // decideRepeat decides about a period whose run would be repeated from the start.
 func (r *backfillRules) decideRepeat(ctx context.Context, c *candidate) (_ verdict, err error) {
 	if c.record.Withheld {
-		if skips, err := r.skipsDecidedSteps(ctx, c); err != nil || !skips {
+		if avoids, err := r.avoidsDecisions(ctx, c); err != nil || !avoids {
 			return leaveWithheld, err
 		}
-	}
-	if overrules, err := r.runsDecidedStep(ctx, c); err != nil || overrules {
-		return leaveWithheld, err
 	}
 	var mayUndo bool
 	if c.record.State == period.Running || c.record.State == period.Stalled {
@@ -240,22 +266,15 @@ func (r *backfillRules) decideRepeat(ctx context.Context, c *candidate) (_ verdi
 	return runWhole, err
 }
 
-// runsDecidedStep reports whether a new run would include a step that an operator dismissed or completed in an earlier run. A rerun that
-// skipped the step has not overruled that decision. The jobs below a step have no records, so any of them may be the one.
-func (r *backfillRules) runsDecidedStep(ctx context.Context, c *candidate) (bool, error) {
-	if len(c.withheld) == 0 {
-		return false, nil
+// keepSkips makes a run that starts over skip what the unfinished run skipped. If the definition no longer allows that, the plan warns.
+func (r *backfillRules) keepSkips(ctx context.Context, c *candidate) error {
+	steps := pgdb.Union(c.skip, c.skipped())
+	err := r.checkSkip(ctx, steps)
+	if errors.Is(err, ErrInvalid) {
+		return nil
 	}
-	steps, err := period.Steps(ctx, r.db, r.tx, append([]tree.ID{c.record.Root}, c.withheld...))
-	decided := map[string]bool{}
-	for _, s := range steps {
-		if s.Root != c.record.Root && (s.State == period.Dismissed || (s.State == period.Completed && s.ByOperator) || s.Children > 0) {
-			decided[s.Name] = true
-		}
-	}
-	return slices.ContainsFunc(steps, func(s period.Step) bool {
-		return s.Root == c.record.Root && s.State == period.Skipped && s.ByOperator && decided[s.Name] && !slices.Contains(c.skip, s.Name)
-	}), err
+	c.skip = steps
+	return err
 }
 
 // findRetryable returns the run of a period that a retry by filter would finish, or zero. If a trigger of the period was cancelled,
@@ -288,19 +307,10 @@ func (r *backfillRules) decideUnfinished(ctx context.Context, c *candidate) (ver
 		}
 		return leaveToRetry, err
 	}
-	steps, err := period.Steps(ctx, r.db, r.tx, []tree.ID{c.record.Root})
-	if err != nil {
-		return 0, err
-	}
-	didWork := c.otherChildren
-	for _, step := range steps {
-		switch {
-		case step.State == period.Skipped && step.ByOperator:
-			c.skip = append(c.skip, step.Name)
-		case step.State == period.Completed, step.Children > step.FailedChildren:
-			didWork = true
-		}
-	}
+	c.skip = append(c.skip, c.skipped()...)
+	didWork := c.otherChildren || slices.ContainsFunc(c.steps, func(s period.Step) bool {
+		return s.State == period.Completed || (s.Children > s.FailedChildren && !s.ByOperator)
+	})
 	if err := r.checkSkip(ctx, c.skip); errors.Is(err, ErrInvalid) { // the skipped step may have been renamed
 		return leavePartlyDone, nil
 	} else if err != nil {

@@ -127,25 +127,28 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 		return err
 	}
 	c := &found[0]
-	v := leaveWithheld
+	c.verdict = leaveWithheld
 	if !next.Withheld {
-		if v, err = rules.decide(ctx, c, next.GivenUp); err != nil {
+		if c.verdict, err = rules.decide(ctx, c, next.GivenUp); err != nil {
 			return err
 		}
 	}
+	if err := rules.assessTurn(ctx, c); err != nil {
+		return err
+	}
 	r := newRun(c.Tick, CauseBackfill, "")
 	r.period = &c.Period
-	switch v {
+	switch c.verdict {
 	case runLater:
 		s.backfillBlocked = true
 		return nil
 	case runWhole, runRest:
-		err = s.startPeriod(ctx, rules, c, r, v)
+		err = s.startPeriod(ctx, rules, c, r)
 		b.Done++
 		b.PacedAt = paced(b.PacedAt, s.now, b.Pace)
 		b.Plan.Started = t.extend(b.Plan.Started, stretch{First: next.First, Last: next.First})
 	default:
-		if v == leaveWithheld {
+		if c.verdict == leaveWithheld {
 			s.skip(r, SkipWithheld, c.record.Root)
 		}
 		if !next.Withheld && !b.Plan.Unchecked {
@@ -157,8 +160,8 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 }
 
 // startPeriod starts the run of a period, which supersedes the period's earlier trees.
-func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candidate, r *run, v verdict) error {
-	if v == runRest {
+func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candidate, r *run) error {
+	if c.verdict == runRest {
 		rest, err := rules.continueRun(ctx, c, false)
 		if err != nil {
 			return err
@@ -180,7 +183,7 @@ func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candida
 	by := jobsql.By{Actor: s.backfill.Actor, Reason: fmt.Sprintf("a backfill of schedule %s repeats the tick", s.Name)}
 	for _, old := range c.trees {
 		s.superseded = true
-		if v == runRest && old == c.record.Root { // it was superseded when it was continued
+		if c.verdict == runRest && old == c.record.Root { // it was superseded when it was continued
 			continue
 		}
 		if err := endstate.Supersede(ctx, s.db, s.tx, endstate.Replacement{Old: old, New: r.JobID, Queue: s.Queues[0]}, by); err != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -21,6 +22,7 @@ type BackfillOptions struct {
 	Missing  bool   // only missing periods
 	Skip     string // the keys of steps, with commas
 	MaxTicks int64  // refuse to run more; zero: no limit
+	Strict   bool   // refuse if there is a finding, and fail if a period is left out
 }
 
 // Backfill is the plan and the progress of a backfill. It is stored as JSON.
@@ -60,7 +62,15 @@ type Backfill struct {
 
 	retryTrees      string // the runs of Retryable, with commas
 	unfinishedTrees string // see UnfinishedTrees; text keeps the struct comparable
+
+	findings, beyondWarning gate.List
 }
+
+// Findings returns what the backfill would do to earlier work that its caller may not expect. Only a plan has them.
+func (b Backfill) Findings() []tree.Finding { return b.findings.Findings() }
+
+// FindingsBeyondWarning returns the findings of a plan that its Warning does not sum up.
+func FindingsBeyondWarning(b Backfill) []tree.Finding { return b.beyondWarning.Findings() }
 
 // UnfinishedTrees returns the earlier trees of the uncompleted periods that a plan runs. The backfill continues or supersedes them.
 func UnfinishedTrees(b Backfill) (roots []tree.ID) {

@@ -8,8 +8,10 @@
 // manage.go, backfill.go, give_up.go, periods.go and read.go have the operator's calls.
 //
 // backfill_plan.go selects the periods of a backfill, backfill_rules.go decides about each, and backfill_run.go starts them.
+// backfill_gate.go takes them through the gate, and backfill_warnings.go words the result.
 // period_list.go parses and formats lists of periods.
 //
 // The restored runs of a schedule that allows no overlap take turns. overlap_restore.go finds them among the trees of a restore and
-// holds those that must wait, and overlap_release.go releases the next one.
+// holds those that must wait, and overlap_release.go releases the next one. overlap_period.go keeps a trigger from repeating a run that
+// waits for needs.
 package schedule

@@ -1,0 +1,62 @@
+package schedule_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestABackfillPassesTheGate(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	strict := schedule.BackfillOptions{Periods: "2099-03-01..2099-03-02", Rerun: true, Strict: true}
+	requireRefused := func(b *backfills, o schedule.BackfillOptions, want tree.FindingCode) {
+		plan, err := b.Backfill(b.t.Context(), "s", o, ann())
+		require.ErrorIs(b.t, err, tree.ErrStrict)
+		require.Equal(b.t, []tree.FindingCode{want}, pgdb.Column(plan.Findings(), func(f tree.Finding) tree.FindingCode { return f.Code }))
+		require.Nil(b.t, b.get().Backfill)
+	}
+	backfillScenarios(t, map[string]func(*backfills){
+		"an ordinary one has no finding": func(b *backfills) {
+			b.loseNight(1)
+			b.at(march(2, 9))
+			b.begin(schedule.BackfillOptions{Missing: true, Strict: true})
+			b.requireWork("mail 01", "load 02", "mail 02")
+			b.begin(strict)
+			b.requireWork("load 01", "mail 01", "load 02", "mail 02")
+		},
+		"a run that is unfinished, and then cancelled": func(b *backfills) {
+			b.at(march(1, 4))
+			requireRefused(b, strict, tree.FindingPending)
+			b.jobs.MustCancel(b.get().Last.JobID, engine.ScopeTree)
+			requireRefused(b, strict, tree.FindingDecided)
+		},
+		"a skipped input": func(b *backfills) {
+			b.runNight(1)
+			o := strict
+			o.Skip = "load"
+			requireRefused(b, o, tree.FindingAbsentInput)
+		},
+		"a period is left out": func(b *backfills) {
+			b.runNight(2, "mail")
+			_, err := b.Backfill(b.t.Context(), "s", schedule.BackfillOptions{Missing: true, Strict: true}, ann())
+			require.ErrorIs(b.t, err, tree.ErrStrict)
+			require.ErrorContains(b.t, err, "left out: 2099-03-02")
+			b.requireWork("load 01", "mail 01")
+		},
+		"a finding at a period's turn": func(b *backfills) {
+			b.at(march(2, 9))
+			b.begin(strict)
+			b.jobs.MustCancel(b.triggerMarch("s", 2, "").JobID, engine.ScopeTree)
+			b.requireWork("load 01", "mail 01")
+			require.EqualValues(b.t, 1, b.get().Backfill.Omitted)
+			require.Contains(b.t, b.get().Backfill.Warning, "left out 2099-03-02 for a finding with the code decided")
+		},
+	})
+}
