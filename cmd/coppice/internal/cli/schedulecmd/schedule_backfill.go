@@ -2,6 +2,7 @@ package schedulecmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -11,9 +12,11 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillFlags are the flags of "schedule backfill".
@@ -100,6 +103,7 @@ shows the progress.
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
+	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "missing", "period", "from", "to", "downstream", "dry-run")
 	return cmd
@@ -122,15 +126,17 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait})
 	}
 	options.DryRun = true
-	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
-	if err != nil {
-		return err
+	options.Strict = a.Flags.Strict
+	b, strictErr := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
+	if preventsBackfill(b, strictErr) {
+		return strictErr
 	}
 	plan := view.NewBackfillPlan(target.Name, b)
 	writeBackfillNotes(a, plan)
+	a.WarnOfFindings(schedule.FindingsBeyondWarning(b))
 	count := describePlan(plan, form.From != "")
 	if f.dryRun || b.Ticks == 0 {
-		return a.WriteResult(plan, "would run %s; no changes made", count)
+		return cmp.Or(a.WriteResult(plan, "would run %s; no changes made", count), strictErr)
 	}
 	if err := a.Confirm(cmd, "This runs "+count+"."); err != nil {
 		return err
@@ -140,16 +146,23 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	if options.Missing { // others may have gone missing since the plan
 		options.Periods = b.Periods
 	}
-	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); err != nil {
+	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); preventsBackfill(b, err) {
 		return err
 	}
 	started := view.NewScheduleBackfill(b)
+	started.Findings = b.Findings()
 	started.Notes = plan.Notes
 	started.AlreadyRun = max(started.AlreadyRun, plan.AlreadyRun)
 	started.Withheld = max(started.Withheld, plan.Withheld)
 	defer hintScheduler(a, view.NewSchedule(target.Schedule))
 	defer a.Hint("for its progress, run coppice schedule show %s", target.Name)
-	return a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
+	written := a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
+	return cmp.Or(written, strictErr, err)
+}
+
+// preventsBackfill reports whether an error means that nothing starts. A strict backfill that only leaves periods out runs the others.
+func preventsBackfill(b schedule.Backfill, err error) bool {
+	return err != nil && (!errors.Is(err, tree.ErrStrict) || len(b.Findings()) > 0)
 }
 
 func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
@@ -163,7 +176,7 @@ func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
 		fmt.Fprintln(a.Err, line)
 	}
 	if plan.Warning != "" {
-		fmt.Fprintln(a.Err, "warning:", human.OneLine(plan.Warning, 1000))
+		fmt.Fprintln(a.Err, "warning:", human.OneLine(plan.Warning, 4000))
 	}
 }
 
