@@ -31,7 +31,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 # make test does not compile the tests of these packages. Most have too few quick tests to be worth linking twice, and make test
 # covers internal/store through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade compat/previous paging product sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade compat/previous paging product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 QUICK_PACKAGES = $$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
@@ -83,6 +83,11 @@ test-newest: ## run make test with the newest version of every requirement, with
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
 	COPPICE_SEED=$(SEED) $(GO_TEST) -vet=off -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
+test-ledger: SEEDS := 20
+test-ledger: ## play SEEDS random scenarios of pipelines, from the seed FIRST if given; or replay the file SCRIPT
+	COPPICE_SEED=$(FIRST) COPPICE_LEDGER_SEEDS=$(SEEDS) COPPICE_LEDGER_SCRIPT='$(abspath $(SCRIPT))' \
+		$(GO_TEST) -vet=off -count 1 -v -timeout 0 -parallel $(TESTS) -run $(if $(SCRIPT),TestSavedScripts,TestNewSeeds) ./internal/tests/ledger
+
 test-full: ## the same under the race detector
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
@@ -127,8 +132,8 @@ endif
 soak: export COPPICE_ALL := 1
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
-	COPPICE_SCENARIOS=1500 go test -count 1 -timeout 90m -skip 'TestPipelinesOnWorkers|TestEveryPeriod' ./internal/tests/product
-	COPPICE_SCENARIOS=300 go test -count 1 -timeout 90m -run TestPipelinesOnWorkers ./internal/tests/product
+	COPPICE_SCENARIOS=1500 go test -count 1 -timeout 90m -skip TestEveryPeriod ./internal/tests/product
+	$(MAKE) test-ledger SEEDS=300
 	COPPICE_SCENARIOS=300 go test -count 1 -timeout 90m -run TestEveryPeriod ./internal/tests/product
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./internal/tests/integration ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./internal/store/recovery/deadletter
@@ -287,4 +292,4 @@ $(NFPM):
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	mv $(TOOLS)/nfpm $@
 
-.PHONY: help list-packages test test-newest test-previous test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-newest test-previous test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean

@@ -1,0 +1,60 @@
+// Package ledger tests which work stands, without knowing how Coppice decides that.
+//
+// A scenario deploys a few pipelines on a real "coppice work" process, and operates them with the built command. Each completion of
+// a step produces a new version of its output. A ledger outside the database records the versions that the step read: the results
+// that Coppice passed to it, and the outputs that its needs had at that moment. The test judges from that ledger, its own actions,
+// the command's output and the documented columns. Only rest_test.go uses other SQL, to pass time and to detect rest.
+//
+// # Properties
+//
+// At the end of a scenario, the test mends every step, lifts its holds and pauses, answers the signals, and requires that:
+//
+//  1. If the status reports nothing, no output is absent or older than its inputs. What is fresh is not called outdated.
+//  2. Apart from further attempts, a step runs only if a tick or a plan named it. What a plan named runs, or a reason is reported.
+//  3. Following the advice of the status reaches a clean status, and repeats nothing fresh.
+//
+// All exceptions are in exceptions_test.go. Add one only for behavior that the manual states, and quote the statement.
+//
+// # Scripts
+//
+// A seed generates a script, and a failure is reduced to the lines that it needs. For example:
+//
+//	pipeline orders days at=1
+//	step orders:load
+//	pipeline report days at=3
+//	step report:mail needs=orders:load
+//	night
+//	coppice tree rerun @orders/2025-03-01 --from=load
+//
+// These are the lines. One that refers to something that does not exist is ignored.
+//
+//	pipeline NAME days|hours|ticks at=HOUR  periods are dates, half days or plain ticks; also overlap=POLICY and undo
+//	step PIPELINE:STEP                      also after=, before=, needs=, if=, optional, rows, signal and twice (two attempts)
+//	drop PIPELINE:STEP                      removes a step from its file, until the next judgement
+//	cron PIPELINE                           moves the ticks, or moves them back
+//	param PIPELINE, shops PIPELINE          changes the params or the rows, or changes them back
+//	night                                   a day passes, tick by tick; the first day is 2025-03-01
+//	outage                                  two days pass at once
+//	expire                                  the history of the trees that have ended expires
+//	restart                                 replaces the worker, which interrupts its programs
+//	break PIPELINE:STEP, mend               the step fails, until all are mended
+//	flip PIPELINE:STEP                      its result becomes false, or true again
+//	gate PIPELINE:STEP, open                it keeps running, until all gates open
+//	lift                                    opens the gates, and ends all holds and pauses
+//	judge                                   checks the properties, as at the end
+//	coppice ...                             runs the command with --yes and --json
+//
+// In a command, @orders/2025-03-01 is the id of the period's latest tree, @orders/2025-03-01~1 that of the tree before it, and
+// @orders/2025-03-01/load that of a step. @bulk is the latest bulk operation, and @version a new version of an output.
+//
+// Every program waits until the test ends it. The test ends one at a time, and waits for rest in between, so that the load of the
+// machine does not decide their order.
+//
+// # Variables
+//
+//	COPPICE_LEDGER_SEEDS    how many seeds TestNewSeeds runs
+//	COPPICE_SEED            the first of them; by default a random one
+//	COPPICE_LEDGER_SCRIPT   the scripts that TestSavedScripts replays, as a pattern of absolute paths
+//	COPPICE_LEDGER_REDUCE   how long to reduce each failure; by default 2m
+//	COPPICE_TEST_COMMAND    the absolute path of another coppice binary, such as a release, which is tested on its own schema
+package ledger

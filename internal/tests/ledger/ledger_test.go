@@ -1,0 +1,116 @@
+//go:build unix
+
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }
+
+func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
+	testspeed.Slow(t)
+	command := commandUnderTest(t)
+	seeds := []uint64{11, 22, 25, 31, 34, 41, 47, 54, 58, 69}
+	used := map[string]bool{}
+	passed := 0
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			for _, name := range checkSeed(t, command, seed) {
+				used[name] = true
+			}
+			passed++
+		})
+	}
+	if passed < len(seeds) { // one has failed, or -run has left it out
+		return
+	}
+	for _, name := range repertoire() {
+		assert.True(t, used[name], "no seed uses %q; make test-ledger shows what other seeds use", name)
+	}
+}
+
+func TestNewSeeds(t *testing.T) {
+	if os.Getenv("COPPICE_LEDGER_SEEDS") == "" {
+		t.Skip("make test-ledger runs this test")
+	}
+	count, err := strconv.ParseUint(os.Getenv("COPPICE_LEDGER_SEEDS"), 10, 64)
+	require.NoError(t, err)
+	first, err := strconv.ParseUint(cmp.Or(os.Getenv(testdb.SeedEnv), fmt.Sprint(rand.Uint32())), 10, 64)
+	require.NoError(t, err)
+	command := commandUnderTest(t)
+	t.Parallel()
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			checkSeed(t, command, seed)
+		})
+	}
+}
+
+func TestSavedScripts(t *testing.T) {
+	pattern := os.Getenv("COPPICE_LEDGER_SCRIPT")
+	if pattern == "" {
+		t.Skip("make test-ledger SCRIPT=FILE runs this test")
+	}
+	paths, err := filepath.Glob(pattern)
+	require.NoError(t, err)
+	require.NotEmpty(t, paths, "no file matches %s", pattern)
+	command := commandUnderTest(t)
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			out := replay(t, command, strings.Split(string(text), "\n"))
+			requireNoBreach(t, command, out)
+			t.Log("\n" + strings.Join(out.transcript, "\n"))
+		})
+	}
+}
+
+// checkSeed plays the scenario of a seed, and returns what it has used of the [repertoire].
+func checkSeed(t *testing.T, command binary, seed uint64) (used []string) {
+	t.Helper()
+	out := play(t, command, func(s *scenario) { used = generate(s, seed) })
+	requireNoBreach(t, command, out)
+	t.Logf("transcript %s uses: %s", out.digest(), strings.Join(used, ", "))
+	return used
+}
+
+// requireNoBreach reduces a failure, and prints it.
+func requireNoBreach(t *testing.T, command binary, out outcome) {
+	t.Helper()
+	if out.breach == nil {
+		return
+	}
+	limit, err := time.ParseDuration(cmp.Or(os.Getenv("COPPICE_LEDGER_REDUCE"), "2m"))
+	require.NoError(t, err)
+	began := time.Now()
+	reduce(out.script, func(script []string) bool {
+		if time.Since(began) >= limit {
+			return false
+		}
+		shorter := replay(t, command, script)
+		if shorter.breach == nil || shorter.breach.rule != out.breach.rule {
+			return false
+		}
+		out = shorter
+		return true
+	})
+	t.Fatalf("%s: %s\n\nTo replay it, save these lines and run make test-ledger SCRIPT=FILE:\n\n%s\n\nWhat happened:\n\n%s",
+		out.breach.rule, out.breach.detail, strings.Join(out.script, "\n"), strings.Join(out.transcript, "\n"))
+}

@@ -1,0 +1,303 @@
+//go:build unix
+
+package ledger
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// commandLine is the arguments of a coppice command.
+type commandLine []string
+
+func (c commandLine) String() string                  { return "coppice " + strings.Join(c, " ") }
+func (c commandLine) name() string                    { return strings.Join(c[:min(2, len(c))], " ") }
+func (c commandLine) with(more ...string) commandLine { return slices.Concat(c, more) }
+func (c commandLine) has(flag string) bool            { return slices.Contains(c, flag) }
+
+func (c commandLine) values(flag string) (values []string) {
+	for i, word := range c {
+		if value, found := strings.CutPrefix(word, flag+"="); found {
+			values = append(values, value)
+		} else if i > 0 && c[i-1] == flag {
+			values = append(values, word)
+		}
+	}
+	return values
+}
+
+// subject is the id or name that follows the command's name, if there is one.
+func (c commandLine) subject() string {
+	if len(c) < 3 || strings.HasPrefix(c[2], "-") {
+		return ""
+	}
+	return c[2]
+}
+
+func (c commandLine) isBulkRerun() bool {
+	return c.has("--downstream") || (c.name() == "tree rerun" && c.subject() == "")
+}
+
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64) // no job has the id 0
+	return n
+}
+
+// operate runs a command that may change something, notes what it has announced, and lets the worker react. It may be refused.
+func (s *scenario) operate(c commandLine) reply {
+	s.logf("  $ %v", c)
+	flags := []string{"--json", "--yes"}
+	if c.isBulkRerun() { // which would wait for the programs that the test holds up
+		flags = append(flags, "--no-wait")
+	}
+	var plan reply
+	if c.name() == "dlq retry" && c.subject() == "" { // the others print their plan as they apply it
+		plan = s.call(c.with("--json", "--dry-run")...)
+	}
+	byHand := s.suppliedResult(c)
+	r := s.call(c.with(flags...)...)
+	s.logOutput(r.stderr)
+	if r.code != 0 {
+		s.logf("  exit code %d", r.code)
+	} else {
+		s.noteDecision(c, r)
+		if byHand != nil {
+			s.complete(byHand)
+		}
+	}
+	if r.code == 0 || (plan.stdout != "" && plan.code == 0) {
+		s.notePlan(c, cmp.Or(plan, r))
+	}
+	s.work()
+	return r
+}
+
+// suppliedResult returns the output that a command would supply in place of a program. The operator works from the step's inputs.
+func (s *scenario) suppliedResult(c commandLine) *execution {
+	version := moment(number(cmp.Or(slices.Concat(c.values("--result"), c.values("--payload"))...)))
+	j := s.jobs[number(c.subject())]
+	if version == 0 || j == nil || !j.isUnfinished() {
+		return nil
+	}
+	return s.newExecution(j, version, s.storedResults(j.Root))
+}
+
+func decode[T any](s *scenario, r reply) (value T) {
+	if err := json.Unmarshal([]byte(r.stdout), &value); err != nil {
+		s.fail(commandsWork, "%v in this output: %s", err, r.stdout)
+	}
+	return value
+}
+
+// noteDecision records what the operator has decided.
+func (s *scenario) noteDecision(c commandLine, r reply) {
+	now := s.next()
+	j := s.jobs[number(c.subject())]
+	switch c.name() {
+	case "queue pause", "queue resume", "schedule pause", "schedule resume":
+		s.paused[pause{c[0], c[2]}] = c[1] == "pause"
+	case "tree hold", "job hold":
+		s.held[j.Root] = true
+	case "tree cancel", "job cancel":
+		if j != nil {
+			s.runRecord(j.unit.run).cancelledAt = now
+		}
+	case "dlq dismiss", "dlq delete":
+		if j != nil {
+			s.runRecord(j.unit.run).abandonedAt = now
+		}
+	case "schedule give-up":
+		for _, period := range s.pipeline(c[2]).within(decode[struct{ Periods []string }](s, r).Periods) {
+			s.runRecord(run{c[2], period, usualMode}).abandonedAt = now
+		}
+	case "schedule waive":
+		s.noteWaiver(c, now)
+	case "bulk cancel":
+		s.withdrawPromises("")
+		for _, j := range s.jobs {
+			j.withdrawn = false
+		}
+	}
+}
+
+func (s *scenario) noteWaiver(c commandLine, now moment) {
+	for _, u := range sortedUnits(s.records) {
+		switch {
+		case c.has("--outdated"):
+			if c.subject() == "" || s.isBuiltOn(u, c.subject()) {
+				s.record(u).acceptedAt = now
+			}
+		case !s.following: // a waiver that the status asks for is not the operator's idea
+			if s.anyJob(func(j *job) bool { return j.unit == u && j.isUnfinished() }) {
+				s.record(u).waivedAt = now
+			}
+		}
+	}
+}
+
+func (s *scenario) isBuiltOn(u unit, pipeline string) bool {
+	return slices.ContainsFunc(s.inputs(u), func(input unit) bool { return input.pipeline == pipeline || s.isBuiltOn(input, pipeline) })
+}
+
+// notePlan records the steps that a command has said it would run.
+func (s *scenario) notePlan(c commandLine, r reply) {
+	if c.isBulkRerun() {
+		s.lastBulk = cmp.Or(decode[struct{ Bulk struct{ ID int64 } }](s, r).Bulk.ID, s.lastBulk)
+	}
+	before := s.clock
+	switch name := c.name(); {
+	case c.has("--downstream"):
+		s.noteDownstream(c, decode[downstreamPlan](s, r))
+	case c.isBulkRerun():
+		s.noteBulkRerun(c, decode[bulkRerunPlan](s, r))
+	case name == "tree rerun":
+		s.noteRerun(decode[rerunPlan](s, r))
+	case name == "schedule backfill" && c.has("--cancel"):
+		s.withdrawPromises(c[2])
+	case name == "schedule backfill":
+		s.noteBackfill(c[2], decode[backfillPlan](s, r))
+	case name == "dlq retry":
+		s.noteRetry(decode[retryPlan](s, r))
+	case name == "schedule trigger", name == "tree insert":
+		s.noteNewRun(c, r)
+	}
+	for _, record := range s.records {
+		if slices.ContainsFunc(record.permits, func(p *permit) bool { return p.at > before }) && r.warns() {
+			record.warned = true
+		}
+	}
+}
+
+func (r reply) warns() bool {
+	var plan struct{ Warnings, Findings []any }
+	_ = json.Unmarshal([]byte(r.stdout), &plan) // not every output has these lists
+	return len(plan.Warnings)+len(plan.Findings) > 0 || strings.Contains(r.stderr, "warning:")
+}
+
+type rerunPlan struct {
+	Source        int64
+	Jobs, Skipped []struct{ ID int64 }
+}
+
+func (s *scenario) noteRerun(plan rerunPlan) {
+	for _, named := range plan.Jobs {
+		if j := s.jobs[named.ID]; j.isStep() {
+			s.promise(j.unit)
+		}
+	}
+	for _, named := range plan.Skipped {
+		s.skip(s.jobs[named.ID].unit, plan.Source)
+	}
+}
+
+type bulkRerunPlan struct {
+	Matched int
+	Trees   []rerunPlan
+}
+
+func (s *scenario) noteBulkRerun(c commandLine, plan bulkRerunPlan) {
+	for _, tree := range plan.Trees {
+		s.noteRerun(tree)
+	}
+	if plan.Matched > len(plan.Trees) { // it lists only the first few
+		for _, j := range s.jobsWhere((*job).isTree) {
+			if slices.Contains(c.values("--where"), "queue="+j.Queue) {
+				s.allow(j.unit.run)
+			}
+		}
+	}
+}
+
+type downstreamPlan struct {
+	Runs []struct {
+		Schedule, Period string
+		Tree             int64
+		Steps            []struct{ Name string }
+		Skipped          []string
+	}
+}
+
+func (s *scenario) noteDownstream(c commandLine, plan downstreamPlan) {
+	for _, planned := range plan.Runs {
+		r := run{planned.Schedule, s.pipeline(planned.Schedule).named(planned.Period), usualMode}
+		if old := s.jobs[planned.Tree]; old != nil {
+			r.mode = old.unit.mode
+		}
+		for _, st := range planned.Steps {
+			s.promise(unit{r, st.Name})
+		}
+		for _, name := range planned.Skipped {
+			s.skip(unit{r, name}, planned.Tree)
+		}
+	}
+	for _, u := range sortedUnits(s.records) { // a run in which only the skipped step would repeat is not listed
+		if slices.Contains(c.values("--skip"), u.kind()) {
+			s.record(u).acceptedAt = s.next()
+		}
+	}
+}
+
+type backfillPlan struct {
+	Rerun, Missing bool
+	Periods, Skip  []string
+}
+
+func (s *scenario) noteBackfill(name string, plan backfillPlan) {
+	for _, period := range s.pipeline(name).within(plan.Periods) {
+		for _, u := range s.unitsOf(run{name, period, usualMode}) {
+			switch {
+			case slices.Contains(plan.Skip, u.step):
+			case plan.Rerun && !plan.Missing:
+				s.promise(u)
+			default: // it may continue an old tree, and does not say where
+				s.allowStep(u)
+			}
+		}
+		for _, skipped := range plan.Skip {
+			s.skip(unit{run{name, period, usualMode}, skipped}, 0)
+		}
+	}
+}
+
+type retryPlan struct {
+	Sample  []int64
+	Periods []struct{ Tree int64 }
+}
+
+// noteRetry allows the dead letters of the named trees, since a retry's plan does not list every job.
+func (s *scenario) noteRetry(plan retryPlan) {
+	trees := map[int64]bool{}
+	for _, id := range plan.Sample {
+		trees[s.jobs[id].Root] = true
+	}
+	for _, period := range plan.Periods {
+		trees[period.Tree] = true
+	}
+	for _, j := range s.jobsWhere(func(j *job) bool { return j.isDead() && trees[j.Root] }) {
+		j.retry = &permit{at: s.next()}
+		j.withdrawn = false
+	}
+}
+
+// noteNewRun handles a trigger or an insert, which asks for its period to be done. If a step is already waiting to do that, the
+// command has not named a repeat, unless it warns or the file lets runs pile up.
+func (s *scenario) noteNewRun(c commandLine, out reply) {
+	p := s.pipeline(strings.TrimSuffix(c[2], ".yaml"))
+	params := c.values("--param")
+	r := run{p.name, cmp.Or(options(params, "period")...), cmp.Or(append(options(params, "mode"), usualMode)...)}
+	announced := out.warns() || p.overlap != "skip"
+	for _, u := range s.unitsOf(r) {
+		if announced || !s.isAboutToRun(u) {
+			s.allowStep(u)
+		}
+	}
+}
+
+func (s *scenario) isAboutToRun(u unit) bool {
+	waiting := s.jobsWhere(func(j *job) bool { return j.unit == u && j.isLive() && j.startedAt == 0 })
+	hasFailed := s.anyJob(func(j *job) bool { return j.unit.run == u.run && j.isDead() })
+	return len(waiting) > 0 && len(s.record(u).permits) > 0 && !hasFailed
+}

@@ -1,0 +1,194 @@
+//go:build unix
+
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// rule is a part of a property, worded as its breach. A reduced script must break the same rule as the original.
+type rule string
+
+const (
+	nothingAbsent       rule = "property 1, an output is absent under a clean status"
+	nothingStale        rule = "property 1, an output is older than its inputs under a clean status"
+	nothingLacking      rule = "property 1, an output was made without its input under a clean status"
+	otherParamsNoted    rule = "property 1, an input ran again with other params and the status says nothing"
+	freshNotOutdated    rule = "property 1, fresh work is called outdated"
+	runsOnlyIfNamed     rule = "property 2, a step runs that no plan named"
+	skipsHold           rule = "property 2, a step runs that a plan skipped"
+	namedWorkRuns       rule = "property 2, a step that a plan named does not run"
+	waitsForAReason     rule = "property 2, a step is said to wait for work that is fresh"
+	adviceEnds          rule = "property 3, the advice does not reach a clean status"
+	repeatsNothingFresh rule = "property 3, the advice repeats fresh work"
+	seesItsParams       rule = "a program does not see the params of its run"
+	invariantsHold      rule = "an invariant is broken"
+	commandsWork        rule = "a command fails"
+	comesToRest         rule = "the system does not come to rest"
+)
+
+type breach struct {
+	rule   rule
+	detail string
+}
+
+// maxAdvice is far more commands than a scenario has periods, so only advice that goes round in circles reaches it.
+const maxAdvice = 40
+
+// judge removes every obstacle, follows the advice until the status is clean, and compares that status with the ledger.
+func (s *scenario) judge() {
+	s.logf("  everything is mended, lifted and answered")
+	clear(s.broken)
+	for _, kind := range s.droppedKinds() {
+		s.step(kind).dropped = false
+		s.step(kind).addedAt = s.next()
+		s.edited = true
+	}
+	if s.edited {
+		s.deploy()
+	}
+	s.lift()
+	s.following = true
+	defer func() { s.following = false }()
+	tried := map[string]int{}
+	for range maxAdvice {
+		s.answerSignals()
+		status := s.call("status", "--strict")
+		s.logf("  $ coppice status --strict")
+		s.logOutput(status.stdout)
+		s.checkOutdated(status.stdout)
+		if status.code == 0 && !s.anyJob((*job).isLive) {
+			s.checkOutputs(status.stdout)
+			s.checkPromises()
+			return
+		}
+		s.followAdvice(status.stdout, tried)
+	}
+	s.fail(adviceEnds, "it has not after %d commands", maxAdvice)
+}
+
+func (s *scenario) waitingSignals() []*job {
+	steps := s.jobsWhere(func(j *job) bool { return j.isLive() && j.isStep() && s.step(j.unit.kind()).signal })
+	if len(steps) == 0 {
+		return nil
+	}
+	type signal struct{ Job int64 }
+	var waiting []signal
+	s.query(&waiting, "signal", "list")
+	return filter(steps, func(j *job) bool { return slices.Contains(waiting, signal{j.ID}) })
+}
+
+func (s *scenario) answerSignals() {
+	for waiting := s.waitingSignals(); len(waiting) > 0; waiting = s.waitingSignals() {
+		c := commandLine{"signal", "send", fmt.Sprint(waiting[0].ID), fmt.Sprint("--payload=", s.next())}
+		if r := s.operate(c); r.code != 0 {
+			s.fail(commandsWork, "%v: %s", c, r.stderr)
+		}
+	}
+}
+
+// checkOutdated requires that no period has more outdated steps than steps that are not fresh.
+func (s *scenario) checkOutdated(status string) {
+	if !strings.Contains(status, "outdated") {
+		return
+	}
+	for _, p := range s.pipelines {
+		var periods []struct {
+			Period   string
+			Outdated int
+		}
+		s.query(&periods, "schedule", "periods", p.name)
+		for _, period := range periods {
+			suspects := filter(sortedUnits(s.records), func(u unit) bool {
+				return u.pipeline == p.name && u.period == p.named(period.Period) && !s.isFresh(u)
+			})
+			if period.Outdated > len(suspects) {
+				s.fail(freshNotOutdated, "%s %s has %d outdated steps, but all are fresh except %v", p.name, period.Period, period.Outdated, suspects)
+			}
+		}
+	}
+}
+
+// checkWaiver requires that the reason for an advised waiver is true: some step lacks fresh work of the pipeline that it names.
+func (s *scenario) checkWaiver(c commandLine) {
+	if c.subject() == "" || c.has("--outdated") || slices.Contains(c.values("--period"), "none") {
+		return
+	}
+	isLacking := func(input unit) bool {
+		return input.pipeline == c.subject() && (s.record(input).output == nil || !s.isFresh(input))
+	}
+	if !s.anyJob(func(j *job) bool { return isLiveStep(j) && slices.ContainsFunc(s.needed(j.unit), isLacking) }) {
+		s.fail(waitsForAReason, "the status advises %v", c)
+	}
+}
+
+func (s *scenario) checkOutputs(status string) {
+	for _, u := range filter(sortedUnits(s.records), func(u unit) bool { return u.mode == usualMode }) {
+		e := s.record(u).output
+		if e == nil {
+			if !s.mayBeAbsent(u) {
+				s.fail(nothingAbsent, "%v", u)
+			}
+			continue
+		}
+		for _, reason := range s.stale(u) {
+			s.fail(nothingStale, "%s", reason.why)
+		}
+		for _, input := range sortedUnits(e.reads) {
+			if e.reads[input] == nil && !s.mayLack(e, input) {
+				s.fail(nothingLacking, "%v lacked %v", e, input)
+			}
+			s.checkOtherParams(status, e, input)
+		}
+	}
+}
+
+// checkOtherParams handles an input that has since run with other params. Nobody but its author knows whether that has replaced the
+// data, so a note is enough.
+func (s *scenario) checkOtherParams(status string, e *execution, input unit) {
+	other := s.record(unit{run{input.pipeline, input.period, otherMode}, input.step}).output
+	if other == nil || other.completedAt < e.version || input.run == e.job.unit.run {
+		return
+	}
+	noted := strings.Contains(status, "possibly outdated") && strings.Contains(status, input.pipeline)
+	if !noted && !s.mayBeStale(e.job.unit, staleness{askedAt: other.askedAt()}) {
+		s.fail(otherParamsNoted, "%v ran before %v", e, other)
+	}
+}
+
+func (s *scenario) checkPromises() {
+	for _, u := range sortedUnits(s.records) {
+		r := s.record(u)
+		if r.promisedAt > r.touchedAt && !s.mayNotRun(u) && !s.reportsOmissions(u.pipeline) {
+			s.fail(namedWorkRuns, "%v", u)
+		}
+		r.promisedAt = 0
+	}
+}
+
+// reportsOmissions reports whether a bulk operation or a pipeline's backfill says that it has left out planned work.
+func (s *scenario) reportsOmissions(pipeline string) bool {
+	type bulk struct {
+		Kind            string
+		Refused, Failed int
+	}
+	var bulks []bulk
+	s.query(&bulks, "bulk", "list")
+	var shown struct {
+		Schedule struct{ Backfill struct{ Omitted int } }
+	}
+	s.query(&shown, "schedule", "show", pipeline)
+	return shown.Schedule.Backfill.Omitted > 0 || slices.ContainsFunc(bulks, func(b bulk) bool { return b.Kind == "rerun" && b.Refused+b.Failed > 0 })
+}
+
+func (s *scenario) checkInvariants() {
+	report := decode[struct {
+		Checked  int
+		Findings []any
+	}](s, s.call("doctor", "--history", "--json"))
+	if report.Checked == 0 || len(report.Findings) > 0 {
+		s.fail(invariantsHold, "of %d that were checked: %v", report.Checked, report.Findings)
+	}
+}
