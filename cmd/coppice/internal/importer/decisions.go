@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,11 +27,18 @@ func (im *Import) findDecision(ctx context.Context, root tree.ID) error {
 		}
 		return nil
 	}
-	decisions, err := endstate.DecisionsIn(ctx, im.db, im.db.Autocommit(), root)
-	for _, state := range decisions {
-		if !endstate.Decide(state, endstate.Import).Allows() {
-			im.Decision = "it has work that is " + strings.ReplaceAll(string(state), "_by_", " by an ")
+	decisions, err := standing.ReadDecisions(ctx, im.db, im.db.Autocommit(), root)
+	if err != nil {
+		return err
+	}
+	for _, d := range decisions {
+		if d.Withholds() {
+			im.Decision = "it has work that is " + strings.ReplaceAll(string(d.Kind), "_by_", " by an ")
 		}
+	}
+	wasRerun, err := endstate.WasRerun(ctx, im.db, im.db.Autocommit(), root)
+	if wasRerun {
+		im.Decision = "it has work that is superseded"
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -19,35 +18,13 @@ func JobStatesWith(op Operation, verdict Verdict) []State {
 	return slices.DeleteFunc(states, func(s State) bool { return Decide(s, op) != verdict })
 }
 
-// decisionsSQL also reads the audit log, which outlasts the history and the records of reruns. It uses audit_tree,
-// dismissed_jobs_tree and history_tree, without locks.
-const decisionsSQL = `SELECT CASE action WHEN 'rerun' THEN 'superseded' ELSE 'completed_by_operator' END FROM {s}.audit
-		WHERE root_id = $1::bigint AND CASE action WHEN 'rerun' THEN detail -> 'to' IS NOT NULL ELSE action = 'complete' END
-	UNION SELECT 'dismissed' FROM {s}.dismissed_jobs WHERE root_id = $1::bigint
-	UNION SELECT state FROM ` + endedJobs + ` WHERE state = 'completed_by_operator' ORDER BY 1`
+// wasRerunSQL reads the audit log, which outlasts the history and the records of reruns. It uses audit_tree, without locks.
+const wasRerunSQL = `SELECT EXISTS (SELECT FROM {s}.audit WHERE root_id = $1::bigint AND CASE action WHEN 'rerun' THEN detail -> 'to' IS NOT NULL END)`
 
-// DecisionsIn returns which of [CompletedByOperator], [Dismissed] and [Superseded] operators have caused in a tree, even if the
-// tree has expired.
-func DecisionsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (states []State, err error) {
-	var state State
-	err = pgdb.QueryTx(ctx, tx, db.SQL(decisionsSQL), []any{int64(root)}, pgdb.ScanEach([]any{&state}, func() { states = append(states, state) }))
-	return states, err
-}
-
-// firstDecidedSQL also reads the audit log and the record of the period, which outlast the history. The record does not know a job
-// below a step, for which the root stands. It also uses audit_tree and the primary keys, without locks.
-const firstDecidedSQL = `SELECT coalesce(
-	(SELECT min(id) FROM ` + endedJobs + ` WHERE state IN ('dismissed', 'completed_by_operator') AND ` + jobsql.ReusedFrom + ` IS NULL),
-	(SELECT min(job_id) FILTER (WHERE action = 'complete') FROM {s}.audit WHERE root_id = $1::bigint),
-	(SELECT coalesce((SELECT min(job_id) FROM {s}.period_steps WHERE root_id = r.root_id AND NOT reused
-			AND ((r.dismissed AND state = 'dismissed') OR (r.operator_completed AND state = 'completed' AND by_operator))),
-		CASE WHEN (SELECT dismissed OR operator_completed FROM {s}.period_runs WHERE root_id = r.rerun_of) IS NOT TRUE THEN r.root_id END)
-	FROM {s}.period_runs r WHERE root_id = $1::bigint AND (dismissed OR operator_completed)), 0)`
-
-// FirstDecided returns the first job of a tree that an operator has dismissed or completed, or 0. Copies from earlier runs do not count.
-func FirstDecided(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (id tree.ID, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(firstDecidedSQL), []any{int64(root)}, pgdb.ScanTxRow(&id))
-	return id, err
+// WasRerun reports whether a rerun has superseded a tree, even if both have expired.
+func WasRerun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (was bool, err error) {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(wasRerunSQL), []any{int64(root)}, pgdb.ScanTxRow(&was))
+	return was, err
 }
 
 // onceOnlySQL uses audit_tree, the primary keys, history_id and the three indexes of trees, without locks.

@@ -57,12 +57,18 @@ const holdsStandingWork = `EXISTS (SELECT FROM {s}.standing_steps({name}, ARRAY(
 		FROM {s}.period_runs r WHERE r.root_id = p.root_id), NULL)
 	WHERE (done).root_id = p.root_id OR (standing = 'doubtful' AND changed_in = p.root_id))`
 
+// CancelledByOperator is true if the cancellation in a row with the columns actor and reason was an operator's decision. A rerun or retry
+// that cancels the work which it replaces also names the operator.
+const CancelledByOperator = `(actor <> 'coppice' AND (reason ~ '(replaced|superseded) by (tree|job) [0-9]+$') IS NOT TRUE)`
+
 // purgeRunsSQL examines up to $1 runs that are due (period_runs_due, SKIP LOCKED). A run stays for as long as its period if it is the
-// current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored or its work stands.
+// current one, or an operator has decided about one of its jobs (audit_tree). Any other stays while its tree is stored or its work stands.
 // A run with other params also stays while the period that it names is missing (periods_attention), so that a backfill can warn
 // of it. For the sake of a retry, it stays while another such run of that period has failed (period_runs_period).
 const purgeRunsSQL = `WITH due AS MATERIALIZED (
 		SELECT r.root_id, r.schedule, r.named_value, r.state, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
+				OR CASE WHEN r.state = 'cancelled' OR r.partial THEN (SELECT bool_or(action = 'cancel' AND ` + CancelledByOperator + `)
+					FROM {s}.audit WHERE root_id = r.root_id) END
 			FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
 		FROM {s}.period_runs r WHERE r.due_at <= now() ORDER BY r.due_at LIMIT $1::integer FOR UPDATE SKIP LOCKED
 	), failed AS MATERIALIZED (

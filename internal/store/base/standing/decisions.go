@@ -103,11 +103,6 @@ func StepOfJob(root, job string) string {
 		SELECT min((SELECT name FROM {s}.period_steps WHERE root_id = ` + root + ` AND job_id = up.id)) FROM up), '')`
 }
 
-// isByOperator returns the condition that a cancellation with this actor and reason was an operator's decision.
-func isByOperator(actor, reason string) string {
-	return `(` + actor + ` <> 'coppice' AND (` + reason + ` ~ '(replaced|superseded) by (tree|job) [0-9]+$') IS NOT TRUE)`
-}
-
 // decisionsSQL lists the decisions in the trees $1. The jobs tell the most, but expire first. The audit log and the records of periods
 // outlast them, so each decision comes from the first source that still has it. Of the jobs below the steps that were cancelled
 // together, it takes the topmost. It uses the primary keys, history_id, audit_tree and the indexes of trees, without locks.
@@ -116,7 +111,7 @@ var decisionsSQL = `SELECT d.kind, u.root, d.id, coalesce(d.name, (SELECT name F
 		coalesce(d.at, now()), d.copied
 	FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
 		WITH ended AS (
-			SELECT ` + endstate.OfHistoryRow + ` AS kind, id, coalesce(child_key, kind) AS name, queue, actor, error, finished_at,
+			SELECT ` + endstate.OfHistoryRow + ` AS kind, id, coalesce(child_key, kind) AS name, queue, actor, error AS reason, finished_at,
 				` + jobsql.ReusedFrom + ` IS NOT NULL AS copied, CASE WHEN parent_id = u.root THEN id END AS step
 			FROM (SELECT * FROM {s}.history WHERE id = u.root UNION ALL SELECT * FROM {s}.history WHERE root_id = u.root AND parent_id IS NOT NULL) j
 			WHERE actor IS NOT NULL
@@ -126,11 +121,11 @@ var decisionsSQL = `SELECT d.kind, u.root, d.id, coalesce(d.name, (SELECT name F
 			UNION ALL SELECT 1, 'rejected', id, coalesce(child_key, kind), queue, NULL, error, failed_at, false
 			FROM {s}.dead_jobs WHERE root_id = u.root AND reason = 'rejected'
 			UNION ALL SELECT 2, kind, id, name, queue, actor, NULL, finished_at, copied FROM ended WHERE kind IN ('dismissed', 'completed_by_operator')
-			UNION ALL (SELECT DISTINCT ON (actor, error, finished_at, step) 2, kind, id, name, queue, actor, error, finished_at, copied FROM ended
-				WHERE kind = 'cancelled' AND ` + isByOperator("actor", "error") + ` ORDER BY actor, error, finished_at, step, id)
+			UNION ALL (SELECT DISTINCT ON (actor, reason, finished_at, step) 2, kind, id, name, queue, actor, reason, finished_at, copied FROM ended
+				WHERE kind = 'cancelled' AND ` + period.CancelledByOperator + ` ORDER BY actor, reason, finished_at, step, id)
 			UNION ALL SELECT 3, CASE action WHEN 'complete' THEN 'completed_by_operator' ELSE 'cancelled' END, job_id, NULL, queue, actor, reason, at, false
 			FROM {s}.audit a WHERE root_id = u.root AND job_id IS NOT NULL AND CASE action WHEN 'complete' THEN true
-				WHEN 'cancel' THEN ` + isByOperator("actor", "reason") + ` AND (SELECT true FROM {s}.history WHERE id = a.job_id LIMIT 1) IS NULL END
+				WHEN 'cancel' THEN ` + period.CancelledByOperator + ` AND (SELECT true FROM {s}.history WHERE id = a.job_id LIMIT 1) IS NULL END
 			UNION ALL SELECT 4, CASE s.state WHEN 'dismissed' THEN 'dismissed' ELSE 'completed_by_operator' END, job_id, NULL, NULL, NULL, NULL,
 				s.ended_at, reused
 			FROM {s}.period_runs r, {s}.period_steps s WHERE r.root_id = u.root AND s.root_id = u.root
