@@ -21,8 +21,9 @@ type runCase struct {
 	runs     []*run                 // oldest first; they include the selected one
 	requests []standing.PendingWork // for runs of the period that have no tree yet
 
-	outdated      map[string]bool           // the steps of the period that are outdated
-	outdatedNeeds map[string][]tree.StepRef // by step: what it needs that is outdated, and that the action does not repeat
+	outdated      map[string]bool              // the steps of the period that are outdated
+	outdatedNeeds map[string][]tree.StepRef    // by step: what it needs that is outdated, and that the action does not repeat
+	repairs       map[tree.StepRef]tree.Remedy // of both; a step of the period has only its name
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided

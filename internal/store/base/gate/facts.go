@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -263,89 +262,4 @@ func (r *reader) readStops(ctx context.Context) error {
 	return r.query(ctx, interruptedSQL, []any{pgdb.Bigints(r.stopped)}, []any{&root, &i.job, &i.kind, &i.step, &i.at}, func() {
 		r.runs[root].interrupted = append(r.runs[root].interrupted, i)
 	})
-}
-
-// outdatedSteps returns the names of all outdated steps, by the current trees of their periods.
-func (r *reader) outdatedSteps(ctx context.Context) (map[tree.ID][]string, error) {
-	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
-	if err != nil {
-		return nil, err
-	}
-	found := map[tree.ID][]string{}
-	for _, s := range outdated.Steps {
-		found[s.Tree] = append(found[s.Tree], s.Step)
-	}
-	return found, nil
-}
-
-// place identifies a period among those of all schedules.
-type place struct {
-	schedule string
-	period.Key
-}
-
-// readOutdated finds the outdated steps of each period, and those that its running steps need.
-func (r *reader) readOutdated(ctx context.Context) error {
-	if !slices.ContainsFunc(r.cases, (*runCase).buildsOnEarlierWork) {
-		return nil
-	}
-	outdated, err := r.outdatedSteps(ctx)
-	if err != nil || len(outdated) == 0 {
-		return err
-	}
-	byPlace := map[place][]*runCase{}
-	var declared []needs.Declared
-	for _, c := range r.cases {
-		c.outdated = pgdb.SetOf(outdated[c.record.Root])
-		if c.Period.Kind == "" {
-			c.outdated = pgdb.SetOf(outdated[c.Tree])
-		}
-		c.outdatedNeeds = map[string][]tree.StepRef{}
-		at := place{c.Schedule, c.Period.Key}
-		byPlace[at] = append(byPlace[at], c)
-		declared = append(declared, c.declaredNeeds()...)
-	}
-	if len(declared) == 0 {
-		return nil
-	}
-	runs, err := period.OfTrees(ctx, r.db, r.tx, slices.Sorted(maps.Keys(outdated)))
-	if err != nil {
-		return err
-	}
-	staying := map[place][]tree.StepRef{}
-	for root, run := range runs {
-		at := place{run.Schedule, run.Key}
-		for _, step := range outdated[root] {
-			if !slices.ContainsFunc(byPlace[at], func(c *runCase) bool { return c.actions[step] == Run }) {
-				staying[at] = append(staying[at], tree.StepRef{Schedule: run.Schedule, Period: run.Value, Step: step, Tree: root})
-			}
-		}
-	}
-	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, needed period.Key) {
-		for _, ref := range staying[place{d.Need.Schedule, needed}] {
-			for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
-				if c.Period.Value == d.Period.Value && (d.Need.Step == "" || d.Need.Step == ref.Step) {
-					c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], ref)
-				}
-			}
-		}
-	})
-}
-
-func (c *runCase) buildsOnEarlierWork() bool {
-	return len(c.running()) < len(c.Steps) || len(c.declaredNeeds()) > 0
-}
-
-// declaredNeeds returns the needs of the steps that run.
-func (c *runCase) declaredNeeds() (declared []needs.Declared) {
-	for _, s := range c.running() {
-		for _, need := range c.schedule.needs[s.Name] {
-			if need.Previous {
-				need.Schedule = c.Schedule
-				need.Step = s.Name
-			}
-			declared = append(declared, needs.Declared{Schedule: c.Schedule, Step: s.Name, Period: c.Period, Need: need})
-		}
-	}
-	return declared
 }

@@ -104,10 +104,7 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	own := c.selected()
 	isKept := func(input string) bool { return c.actions[input] == Reuse && own.step(input).State == period.Completed }
 	if steps, inputs := c.inputsThat(func(input string) bool { return isKept(input) && c.outdated[input] }); len(steps) > 0 {
-		remedy := repair(c.Schedule, c.Period.Value)
-		if c.Period.Kind == "" {
-			remedy = inspect(own)
-		}
+		remedy := c.repairs[tree.StepRef{Step: inputs[0]}]
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))
 	}
 	for _, r := range slices.Backward(c.runs) {
@@ -122,7 +119,7 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	}
 	for _, s := range c.running() {
 		if needed := c.outdatedNeeds[s.Name]; len(needed) > 0 {
-			f := c.finding(tree.FindingOutdatedInput, own, []string{s.Name}, repair(needed[0].Schedule, needed[0].Period),
+			f := c.finding(tree.FindingOutdatedInput, own, []string{s.Name}, c.repairs[needed[0]],
 				usesOutdated, c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
 			f.Steps = append(f.Steps, needed...)
 			found = append(found, f)
@@ -338,8 +335,3 @@ func list(names []string) string {
 }
 
 func inspect(r *run) tree.Remedy { return tree.Remedy{Action: tree.RemedyInspect, Tree: r.root} }
-
-// repair returns the remedy that repeats the outdated steps of a period.
-func repair(schedule, value string) tree.Remedy {
-	return tree.Remedy{Action: tree.RemedyBackfill, Schedule: schedule, Periods: []string{value}, Downstream: true}
-}

@@ -1,0 +1,126 @@
+package gate
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// place identifies a period among those of all schedules.
+type place struct {
+	schedule string
+	period.Key
+}
+
+// readOutdated finds the outdated steps of each period, and those that its running steps need (rule 2).
+func (r *reader) readOutdated(ctx context.Context) error {
+	if !slices.ContainsFunc(r.cases, (*runCase).buildsOnEarlierWork) {
+		return nil
+	}
+	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
+	if err != nil || len(outdated.Steps) == 0 {
+		return err
+	}
+	byTree := map[tree.ID][]*standing.OutdatedStep{}
+	for _, s := range outdated.Steps {
+		byTree[s.Tree] = append(byTree[s.Tree], s)
+	}
+	for _, c := range r.cases {
+		current := c.record.Root
+		if c.Period.Kind == "" {
+			current = c.Tree
+		}
+		c.outdated = map[string]bool{}
+		c.outdatedNeeds = map[string][]tree.StepRef{}
+		c.repairs = map[tree.StepRef]tree.Remedy{}
+		for _, s := range byTree[current] {
+			c.outdated[s.Step] = true
+			c.repairs[tree.StepRef{Step: s.Step}] = s.Repair()
+		}
+	}
+	return r.readOutdatedNeeds(ctx, byTree)
+}
+
+// neededPeriod is a period with outdated steps that meet needs, and that the action does not repeat.
+type neededPeriod struct {
+	steps     []*standing.OutdatedStep
+	requested bool // an earlier request is going to run it again
+}
+
+func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*standing.OutdatedStep) error {
+	byPlace := map[place][]*runCase{}
+	var declared []needs.Declared
+	for _, c := range r.cases {
+		at := place{c.Schedule, c.Period.Key}
+		byPlace[at] = append(byPlace[at], c)
+		declared = append(declared, c.declaredNeeds()...)
+	}
+	if len(declared) == 0 {
+		return nil
+	}
+	byRoot, err := period.OfTrees(ctx, r.db, r.tx, slices.Collect(maps.Keys(byTree)))
+	if err != nil {
+		return err
+	}
+	isNeeded := pgdb.SetOf(pgdb.Column(declared, func(d needs.Declared) string { return d.Need.Schedule }))
+	runs := pgdb.Without(slices.Collect(maps.Values(byRoot)), func(run period.Run) bool { return !isNeeded[run.Schedule] })
+	pending, err := standing.ReadPending(ctx, r.db, r.tx, pgdb.Column(runs, func(run period.Run) string { return run.Schedule }),
+		pgdb.Column(runs, func(run period.Run) period.Period { return run.Period }))
+	if err != nil {
+		return err
+	}
+	needed := map[place]neededPeriod{}
+	for i, run := range runs {
+		at := place{run.Schedule, run.Key}
+		needed[at] = neededPeriod{
+			steps: pgdb.Without(byTree[run.Root], func(s *standing.OutdatedStep) bool {
+				return s.State != standing.Completed || slices.ContainsFunc(byPlace[at], func(c *runCase) bool { return c.actions[s.Step] == Run })
+			}),
+			requested: slices.ContainsFunc(pending[i], func(w standing.PendingWork) bool { return w.Source != standing.PendingRun }),
+		}
+	}
+	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, key period.Key) {
+		for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
+			if c.Period.Value == d.Period.Value { // the runs with other params share the empty key
+				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}])
+			}
+		}
+	})
+}
+
+// addOutdatedNeed notes the outdated steps that would meet a need. A repair waits for an earlier request instead (rule 3).
+func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod) {
+	if p.requested && slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
+		return
+	}
+	for _, s := range p.steps {
+		if d.Need.Step == "" || d.Need.Step == s.Step {
+			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], s.StepRef)
+			c.repairs[s.StepRef] = s.Repair()
+		}
+	}
+}
+
+func (c *runCase) buildsOnEarlierWork() bool {
+	return len(c.running()) < len(c.Steps) || len(c.declaredNeeds()) > 0
+}
+
+// declaredNeeds returns the needs of the steps that run.
+func (c *runCase) declaredNeeds() (declared []needs.Declared) {
+	for _, s := range c.running() {
+		for _, need := range c.schedule.needs[s.Name] {
+			if need.Previous {
+				need.Schedule = c.Schedule
+				need.Step = s.Name
+			}
+			declared = append(declared, needs.Declared{Schedule: c.Schedule, Step: s.Name, Period: c.Period, Need: need})
+		}
+	}
+	return declared
+}
