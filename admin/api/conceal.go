@@ -41,9 +41,9 @@ func (c *call) conceal(ctx context.Context, response any) error {
 			}
 			if c.limited() {
 				c.concealFailureJobs(v.Addr().Interface())
-				if f, ok := v.Addr().Interface().(*tree.Finding); ok {
-					findings = append(findings, f)
-				}
+			}
+			if f, ok := v.Addr().Interface().(*tree.Finding); ok {
+				findings = append(findings, f)
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
 				searches = append(searches, func(hidden []string) {

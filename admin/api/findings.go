@@ -10,9 +10,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// concealFindings leaves only the code of a finding that names a schedule which the caller cannot read. The finding stays, because it
-// still makes a strict request fail.
+// concealFindings leaves only the code of a finding that names a schedule which the caller cannot read. A producer can read none.
+// The finding stays, because it still makes a strict request fail.
 func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding) {
+	mayRead := readers.allows(c.Role)
+	if mayRead && !c.limited() {
+		return
+	}
 	hidden := map[string]bool{"": false}
 	isHidden := func(ref tree.StepRef) bool {
 		if _, known := hidden[ref.Schedule]; !known {
@@ -22,10 +26,10 @@ func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding) {
 		return hidden[ref.Schedule]
 	}
 	for _, f := range findings {
-		if slices.ContainsFunc(f.Steps, isHidden) || isHidden(tree.StepRef{Schedule: f.Remedy.Schedule}) {
+		if !mayRead || slices.ContainsFunc(f.Steps, isHidden) || isHidden(tree.StepRef{Schedule: f.Remedy.Schedule}) {
 			*f = tree.Finding{
 				Code: f.Code, Steps: []tree.StepRef{{Schedule: jobsql.Hidden}},
-				Text: "the finding " + string(f.Code) + " concerns a schedule that these credentials do not cover",
+				Text: "the finding " + string(f.Code) + " concerns a schedule that these credentials cannot read",
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/tracemeta"
 	"github.com/coppicehq/coppice/internal/view"
@@ -62,12 +63,18 @@ type insertInput[Document any] struct {
 
 	Tenant string `query:"tenant" doc:"Selects the node in a cluster, which requires it. A single server ignores it."`
 
+	DryRun bool `query:"dry_run" doc:"Only return the findings about the run of a pipeline file. All IDs are 0."`
+	Strict bool `query:"strict" doc:"Insert nothing if there is a finding, or if a job would be left out as a duplicate."`
+
 	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
 }
 
-func (in *insertInput[Document]) trace() tracemeta.Trace {
-	return tracemeta.Trace{Parent: in.TraceParent, State: in.TraceState}
+func (in *insertInput[Document]) insertion(body []byte, parse func([]byte) (*tree.Plan, error), path func(string) string) *insertion {
+	return &insertion{
+		tenant: in.Tenant, key: in.Key, trace: tracemeta.Trace{Parent: in.TraceParent, State: in.TraceState},
+		body: body, parse: parse, path: path, dryRun: in.DryRun, strict: in.Strict,
+	}
 }
 
 // listDocument is an unparsed [treedoc.List].
@@ -85,17 +92,12 @@ func (*listDocument) Schema(r huma.Registry) *huma.Schema {
 func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocument]) (view.Insert, error) {
 	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
 		parse := func(data []byte) (*tree.Plan, error) { return planDocument(data, isTree) }
-		respond := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
-		request := &insertion{tenant: in.Tenant, key: in.Key, trace: in.trace(), body: in.Body.data, parse: parse, path: treedoc.Path}
-		return insert(ctx, c, request, respond)
+		return insert(ctx, c, in.insertion(in.Body.data, parse, treedoc.Path), func(all view.Inserts) view.Insert { return all.Jobs[0] })
 	}
 }
 
 func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (view.Inserts, error) {
-	request := &insertion{
-		tenant: in.Tenant, key: in.Key, trace: in.trace(), body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath,
-	}
-	return insert(ctx, c, request, view.NewInserts)
+	return insert(ctx, c, in.insertion(in.Body.data, treedoc.PlanList, treedoc.ListPath), func(all view.Inserts) view.Inserts { return all })
 }
 
 // insertion is a request to insert jobs.
@@ -107,6 +109,8 @@ type insertion struct {
 	parse  func([]byte) (*tree.Plan, error)
 	path   func(inPlan string) string // locates a job in the body
 	plan   *tree.Plan
+
+	dryRun, strict bool
 }
 
 // takePlan returns the plan, ready to be written, and forgets it, because the largest plan and its encoded response do not
@@ -134,7 +138,7 @@ func (c *call) checkInsert(plan *tree.Plan) error {
 }
 
 // insert checks the caller's queues, inserts the jobs and wakes workers.
-func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(view.Inserts) Out) (out Out, err error) {
 	if in.plan, err = in.parse(in.body); err != nil {
 		return out, documentProblem(err)
 	}
@@ -161,7 +165,7 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key")
 	}
-	if err == nil {
+	if err == nil && !in.dryRun {
 		c.ops.Wake(ctx, queues, nil)
 	}
 	return out, err
@@ -189,7 +193,26 @@ func documentProblem(err error) error {
 func bodyPath(path string) string { return strings.TrimSuffix("body."+path, ".") }
 
 // insertOnce inserts the jobs, unless the caller has done so with the same key.
-func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond func(view.Inserts) Out) (out Out, err error) {
+	if in.plan == nil { // an attempt on a drained node has taken it
+		if in.plan, err = in.parse(in.body); err != nil {
+			return out, err
+		}
+	}
+	// A strict insert checks in its transaction instead, or a repeat with the same key would be refused because of its own run.
+	findings, err := enqueue.Preview(ctx, c.db, in.plan, in.strict && in.dryRun)
+	if err != nil {
+		return out, err
+	}
+	if in.dryRun {
+		return respond(view.NewInserts(in.plan, make([]store.Inserted, len(in.plan.Specs))).WithFindings(findings)), nil
+	}
+	insert := enqueue.Insert
+	insertTx := enqueue.InsertTx
+	if in.strict {
+		insert = enqueue.InsertStrict
+		insertTx = enqueue.InsertStrictTx
+	}
 	write := func(insert func(*tree.Plan) ([]store.Inserted, error)) (out Out, err error) {
 		plan, err := in.takePlan(c)
 		if err != nil {
@@ -199,10 +222,10 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		if err != nil {
 			return out, err
 		}
-		return respond(plan, jobs), nil
+		return respond(view.NewInserts(plan, jobs).WithFindings(findings)), nil
 	}
 	if in.key == "" {
-		return write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.Insert(ctx, plan) })
+		return write(func(plan *tree.Plan) ([]store.Inserted, error) { return insert(ctx, c.db, plan) })
 	}
 	var content bytes.Buffer
 	if err := json.Compact(&content, in.body); err != nil {
@@ -215,7 +238,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 	}
 	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
 	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
-		out, err = write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.InsertTx(ctx, tx, plan) })
+		out, err = write(func(plan *tree.Plan) ([]store.Inserted, error) { return insertTx(ctx, c.db, tx, plan) })
 		if err != nil {
 			return nil, err
 		}

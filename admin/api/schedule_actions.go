@@ -70,6 +70,7 @@ type triggerRequest struct {
 	param.Action
 	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, wait, cancel or allow."`
 	Params  map[string]string `json:"params,omitempty" doc:"Values for declared params. The others get their defaults."`
+	Strict  bool              `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if the run is skipped."`
 }
 
 func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequest]) (out view.ScheduleTrigger, err error) {
@@ -90,15 +91,22 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if err := c.checkRuns(ctx, in.Name, cmp.Or(overlap, s.Overlap)); err != nil {
 		return out, err
 	}
-	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap); err != nil || in.Body.DryRun {
+	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap); err != nil {
 		return out, err
 	}
-	if len(in.Body.Params) > 0 {
+	if len(in.Body.Params) > 0 && !in.Body.DryRun {
 		c.warnOfPlaintext(ctx)
 	}
-	run, err := c.scheduler().TriggerWith(ctx, in.Name, schedule.TriggerOptions{Overlap: overlap, Params: in.Body.Params}, by)
-	out.DryRun, out.Run = false, new(view.NewScheduleRun(ops.AwaitWorker(ctx, c.scheduler(), s, overlap, run)))
-	return out, err
+	options := schedule.TriggerOptions{Overlap: overlap, Params: in.Body.Params, DryRun: in.Body.DryRun, Strict: in.Body.Strict}
+	run, err := c.scheduler().TriggerWith(ctx, in.Name, options, by)
+	out.Findings = run.Findings()
+	if err != nil || options.DryRun {
+		return out, err
+	}
+	run = ops.AwaitWorker(ctx, c.scheduler(), s, overlap, run)
+	out.DryRun = false
+	out.Run = new(view.NewScheduleRun(run))
+	return out, schedules.CheckNotSkipped(run, options.Strict)
 }
 
 type backfillRequest struct {

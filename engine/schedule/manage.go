@@ -79,13 +79,14 @@ func (s *Scheduler) Trigger(ctx context.Context, name string, overlap OverlapPol
 }
 
 // TriggerWith is [Scheduler.Trigger] with values for the schedule's params. Triggers with different values are different
-// runs, of which up to 100 can be [RunRequested]. Errors: also [ErrInvalid] for an unknown, invalid or missing param.
+// runs, of which up to 100 can be [RunRequested]. The method Findings of the run says what it does to earlier work, such as
+// repeating a step that an operator has dismissed. Errors: also [ErrInvalid] for an unknown, invalid or missing param, and tree.ErrStrict.
 func (s *Scheduler) TriggerWith(ctx context.Context, name string, options TriggerOptions, by By) (Run, error) {
 	home, err := s.home(ctx)
 	if err != nil {
 		return Run{}, err
 	}
-	run, err := home.runner.Trigger(ctx, name, options.Overlap, options.Params, by)
+	run, err := home.runner.Trigger(ctx, name, rows.TriggerOptions(options), by)
 	s.wake()
 	home.flush(ctx)
 	return run, err

@@ -63,6 +63,10 @@ type TriggerOptions struct {
 	// Params has values for declared params. The others get their defaults. A date is written as 2006-01-02.
 	// A time without an offset is in the schedule's zone.
 	Params map[string]string
+	// DryRun changes nothing. The run that it returns has only its findings.
+	DryRun bool
+	// Strict fails with tree.ErrStrict if there is a finding, and then changes nothing. It also fails if the run is skipped at once.
+	Strict bool
 }
 
 // MissedPolicy decides what happens to missed ticks. A tick is missed if no scheduler handles it within a minute, or
@@ -143,6 +147,8 @@ const (
 //	JobID       tree.ID    // the root that was inserted; if skipped, the job that was in the way; 0: none
 //	StartedAt   time.Time  // when the job was inserted; zero: it was not
 //	Waiting     bool       // its state is RunRunning, but it has nothing to do until a need is met
+//
+// The method Findings() []tree.Finding of the run that a trigger returns says what it does to earlier work.
 type Run = rows.Run
 
 // Cause is what made a run.

@@ -7,6 +7,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// StrictFailure is the output of a strict command that has findings and no plan to show.
+type StrictFailure struct {
+	Findings []tree.Finding `json:"findings"`
+}
+
 // DescribeFinding returns the text of a finding, followed by the command of its remedy.
 func DescribeFinding(f tree.Finding) string {
 	args := f.Remedy.Command()

@@ -22,6 +22,8 @@ type Insert struct {
 	IDs       []tree.ID `json:"ids"`       // in the order of the document; 0 for a job that was skipped
 
 	Completed bool `json:"completed,omitempty"` // the holder has completed, and keeps the key for a period
+
+	Findings []tree.Finding `json:"findings,omitempty"` // what the run of a pipeline file does to earlier work
 }
 
 // NewInsert returns the result of inserting a plan with one root.
@@ -67,6 +69,14 @@ func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
 		}
 	}
 	return out
+}
+
+// WithFindings adds the findings of the first roots.
+func (v Inserts) WithFindings(byRoot [][]tree.Finding) Inserts {
+	for i, findings := range byRoot {
+		v.Jobs[i].Findings = findings
+	}
+	return v
 }
 
 // WriteVerbatim writes what encoding/json would, but in parts, because a million results take 100 MB.

@@ -124,6 +124,8 @@ type ScheduleTrigger struct {
 
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those of the runs that it cancels
 	Undoing     int                  `json:"undoing,omitempty"`      // runs that it does not cancel, because only their undo jobs are left
+
+	Findings []tree.Finding `json:"findings,omitempty"` // what the run does to earlier work
 }
 
 // SchedulePass is the result of handling the ticks that are due.

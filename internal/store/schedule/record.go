@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 )
@@ -143,7 +144,8 @@ func (s *locked) recordStart(ctx context.Context, r *run) error {
 	if r.Cause == CauseTick && p.Kind != period.ByTick {
 		s.added.ticked = append(s.added.ticked, p.Key)
 	}
-	return period.Start(ctx, s.db, s.tx, p)
+	// A trigger or a backfill was assessed when it was asked for, perhaps by another process.
+	return gate.Accepted(gate.IntentOf(p)).Start(ctx, s.db, s.tx, p)
 }
 
 // matchEncryptedRuns records the periods of runs whose params only a program with the keys can compare.

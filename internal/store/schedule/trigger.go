@@ -8,34 +8,51 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // maxRequested is how many triggers can wait for the program that declares a schedule.
 const maxRequested = 100
 
-// Trigger runs a schedule now, or requests that if another program declares it. given has values for its params.
-func (r *Runner) Trigger(ctx context.Context, name string, overlap OverlapPolicy, given map[string]string, by jobsql.By) (Run, error) {
-	if err := cmp.Or(by.Check(), checkOverlap(cmp.Or(overlap, OverlapSkip))); err != nil {
+// TriggerOptions has the fields of the public type with that name.
+type TriggerOptions struct {
+	Overlap OverlapPolicy
+	Params  map[string]string
+	DryRun  bool
+	Strict  bool
+}
+
+// Trigger runs a schedule now, or requests that if another program declares it.
+func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by jobsql.By) (Run, error) {
+	if err := cmp.Or(by.Check(), checkOverlap(cmp.Or(o.Overlap, OverlapSkip))); err != nil {
 		return Run{}, err
 	}
 	var s *step
 	var triggered *run
+	var findings []tree.Finding
 	err := modify(ctx, r.DB, "trigger", name, func(l *locked) (err error) {
 		if s = r.newStep(l); s.removed() {
 			return s.errRemoved()
 		}
-		if triggered, err = s.request(given); err != nil {
+		if triggered, err = s.request(o.Params); err != nil {
 			return err
 		}
-		triggered.overlap, triggered.changed = cmp.Or(overlap, s.Overlap), true
+		triggered.overlap, triggered.changed = cmp.Or(o.Overlap, s.Overlap), true
+		if findings, err = s.assessTrigger(ctx, triggered, o.Params); err != nil {
+			return err
+		}
+		if err := gate.Strict(o.Strict, findings, ""); err != nil || o.DryRun {
+			return cmp.Or(err, pgdb.ErrRollback)
+		}
 		if err := s.noteRequestedPeriod(ctx, triggered); err != nil {
 			return err
 		}
 		detail := []any{"overlap", triggered.overlap}
-		if len(given) > 0 {
-			detail = append(detail, "params", slices.Sorted(maps.Keys(given)))
+		if len(o.Params) > 0 {
+			detail = append(detail, "params", slices.Sorted(maps.Keys(o.Params)))
 		}
 		if err := s.audit(ctx, by, "schedule_trigger", detail...); err != nil || !r.mayRun(s.row) {
 			return err
@@ -45,11 +62,34 @@ func (r *Runner) Trigger(ctx context.Context, name string, overlap OverlapPolicy
 		}
 		return s.startWaiting(ctx)
 	})
-	if err != nil {
-		return Run{}, err
+	if err != nil || o.DryRun {
+		return Run{findings: gate.ListOf(findings)}, err
 	}
-	return triggered.public(), wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx))
+	out := triggered.public()
+	out.findings = gate.ListOf(findings)
+	return out, cmp.Or(wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx)), CheckNotSkipped(out, o.Strict))
 }
+
+// assessTrigger returns the findings of a trigger that is not yet saved. The schedule is locked, so the later of two finds the other.
+func (s *locked) assessTrigger(ctx context.Context, r *run, given map[string]string) ([]tree.Finding, error) {
+	record, err := s.recordOf(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	intent := gate.IntentOf(record)
+	intent.Params = given
+	intent.Replaces = r.overlap == OverlapCancel
+	assessed, err := gate.Assess(ctx, s.db, s.tx, intent)
+	return assessed.Findings(), err
+}
+
+// CheckNotSkipped fails a strict trigger whose run was skipped.
+func CheckNotSkipped(r Run, strict bool) error {
+	return gate.Strict(strict && r.State == RunSkipped, nil, "the run was skipped ("+string(r.Reason)+")")
+}
+
+// Findings says what a trigger does to earlier work. Only the run that the trigger returns has them.
+func (r Run) Findings() []tree.Finding { return r.findings.Findings() }
 
 // request records a requested run, or returns the one that is already requested with the same values.
 func (s *locked) request(given map[string]string) (*run, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -110,6 +111,8 @@ type Run struct {
 	StartedAt   time.Time
 
 	Waiting bool
+
+	findings gate.List
 }
 
 // Cause is what made a run.

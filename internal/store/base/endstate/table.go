@@ -2,9 +2,10 @@
 // state here, and looks up the answer in one table. docs/reference/end-states.md presents that table to users.
 //
 //   - table.go: the states, the operations and the table
+//   - hazards.go: its rows for the steps of periods
 //   - job.go: the state of a job
-//   - decisions.go: what operators have decided in a tree
-//   - stopped.go: the jobs that they have cancelled or rejected
+//   - decisions.go: whether a repeat needs a decision; package standing reads those that were made
+//   - interrupted.go: the jobs that may have half happened
 //   - tree.go: the states of a tree, which follow from its reruns and failure jobs
 //   - records.go: the queries for those reruns and failure jobs
 //   - periods.go: the states that follow from the record of a period
@@ -115,7 +116,9 @@ type grid struct {
 	cells      map[State]map[Operation]Verdict
 }
 
-var parsed = sync.OnceValue(func() grid { //nolint:gochecknoglobals // it is derived from a constant, and never modified
+var parsed = sync.OnceValue(func() grid { return parse(table) }) //nolint:gochecknoglobals // it is derived from a constant, and never modified
+
+func parse(table string) grid {
 	g := grid{cells: map[State]map[Operation]Verdict{}}
 	header, body, _ := strings.Cut(strings.TrimSpace(table), "\n")
 	for name := range strings.FieldsSeq(header) {
@@ -129,7 +132,7 @@ var parsed = sync.OnceValue(func() grid { //nolint:gochecknoglobals // it is der
 		}
 	}
 	return g
-})
+}
 
 // States lists the rows of the table.
 func States() []State { return slices.Clone(parsed().states) }

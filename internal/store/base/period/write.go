@@ -19,7 +19,8 @@ const startSQL = `WITH run AS (
 			position = excluded.position, value = excluded.value, named_value = excluded.named_value, maybe_same = excluded.maybe_same
 	) INSERT INTO {s}.period_changes (root_id, job_id, event) VALUES ($1::bigint, $1::bigint, 'started') ON CONFLICT DO NOTHING`
 
-// Start records a tree that tx has inserted. At the commit, it becomes the current tree of its period.
+// Start records a tree that tx has inserted. At the commit, it becomes the current tree of its period. A new run must come through
+// the method Start of package gate.
 func Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
 	return db.ExecTx(ctx, tx, startSQL, int64(r.Root), r.Schedule, r.Tick, r.Cause, string(r.Kind), r.Start, int32(r.Position), r.Value,
 		r.MaybeSame, r.Uncompared)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -91,7 +92,7 @@ func (runs periodRuns) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *
 		run.Root = in.out[i].ID
 		var err error
 		if run.Schedule != "" {
-			err = period.Start(ctx, db, tx, run)
+			err = gate.Accepted(gate.IntentOf(run)).Start(ctx, db, tx, run) // a caller that can report findings has used Preview
 		} else { // a scheduler records its run itself; if the metadata was only copied from one, the steps must not wait forever
 			err = needs.Check(ctx, db, tx, int64(run.Root))
 		}

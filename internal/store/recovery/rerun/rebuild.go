@@ -118,7 +118,7 @@ func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Reb
 		}
 	}
 	started := period.Run{Root: out.Tree, Schedule: shape.Schedule, Period: shape.Period, Cause: string(schedule.CauseBackfill)}
-	if err := period.Start(ctx, db, tx, started); err != nil {
+	if err := assessed.Start(ctx, db, tx, started); err != nil {
 		return out, err
 	}
 	reused := pgdb.Column(r.reused(), func(s recordedStep) int64 { return int64(s.Job) })

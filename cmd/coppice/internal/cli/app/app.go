@@ -35,7 +35,8 @@ type App struct {
 
 	Archiver reaper.Archiver // see AddArchiveFlag; nil: none
 
-	warnedOf []string // the texts of the findings that were written
+	warnedOf  []string // the texts of the findings that were written
+	wroteJSON bool
 }
 
 // Execute runs the command that args name in the tree that newRoot builds, prints its error if it fails, and returns

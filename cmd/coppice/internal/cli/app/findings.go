@@ -38,5 +38,8 @@ func (a *App) explainStrict(err error) error {
 		return err
 	}
 	a.WarnOfFindings(strict.Findings)
+	if a.Flags.JSON && !a.wroteJSON {
+		_ = a.WriteJSON(view.StrictFailure{Findings: strict.Findings}) // the command fails in any case
+	}
 	return fmt.Errorf("no changes made, because of %s; to go ahead anyway, omit --strict", human.Plural(len(strict.Findings), "finding"))
 }

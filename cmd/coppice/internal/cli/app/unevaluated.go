@@ -22,5 +22,6 @@ func (a *App) WriteJSON(v any) error {
 	if a.spanning != nil {
 		v = view.WithFilterWarnings(v, a.spanning.Warnings())
 	}
+	a.wroteJSON = true
 	return a.Streams.WriteJSON(v)
 }

@@ -32,7 +32,8 @@ type Document struct {
 	IsList bool
 	plan   *tree.Plan
 
-	warnings []string // about a pipeline file
+	warnings    []string // about a pipeline file
+	namesPeriod bool     // that file has a date or time param
 }
 
 // readDocument reads and validates a file, or standard input if the name is "-". A pipeline file becomes one run, with the params.

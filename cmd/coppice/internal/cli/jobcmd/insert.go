@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -52,19 +53,30 @@ func insertFile(a *app.App, cmd *cobra.Command, name string, f *insertFlags) err
 
 func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlags) error {
 	ctx := cmd.Context()
-	if f.dryRun {
-		if a.Flags.JSON {
-			return a.WriteJSON(view.InsertDryRun{DryRun: true, Jobs: len(doc.plan.Specs), Document: doc.JSON, Warnings: doc.warnings})
+	if f.dryRun && !a.Flags.Strict {
+		if doc.namesPeriod && !a.Flags.JSON {
+			defer a.Hint("note: to also compare the run with the other runs of its period, add --strict")
 		}
-		defer fmt.Fprintf(a.Err, "dry run: %s would be inserted\n", human.Plural(len(doc.plan.Specs), "job"))
-		return a.WriteJSON(doc.JSON)
+		return writeDryRun(a, doc)
 	}
 	st, err := a.OpenTenant(ctx, &f.tenant, nil)
 	if err != nil {
 		return err
 	}
+	findings, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, a.Flags.Strict)
+	if err != nil {
+		return err
+	}
+	if f.dryRun {
+		return writeDryRun(a, doc)
+	}
+	a.WarnOfFindings(findings.All())
 	a.WarnOfPlaintext(ctx, st)
-	jobs, err := st.Insert(ctx, doc.plan)
+	insert := enqueue.Insert
+	if a.Flags.Strict {
+		insert = enqueue.InsertStrict
+	}
+	jobs, err := insert(ctx, pgdb.Of(st), doc.plan)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted")
 	} else if err != nil {
@@ -75,7 +87,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		return err
 	}
 	_ = st.Notify(ctx, doc.plan.Queues()) // workers also poll
-	inserts := view.NewInserts(doc.plan, jobs)
+	inserts := view.NewInserts(doc.plan, jobs).WithFindings(findings)
 	describeInserts(a, inserts)
 	if !f.wait.enabled {
 		err = writeInserts(a, inserts, doc.IsList)
@@ -94,6 +106,14 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		return waitForList(ctx, a, st, &f.wait, view.List(inserts.Jobs, func(in view.Insert) tree.ID { return in.ID }))
 	}
 	return waitForTree(ctx, a, st, &f.wait, inserts.Jobs[0].ID)
+}
+
+func writeDryRun(a *app.App, doc *Document) error {
+	if a.Flags.JSON {
+		return a.WriteJSON(view.InsertDryRun{DryRun: true, Jobs: len(doc.plan.Specs), Document: doc.JSON, Warnings: doc.warnings})
+	}
+	defer fmt.Fprintf(a.Err, "dry run: %s would be inserted\n", human.Plural(len(doc.plan.Specs), "job"))
+	return a.WriteJSON(doc.JSON)
 }
 
 // mayHaveCommitted reports whether a write that failed may have taken effect, because its answer was lost.

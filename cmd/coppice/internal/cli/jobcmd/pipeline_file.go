@@ -34,6 +34,7 @@ func readRun(path string, flags []string) (*Document, error) {
 		return nil, err
 	}
 	d := &Document{Source: path, warnings: file.WarningsWith(nil)}
+	_, d.namesPeriod = params.Period(file.Params)
 	if d.JSON, err = EncodeJob(file.Tree(values)); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ func treeInsert(a *app.App) *cobra.Command {
 
 FILE is "-" for standard input. All jobs are inserted in one transaction, or none. "coppice tree
 schema" prints the format. A pipeline file becomes one run, for the workers that serve the file.
+It warns if it repeats or overrules work of its period. --dry-run --strict connects to check that.
 
 --each FILE instead inserts a parent with a child for each row of a CSV, TSV, JSON or .xlsx file,
 which may be gzipped. A child's args are its row, keyed by the header, and cells stay text. For a
@@ -40,6 +41,9 @@ are in, it only prints that tree's ID or waits for it. To run the same rows agai
 			if len(args) == 0 && len(insert.params) > 0 {
 				return app.Usage(cmd, "%v", errParamWithoutPipeline)
 			}
+			if len(args) == 0 && a.Flags.Strict {
+				return app.Usage(cmd, "--strict does not apply to --each, which repeats no rows without --new")
+			}
 			if len(args) == 0 {
 				return insertEach(a, cmd, &each, &insert)
 			}
@@ -49,6 +53,7 @@ are in, it only prints that tree's ID or waits for it. To run the same rows agai
 	each.declare(cmd)
 	app.Repeatable(cmd, &insert.params, "param", "string", "NAME=VALUE for a param of a pipeline file (repeatable)")
 	addInsertFlags(a, cmd, &insert)
+	a.AddStrictFlag(cmd)
 	a.AddYesFlag(cmd)
 	cmd.Flags().Lookup("dry-run").Usage = "check the input and show how it is read, without connecting"
 	app.UsualFlags(cmd, "param", "wait", "dry-run", "each", "kind", "parent-kind")

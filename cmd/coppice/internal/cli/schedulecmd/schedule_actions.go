@@ -101,7 +101,11 @@ func scheduleTrigger(a *app.App) *cobra.Command {
 The schedule's overlap policy applies unless --overlap replaces it. If the run is skipped, the exit
 code is 1. A schedule that is declared in code is run by its program, usually within a second.
 
-Params that are not given get their defaults, with dates counted from today in the schedule's zone.`,
+Params that are not given get their defaults, with dates counted from today in the schedule's zone.
+A past period is better run by "coppice schedule backfill --period", which gives it its own dates.
+
+The command warns of findings, such as a step that has already completed for the period, or that an
+operator has dismissed. With --strict, it then starts nothing.`,
 		Example: `  coppice schedule trigger nightly
   coppice schedule trigger nightly --param day=2026-03-10 --param region=us
   coppice schedule trigger nightly --overlap allow --json | jq .run.job`,
@@ -119,13 +123,25 @@ Params that are not given get their defaults, with dates counted from today in t
 			if err := schedules.CheckGiven(target.Params, options.Params); err != nil {
 				return app.Usage(cmd, "--param: %v", err)
 			}
-			if len(values) > 0 {
+			if len(values) > 0 && !options.DryRun {
 				a.WarnOfPlaintext(cmd.Context(), target.store)
 			}
-			warnOfOtherDates(a, target.Definition, options.Params)
+			options.Strict = a.Flags.Strict
+			preview := options
+			preview.DryRun = true
+			run, err := target.scheduler.TriggerWith(cmd.Context(), target.Name, preview, a.Flags.By)
+			if err != nil {
+				return err
+			}
+			a.WarnOfFindings(run.Findings())
 			result, err := ops.PlanTrigger(cmd.Context(), target.store, target.Schedule, options.Overlap)
 			if err != nil {
 				return err
+			}
+			if options.DryRun {
+				result.Findings = run.Findings()
+				return a.WriteResult(result, "dry run: schedule %s would be triggered, with %s in progress and the overlap policy %s",
+					target.Name, human.Plural(result.InProgress, "run"), result.Overlap)
 			}
 			if cancelled := result.InProgress - result.Undoing; cancelled > 0 && result.Overlap == string(schedule.OverlapCancel) {
 				change := "This cancels " + human.Plural(cancelled, "run") + " in progress" + app.DescribeFailureJobs(result.FailureJobs)
@@ -133,10 +149,12 @@ Params that are not given get their defaults, with dates counted from today in t
 					return err
 				}
 			}
-			run, err := target.scheduler.TriggerWith(cmd.Context(), target.Name, options, a.Flags.By)
+			run, err = target.scheduler.TriggerWith(cmd.Context(), target.Name, options, a.Flags.By)
 			if err != nil {
 				return err
 			}
+			result.Findings = run.Findings()
+			a.WarnOfFindings(result.Findings)
 			run = ops.AwaitWorker(cmd.Context(), target.scheduler, target.Schedule, options.Overlap, run)
 			if run.State == schedule.RunRequested && target.Owner == schedules.PipelineOwner && result.Overlap == string(schedule.OverlapSkip) {
 				a.Hint("note: no worker has started the run yet; it will be skipped if another is in progress by then")
@@ -157,17 +175,8 @@ Params that are not given get their defaults, with dates counted from today in t
 	}
 	cmd.Flags().StringArrayVar(&values, "param", nil, "value of a declared param, as `NAME=VALUE`; repeatable")
 	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "show the findings, without changing anything")
+	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	return cmd
-}
-
-// warnOfOtherDates warns if a trigger names a period, but leaves another date or time to count from now.
-func warnOfOtherDates(a *app.App, def schedule.Definition, given map[string]string) {
-	first, _ := params.Period(def.Params)
-	for _, p := range def.Params {
-		if given[first.Name] != "" && given[p.Name] == "" && p.FromClock() {
-			a.Hint("warning: %s counts from now, not from the given %s; a backfill with --period gives a period all of its own dates",
-				p.Name, first.Name)
-		}
-	}
 }
