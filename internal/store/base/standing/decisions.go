@@ -123,9 +123,11 @@ var decisionsSQL = `SELECT d.kind, u.root, d.id, coalesce(d.name, (SELECT name F
 			UNION ALL SELECT 2, kind, id, name, queue, actor, NULL, finished_at, copied FROM ended WHERE kind IN ('dismissed', 'completed_by_operator')
 			UNION ALL (SELECT DISTINCT ON (actor, reason, finished_at, step) 2, kind, id, name, queue, actor, reason, finished_at, copied FROM ended
 				WHERE kind = 'cancelled' AND ` + period.CancelledByOperator + ` ORDER BY actor, reason, finished_at, step, id)
-			UNION ALL SELECT 3, CASE action WHEN 'complete' THEN 'completed_by_operator' ELSE 'cancelled' END, job_id, NULL, queue, actor, reason, at, false
-			FROM {s}.audit a WHERE root_id = u.root AND job_id IS NOT NULL AND CASE action WHEN 'complete' THEN true
-				WHEN 'cancel' THEN ` + period.CancelledByOperator + ` AND (SELECT true FROM {s}.history WHERE id = a.job_id LIMIT 1) IS NULL END
+			UNION ALL SELECT 3, 'completed_by_operator', job::bigint, NULL, queue, actor, reason, at, false
+			FROM {s}.audit, json_array_elements_text(CASE action WHEN 'complete' THEN detail -> 'jobs' END) AS job WHERE root_id = u.root
+			UNION ALL SELECT 3, 'cancelled', job_id, NULL, queue, actor, reason, at, false FROM {s}.audit a
+			WHERE root_id = u.root AND CASE WHEN action = 'cancel' AND job_id IS NOT NULL
+				THEN ` + period.CancelledByOperator + ` AND (SELECT true FROM {s}.history WHERE id = a.job_id LIMIT 1) IS NULL END
 			UNION ALL SELECT 4, CASE s.state WHEN 'dismissed' THEN 'dismissed' ELSE 'completed_by_operator' END, job_id, NULL, NULL, NULL, NULL,
 				s.ended_at, reused
 			FROM {s}.period_runs r, {s}.period_steps s WHERE r.root_id = u.root AND s.root_id = u.root
