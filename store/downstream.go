@@ -82,7 +82,7 @@ type DownstreamRun struct {
 type DownstreamStep struct {
 	Name string // its key, or else its kind; "": the run has no steps
 	// Why is selected; outdated; needs or after, if it follows a repeated step in that way; input, if a repeated step reads its result
-	// and that is not stored; or unfinished.
+	// and that is not stored or not the latest; or unfinished.
 	Why string
 }
 

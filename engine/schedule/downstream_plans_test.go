@@ -128,6 +128,18 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			rerunAll()
 			r.requireDone("pay1<mail1")
 		},
+		"an input runs too if the tree has an older result of it than the period": func(r *repairs) {
+			r.results = []string{"fetch"}
+			r.nights(1)
+			first := r.tree("s", 1)
+			for _, from := range []string{"fetch", "load"} {
+				r.succeeds(r.client.Store().RerunTree(r.t.Context(), first, store.RerunOptions{FromKey: from}, ann()))
+				r.work()
+			}
+			r.done = nil
+			require.Empty(r.t, r.repair(ofDays("s", 1, 1), "fetch1<load1").Findings())
+			r.plan(ofDays("s", 1, 1), "")
+		},
 		"after a rerun that was cancelled before it started": func(r *repairs) {
 			r.chain()
 			r.nights(1)

@@ -40,7 +40,7 @@ type DownstreamRun struct {
 // DownstreamStep is a step that runs.
 type DownstreamStep struct {
 	Name string `json:"name" doc:"Empty for a run without steps."`
-	Why  string `json:"why" doc:"selected, outdated, needs, after, unfinished, or input: a repeated step reads its result, which is not stored."`
+	Why  string `json:"why" doc:"selected, outdated, needs, after, unfinished, or input: a repeated step reads its result, which is lost or old."`
 }
 
 // DownstreamRefusal is a run that cannot be repeated.

@@ -103,6 +103,10 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	out.Backfill = selection.Plan(repeated)
 	if out.Backfill.Warning != "" {
 		p.Warnings = append(p.Warnings, out.Backfill.Warning)
+		out.Findings.Untold = pgdb.Without(out.Findings.Untold, func(f tree.Finding) bool {
+			isSame := func(other tree.Finding) bool { return other.Text == f.Text }
+			return slices.ContainsFunc(out.Backfill.Findings(), isSame) && !slices.ContainsFunc(schedule.FindingsBeyondWarning(out.Backfill), isSame)
+		})
 	}
 	out.Warnings = append(p.Warnings, out.Warnings...)
 	p.downstream = out.Plan

@@ -318,6 +318,8 @@ func (p *planner) warnOfRun(r *run) {
 			p.warn(r, "work stays undone, because the skipped step "+r.schedule+":"+s.Name+" has not completed")
 		case s.isSkipped():
 			p.warn(r, "the skipped step "+r.schedule+":"+s.Name+" is not brought up to date, nor is a step that only needs it")
+		case s.Why == rerun.WhyInput && s.Superseded:
+			p.warn(r, "further steps run because repeated steps read their results, and another tree of the period has run them since")
 		case s.Why == rerun.WhyInput:
 			p.warn(r, "further steps run because repeated steps read their results, which are not stored; skip one to go without its result")
 		case s.waived:

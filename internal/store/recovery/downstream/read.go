@@ -130,10 +130,11 @@ func (d *definition) parse(document []byte) (err error) {
 // period_runs_period.
 const runsSQL = `SELECT u.n, p.value, p.tick, coalesce(p.root_id, 0), p.state, p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick),
 		r.partial IS TRUE, r.undo_failed IS TRUE, (r.dismissed OR r.operator_completed) IS TRUE, d.dismissed IS TRUE, d.completed IS TRUE,
-		m.steps, coalesce(m.bulk, 0), r.undone IS TRUE
+		m.steps, coalesce(m.bulk, 0), r.undone IS TRUE, d.trees
 	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p
 	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true
-	CROSS JOIN LATERAL (SELECT bool_or(dismissed) AS dismissed, bool_or(operator_completed) AS completed FROM {s}.period_runs WHERE ` + isPeriod + `) d
+	CROSS JOIN LATERAL (SELECT bool_or(dismissed) AS dismissed, bool_or(operator_completed) AS completed, count(*) AS trees
+		FROM {s}.period_runs WHERE ` + isPeriod + `) d
 	CROSS JOIN LATERAL (SELECT array_agg(step) AS steps, max(bulk_id) AS bulk FROM {s}.need_repeats WHERE ` + isPeriod + `) m`
 
 // read reads those of the periods that are not known yet.
@@ -156,7 +157,7 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 		var n int
 		var c record
 		err := row.Scan(&n, &c.value, &c.tick, &c.root, &c.state, &c.givenUp, &c.startedAt, &c.partial, &c.undoFailed, &c.decided,
-			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy, &c.undone)
+			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy, &c.undone, &c.trees)
 		if err == nil {
 			runs[n-1].record = c
 		}
@@ -232,6 +233,9 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 	if err != nil {
 		return err
 	}
+	if err := r.markSuperseded(ctx, runs, byID); err != nil {
+		return err
+	}
 	return r.each(ctx, jobsSQL(), args, func(row pgdb.RowScanner) error {
 		var j step
 		var own rootJob
@@ -267,6 +271,23 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 		s.Conditions = j.Conditions
 		return nil
 	})
+}
+
+// markSuperseded finds the completed steps that are not the work that stands, as after the rerun of an older tree of the period.
+// Most periods have had only one tree, and need no look.
+func (r *reader) markSuperseded(ctx context.Context, runs []*run, byID map[tree.ID]*step) error {
+	repeated := pgdb.Without(runs, func(run *run) bool { return run.hasPeriod() && run.trees < 2 })
+	if len(repeated) == 0 {
+		return nil
+	}
+	found, err := standing.ReadSteps(ctx, r.db, r.tx, pgdb.Column(repeated, func(run *run) tree.ID { return run.root }))
+	for _, w := range found {
+		if s := byID[w.Job]; s != nil && w.Recorded == period.Completed {
+			isOlder := w.DoneJob != 0 && w.DoneJob != w.Job // which matters only if it passes on a result
+			s.Superseded = w.State == standing.Doubtful || (isOlder && s.Output != rerun.NoOutput)
+		}
+	}
+	return err
 }
 
 // user is a step of a current run that needs another step.

@@ -21,6 +21,7 @@ type record struct {
 	tick, startedAt time.Time
 	root            tree.ID
 	state           period.State
+	trees           int      // that the period has had
 	marked          []string // the steps that other operations have yet to repeat
 	markedBy        int64    // the latest of those
 

@@ -64,6 +64,7 @@ type Step struct {
 	Optional    bool
 	Essential   bool // it is a signal step or adds its siblings, so no parent can do without it
 	HasChildren bool
+	Superseded  bool // another tree has repeated it since, or begun to, so a step that read this result would be outdated at once
 	Unstarted   bool // it is still waiting, or was when it ended
 	Finalized   bool // the parent has finished the round that the step belongs to
 
@@ -119,6 +120,8 @@ const (
 
 // IsDone reports whether the step has an outcome to reuse.
 func (s *Step) IsDone() bool { return endstate.Decide(s.End, endstate.RerunFrom) == endstate.Reuse }
+
+func (s *Step) lacksResult() bool { return s.Output == OutputLost || s.Superseded }
 
 func (p *Parent) outcomeOf(s *Step) outcome {
 	died := s.End == endstate.Dead || s.End == endstate.Kept
@@ -239,7 +242,7 @@ func (p *planner) addRest() {
 		switch o := p.outcomeOf(s); {
 		case o == unfinished:
 			p.repeat(i, WhyUnfinished)
-		case o == done && s.Output == OutputLost && p.ReadsResults:
+		case o == done && s.lacksResult() && p.ReadsResults:
 			p.repeat(i, WhyInput)
 		}
 	}
@@ -271,7 +274,7 @@ func (p *planner) whyInputRuns(s, input *Step) Why {
 	case o == forgone && s.Unstarted:
 		return WhyUnfinished
 	case s.Skip:
-	case input.Output == OutputLost, input.Presence == Added:
+	case input.lacksResult(), input.Presence == Added:
 		return WhyInput
 	case o == abandoned && p.Rebuilt && slices.Contains(s.Conditions, input.Name):
 		return WhyInput

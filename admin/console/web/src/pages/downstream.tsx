@@ -22,7 +22,7 @@ export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_
 }
 
 /** The reasons for running a step that the reader may not expect. */
-const surprises: Record<string, string> = { input: " (its result has expired)", unfinished: " (unfinished)" };
+const surprises: Record<string, string> = { input: " (for its result)", unfinished: " (unfinished)" };
 
 function stepsOf({ steps }: Run): string {
   return steps.map(({ name, why }) => (name || "The whole run") + (surprises[why] ?? "")).join(", ");
