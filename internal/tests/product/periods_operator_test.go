@@ -95,6 +95,11 @@ func (l *scheduleLedger) changeTimetable() bool {
 	}
 	old := l.timetable
 	oneOf(l, l.timetable.chooseExpression, l.timetable.chooseZone)(l.trial)
+	for value, waiting := range l.triggers {
+		if waiting > 0 && l.sharesValue(value) { // see trigger
+			l.timetable = old
+		}
+	}
 	if old.expression() == l.timetable.expression() && old.zone.String() == l.timetable.zone.String() {
 		return false
 	}
@@ -162,6 +167,9 @@ func (l *scheduleLedger) trigger() bool {
 		value = l.timetable.valueAt(oneOf(l, ticks...))
 		options.Params = map[string]string{periodParam: value}
 	}
+	if l.sharesValue(value) { // the run would have no period, which the ledger cannot follow
+		return false
+	}
 	run, err := l.scheduler.TriggerWith(l.ctx(), l.def.Name, options, operator())
 	l.check(nil, err)
 	l.logf("trigger %s with %+v: %s", l.def.Name, options, run.State)
@@ -169,6 +177,11 @@ func (l *scheduleLedger) trigger() bool {
 		l.triggers[value]++
 	}
 	return true
+}
+
+// sharesValue reports whether several ticks have a value, or had it under an earlier timetable.
+func (l *scheduleLedger) sharesValue(value string) bool {
+	return len(l.timetable.hours) > 1 || slices.ContainsFunc(l.periodKeys(), func(k periodKey) bool { return k.value == value && k.position > 0 })
 }
 
 // maybeStep returns a step with the probability p, and otherwise "".
