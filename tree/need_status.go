@@ -27,7 +27,7 @@ func (r StepRef) String() string {
 type StepNeeds struct {
 	StepRef
 
-	Needs     []NeededStep `json:"needs,omitempty" doc:"Up to 20, in the order outdated, waiting, waived, met."`
+	Needs     []NeededStep `json:"needs,omitempty" doc:"Up to 20, in the order outdated, waiting, waived, met. Those that the step does without are all listed."`
 	MoreNeeds int          `json:"more_needs,omitempty" doc:"How many are not listed."`
 	Cause     *NeedCause   `json:"cause,omitempty" doc:"Set if it waits for a need, or for a sibling that does."`
 	Outdated  bool         `json:"outdated,omitempty" doc:"An input has changed since it began, or is outdated. That is the first of its needs."`

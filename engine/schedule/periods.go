@@ -39,6 +39,10 @@ type Period struct {
 	Waiting bool
 	// Outdated counts its steps whose needs have run again since. [Scheduler.StepNeeds] names them.
 	Outdated int
+	// PossiblyOutdated counts its steps whose needs may have run again since, as in a trigger with other params.
+	PossiblyOutdated int
+	// Waived counts its steps that do without a need. [Scheduler.StepNeeds] names the waived periods.
+	Waived int
 }
 
 // PeriodOptions selects periods.

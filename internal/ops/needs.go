@@ -50,8 +50,12 @@ func (s *Session) addGridNeeds(ctx context.Context, grid *view.RunGrid, queues [
 		return err
 	}
 	roots := view.List(grid.Runs, func(r view.GridRun) tree.ID { return r.Job })
+	notes, err := needs.ReadNotes(ctx, s.db(), roots)
+	if err != nil {
+		return err
+	}
 	steps, err := waits.Reader{DB: s.db(), Queues: queues}.Runs(ctx, roots, waits.Cells)
-	grid.AddNeeds(marks, steps)
+	grid.AddNeeds(marks, notes, steps)
 	return err
 }
 

@@ -24,7 +24,7 @@ func NewWaiver(r waits.WaiveResult, dryRun bool) Waiver {
 }
 
 // AddNeeds marks the runs and cells that wait for needs or are outdated.
-func (g *RunGrid) AddNeeds(marks map[tree.ID]needs.Marks, steps []tree.StepNeeds) {
+func (g *RunGrid) AddNeeds(marks map[tree.ID]needs.Marks, notes map[tree.ID]needs.Notes, steps []tree.StepNeeds) {
 	byJob := map[tree.ID]*tree.StepNeeds{}
 	for i, s := range steps {
 		byJob[s.Job] = &steps[i]
@@ -32,6 +32,8 @@ func (g *RunGrid) AddNeeds(marks map[tree.ID]needs.Marks, steps []tree.StepNeeds
 	for i, r := range g.Runs {
 		g.Runs[i].Waiting = r.State == string(schedule.RunRunning) && marks[r.Job].Waiting
 		g.Runs[i].Outdated = marks[r.Job].Outdated
+		g.Runs[i].PossiblyOutdated = notes[r.Job].PossiblyOutdated
+		g.Runs[i].Waived = notes[r.Job].Waived
 		for j, c := range r.Cells {
 			r.Cells[j].Needs = byJob[c.Job]
 		}

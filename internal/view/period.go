@@ -22,7 +22,9 @@ type SchedulePeriod struct {
 	GivenUp     *GivenUp  `json:"given_up,omitempty"`
 	Explanation string    `json:"explanation,omitempty"` // of the state, for people
 
-	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
+	Outdated         int `json:"outdated,omitempty"`          // steps whose needs have run again since
+	PossiblyOutdated int `json:"possibly_outdated,omitempty"` // steps whose needs may have run again, as in a trigger with other params
+	Waived           int `json:"waived,omitempty"`            // steps that do without a need
 }
 
 // GivenUp is an operator's decision that a period need not be made up.
@@ -59,6 +61,14 @@ func NewSchedulePeriod(p schedule.Period) SchedulePeriod {
 	}
 	if out.Outdated = p.Outdated; p.Outdated > 0 && out.Explanation == "" {
 		out.Explanation = human.Inflect(p.Outdated, "step is", "steps are") + " outdated"
+	}
+	out.PossiblyOutdated = p.PossiblyOutdated
+	if p.PossiblyOutdated > 0 && out.Explanation == "" {
+		out.Explanation = human.Inflect(p.PossiblyOutdated, "step is", "steps are") + " possibly outdated"
+	}
+	out.Waived = p.Waived
+	if p.Waived > 0 && out.Explanation == "" {
+		out.Explanation = human.Inflect(p.Waived, "step has", "steps have") + " a waived need"
 	}
 	if p.Waiting {
 		out.State = "waiting"

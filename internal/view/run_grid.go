@@ -43,6 +43,9 @@ type GridRun struct {
 	Partial bool     `json:"partial,omitempty"`  // it completed without some of its jobs
 
 	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
+
+	PossiblyOutdated int `json:"possibly_outdated,omitempty"` // steps whose needs may have run again, as in a trigger with other params
+	Waived           int `json:"waived,omitempty"`            // steps that do without a need
 }
 
 // StepStatus is how far a step has got.

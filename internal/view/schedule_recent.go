@@ -13,9 +13,14 @@ type RecentPeriod struct {
 	Missing bool    `json:"missing,omitempty"`
 	Partial bool    `json:"partial,omitempty"` // its run completed without some of its jobs
 
-	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
+	Outdated         int `json:"outdated,omitempty"`          // steps whose needs have run again since
+	PossiblyOutdated int `json:"possibly_outdated,omitempty"` // steps whose needs may have run again, as in a trigger with other params
+	Waived           int `json:"waived,omitempty"`            // steps that do without a need
 }
 
 func newRecentPeriod(p schedule.Period) RecentPeriod {
-	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Outdated: p.Outdated, Partial: p.Partial}
+	return RecentPeriod{
+		Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Outdated: p.Outdated, Partial: p.Partial,
+		PossiblyOutdated: p.PossiblyOutdated, Waived: p.Waived,
+	}
 }

@@ -120,8 +120,10 @@ type Period struct {
 	GivenUpBy string
 	Note      string
 
-	Waiting  bool
-	Outdated int
+	Waiting          bool
+	Outdated         int
+	PossiblyOutdated int
+	Waived           int
 }
 
 // PeriodOptions selects periods.

@@ -69,8 +69,10 @@ func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []Perio
 	}
 	page = pgdb.Column(records, func(r period.Record) Period { return newPeriod(r, t.cron.Location()) })
 	marks, err := needs.ReadMarks(ctx, s.db, s.Name)
-	markPeriods(page, marks)
-	return page, next, err
+	if err != nil {
+		return nil, "", err
+	}
+	return page, next, markPeriods(ctx, s.db, marks, page)
 }
 
 // ParsePeriods parses the items of a list of a schedule's periods, and returns a test for the start of a period.

@@ -11,3 +11,11 @@ const (
 		SELECT true FROM {s}.jobs WHERE id = r.root_id UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = r.root_id
 		UNION ALL SELECT true FROM {s}.history WHERE id = r.root_id LIMIT 1) END IS TRUE)`
 )
+
+// namedDay is the midnight in UTC of the date in the value that run m names. The server would reject the year 0.
+const namedDay = `(substring(m.named_value FROM '^[1-9][0-9]{3}-..-..') || 'Z')::timestamptz`
+
+// NeedsNamedPeriod is true for a row e of need_edges that needs the period which run m only names. The range allows for any zone, and
+// lets it use need_edges_upstream.
+const NeedsNamedPeriod = `e.upstream = m.schedule AND e.value = m.named_value
+	AND e.starts_at BETWEEN ` + namedDay + ` - interval '23 hours' AND ` + namedDay + ` + interval '47 hours'`

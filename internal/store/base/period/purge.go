@@ -65,6 +65,7 @@ const CancelledByOperator = `(actor <> 'coppice' AND (reason ~ '(replaced|supers
 // current one, or an operator has decided about one of its jobs (audit_tree). Any other stays while its tree is stored or its work stands.
 // A run with other params also stays while the period that it names is missing (periods_attention), so that a backfill can warn
 // of it. For the sake of a retry, it stays while another such run of that period has failed (period_runs_period).
+// It also stays while a step's record needs that period (need_edges_upstream), because the step may be possibly outdated.
 const purgeRunsSQL = `WITH due AS MATERIALIZED (
 		SELECT r.root_id, r.schedule, r.named_value, r.state, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
 				OR CASE WHEN r.state = 'cancelled' OR r.partial THEN (SELECT bool_or(action = 'cancel' AND ` + CancelledByOperator + `)
@@ -78,6 +79,7 @@ const purgeRunsSQL = `WITH due AS MATERIALIZED (
 	), checked AS MATERIALIZED (
 		SELECT p.*, p.stays OR ` + holdsStandingWork + ` OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id
 			UNION ALL SELECT true FROM {s}.periods WHERE p.named_value IS NOT NULL AND schedule = p.schedule AND missing AND value = p.named_value
+			UNION ALL SELECT true FROM (SELECT p.* WHERE p.named_value IS NOT NULL) m, {s}.need_edges e WHERE ` + NeedsNamedPeriod + `
 			UNION ALL SELECT true FROM failed WHERE p.state = 'completed' AND schedule = p.schedule AND named_value = p.named_value
 			UNION ALL SELECT true FROM {s}.failures WHERE root_id = p.root_id LIMIT 1) IS TRUE AS needed FROM due p
 	), postponed AS (

@@ -10,7 +10,8 @@
 //  4. An operator's decision belongs to it, and not to one of its jobs: decisions.go.
 //  5. Advice on it must change something: advice.go.
 //
-// same_work.go says which runs are a period's work at all.
+// same_work.go says which runs are a period's work at all. maybe_same.go lists those that only may be, and possibly_outdated.go
+// finds what was built on their periods.
 //
 // A need must stop being met in the very commit that starts a repeat, whichever release makes that commit. The parts of rules 1 to 3
 // that decide this are therefore SQL functions, in migrations/functions/standing.sql and pending.sql. This package calls them, and

@@ -40,7 +40,7 @@ WHERE action = ANY ($3::text[]) ORDER BY id DESC`
 // related returns the actions that can explain a problem, on its tree or on the limit, schedule or queue with the name.
 func (p *Problem) related() (name string, actions []string) {
 	switch {
-	case slices.Contains([]string{MissingPeriods, DroppedTicks, SlowStep, BlockedSteps, UnmetNeed, OutdatedSteps}, p.Type):
+	case slices.Contains([]string{MissingPeriods, DroppedTicks, SlowStep, BlockedSteps, UnmetNeed, OutdatedSteps, PossiblyOutdated}, p.Type):
 		// The last change is rarely their cause.
 	case slices.Contains([]string{FailedReload, DifferentFiles, LostPause, UndeclaredPipeline}, p.Type): // the cause is in a file
 	case p.Schedule != "":

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -34,6 +35,8 @@ const (
 	PurgedChildren  = "purged_children" // about the past, so it has no gauge
 	StalledKey      = "stalled_key"     // it has no gauge, because that of stalled trees covers it
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
+
+	PossiblyOutdated = "possibly_outdated" // only a note, so it has no gauge
 
 	FailedReload       = "failed_reload"
 	DifferentFiles     = "different_files"
@@ -128,7 +131,9 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	beyond := pgdb.Step{SQL: db.SQL(moreJobsSQL), Args: []any{int32(limit)}, Rows: pgdb.ScanRow(&unexamined)}
 	var purged []purgedTrees
 	var keys []stalledKeys
-	steps := append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged), readStalledKeys(db, queues, limit, &keys))
+	var possibly []standing.PossiblyOutdated
+	steps := append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged), readStalledKeys(db, queues, limit, &keys),
+		standing.ReadPossiblyOutdated(db, queues, &possibly))
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, steps...); err != nil {
 		return err
 	}
@@ -143,7 +148,8 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	for _, m := range f.missing {
 		s.MissingPeriods += m.Count
 	}
-	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(purged, purgedTrees.problem), pgdb.Column(keys, stalledKeys.problem)), unexamined)
+	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(purged, purgedTrees.problem), pgdb.Column(keys, stalledKeys.problem),
+		possiblyOutdatedProblems(possibly)), unexamined)
 	return addChanges(ctx, db, s.Problems, limit)
 }
 

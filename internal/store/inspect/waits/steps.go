@@ -43,19 +43,19 @@ const foreignUpstream = `((SELECT NOT queues <@ $1::text[] FROM {s}.schedules WH
 
 // needsSQL lists up to $4 edges for each step of the runs $2, or only for the step $3. $5 includes those that are met. $6 and $7 are
 // the outdated edges. The edges to other queues count as one, because their number tells of those schedules.
-// It uses the primary keys and need_steps_run.
+// The limit spares waived edges, so that a run shows all that it did without. It uses the primary keys and need_steps_run.
 const needsSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, ` + upstreamColumns + `,
 	(ARRAY['outdated', 'waiting', 'waived', 'met'])[e.rank], e.hidden, e.total, e.waived_at, coalesce(e.waived_by, ''), coalesce(e.waived_why, '')
 FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps s WHERE root_id = u.root AND $3::bigint IN (0, job_id + 0) AND coalesce(
 	nullif(released_at IS NOT NULL, false), (SELECT true FROM {s}.jobs WHERE id = s.job_id), (SELECT true FROM {s}.dead_jobs WHERE id = s.job_id)) OFFSET 0) s
-CROSS JOIN LATERAL (SELECT *, count(*) OVER () AS total FROM (
+CROSS JOIN LATERAL (SELECT * FROM (SELECT *, count(*) OVER () AS total, row_number() OVER (ORDER BY rank, number) AS nth FROM (
 	SELECT DISTINCT ON (CASE WHEN NOT hidden THEN number END) * FROM (
 		SELECT e.*, ` + foreignUpstream + ` AS hidden, CASE WHEN (e.job_id, e.number) IN (SELECT * FROM unnest($6::bigint[], $7::integer[])) THEN 1
 			WHEN e.waived_at IS NOT NULL THEN 3 WHEN s.released_at IS NOT NULL THEN 4 WHEN ` + needs.Met + ` THEN 4 ELSE 2 END AS rank
 		FROM {s}.need_edges e WHERE job_id = s.job_id OFFSET 0) e
-	WHERE rank < 4 OR $5::boolean ORDER BY CASE WHEN NOT hidden THEN number END, rank) e
-	ORDER BY rank, number LIMIT $4::integer) e` + joinUpstream + `ORDER BY s.job_id + 0, e.rank, e.number`
+	WHERE rank < 4 OR $5::boolean ORDER BY CASE WHEN NOT hidden THEN number END, rank) e) e
+	WHERE nth <= $4::integer OR (rank = 3 AND used_at IS NULL) OFFSET 0) e` + joinUpstream + `ORDER BY s.job_id + 0, e.rank, e.number`
 
 // needRow is a row of needsSQL.
 type needRow struct {

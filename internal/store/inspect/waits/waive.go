@@ -173,15 +173,35 @@ func (w *Waiver) read(ctx context.Context, r Reader) (rows []waivable, err error
 			inputs = slices.Concat(s.Changed, s.Inherited)
 		}
 		for _, in := range inputs {
-			if cmp.Or(o.Schedule, in.Schedule) == in.Schedule && cmp.Or(o.Step, in.Step) == in.Step {
-				rows = append(rows, waivable{
-					StepRef: s.StepRef, Upstream: in.Schedule, UpstreamStep: in.Step, UpstreamPeriod: in.Period, Start: in.Start,
-					Hidden: w.outdated.hides(in.Schedule), input: in,
-				})
+			if o.selects(in) {
+				rows = append(rows, acceptable(in, w.outdated.hides(in.Schedule)))
 			}
 		}
 	}
-	return rows, nil
+	return w.addPossiblyOutdated(ctx, r, rows)
+}
+
+// addPossiblyOutdated adds the selected needs that only may have run again, and keeps the rows in the order of their steps.
+func (w *Waiver) addPossiblyOutdated(ctx context.Context, r Reader, rows []waivable) ([]waivable, error) {
+	var found []standing.PossiblyOutdated
+	err := r.DB.Batch(ctx, pgdb.TxOptions{}, standing.ReadPossiblyOutdated(r.DB, r.Queues, &found))
+	for _, s := range found {
+		if in := s.Input(); cmp.Or(w.options.Job, s.Job) == s.Job && w.options.selects(in) {
+			rows = append(rows, acceptable(in, s.Hidden))
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b waivable) int { return cmp.Compare(a.Job, b.Job) })
+	return rows, err
+}
+
+func (o WaiveOptions) selects(in *standing.Input) bool {
+	return cmp.Or(o.Schedule, in.Schedule) == in.Schedule && cmp.Or(o.Step, in.Step) == in.Step
+}
+
+func acceptable(in *standing.Input, hidden bool) waivable {
+	return waivable{
+		StepRef: in.User.StepRef, Upstream: in.Schedule, UpstreamStep: in.Step, UpstreamPeriod: in.Period, Start: in.Start, Hidden: hidden, input: in,
+	}
 }
 
 func inputsOf(rows []waivable) []*standing.Input {

@@ -101,6 +101,10 @@ func runState(a *app.App, r view.GridRun) string {
 		return a.Paint(term.Yellow, r.State+" (outdated)")
 	case r.Partial:
 		return a.Paint(term.Yellow, r.State+" (in part)")
+	case r.PossiblyOutdated > 0:
+		return a.Paint(term.Yellow, r.State+" (possibly outdated)")
+	case r.Waived > 0:
+		return a.Paint(term.Yellow, r.State+" (waived)")
 	}
 	return a.PaintState(tree.State(r.State))
 }

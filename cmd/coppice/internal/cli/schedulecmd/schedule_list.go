@@ -19,7 +19,8 @@ import (
 )
 
 // stripLegend explains the marks of [periodMark].
-const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown  o outdated  ! completed in part"
+const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown  o outdated  ! completed in part\n" +
+	"w a need was waived  p possibly outdated"
 
 func scheduleList(a *app.App) *cobra.Command {
 	var options schedule.ListOptions
@@ -95,7 +96,10 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 		if s.OutdatedSteps > 0 {
 			t.AddLine(human.Plural(s.OutdatedSteps, "outdated step"))
 		}
-		explain = explain || s.OutdatedSteps > 0 || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" || p.Partial })
+		explain = explain || s.OutdatedSteps > 0 || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool {
+			_, mark := periodMark(p)
+			return mark != "+"
+		})
 	}
 	if explain {
 		defer a.Hint("recent periods, oldest first:\n%s", stripLegend)
@@ -121,6 +125,10 @@ func periodMark(p view.RecentPeriod) (term.Color, string) {
 		return term.Yellow, "o"
 	case p.Partial:
 		return term.Yellow, "!"
+	case p.State == "completed" && p.PossiblyOutdated > 0:
+		return term.Yellow, "p"
+	case p.State == "completed" && p.Waived > 0:
+		return term.Yellow, "w"
 	case p.State == "completed":
 		return term.Green, "+"
 	case p.State == "running":

@@ -30,10 +30,14 @@ func needFields(a *app.App, d view.ScheduleDetail) []term.Field {
 	}
 }
 
-// needNotes returns a run's first few causes, outdated steps and waivers.
+// needNotes returns a run's first few causes and outdated steps, and then its waivers.
 func needNotes(a *app.App, r view.GridRun) (notes []string) {
 	const shown = 3
+	var needs []tree.NeededStep
 	for _, c := range r.Cells {
+		if c.Needs != nil {
+			needs = append(needs, c.Needs.Needs...)
+		}
 		var note string
 		var command []string
 		switch s := c.Needs; {
@@ -46,8 +50,6 @@ func needNotes(a *app.App, r view.GridRun) (notes []string) {
 		case s.Outdated:
 			note = "outdated by " + s.Needs[0].String()
 			command = s.Repair
-		case s.Needs[0].Waived != nil:
-			note = app.DescribeNeed(s.Needs[0])
 		}
 		note = human.OneLine(note, 400)
 		if command != nil {
@@ -56,6 +58,33 @@ func needNotes(a *app.App, r view.GridRun) (notes []string) {
 		if note != "" && len(notes) < shown && !slices.Contains(notes, note) {
 			notes = append(notes, note)
 		}
+	}
+	return append(notes, waiverNotes(needs)...)
+}
+
+// waiverNotes returns a line for each step that was waived for one reason, with all its periods.
+func waiverNotes(needs []tree.NeededStep) (notes []string) {
+	keyOf := func(n tree.NeededStep) [4]string { return [4]string{n.Schedule, n.Step, n.Waived.By, n.Waived.Reason} }
+	var waivers []tree.NeededStep
+	periods := map[[4]string][]string{}
+	for _, n := range needs {
+		if n.State != "waived" {
+			continue
+		}
+		if periods[keyOf(n)] == nil {
+			waivers = append(waivers, n)
+		}
+		periods[keyOf(n)] = append(periods[keyOf(n)], n.Period)
+	}
+	for _, n := range waivers {
+		all := slices.Compact(slices.Sorted(slices.Values(periods[keyOf(n)])))
+		if len(all) > 1 {
+			n.StepRef = tree.StepRef{Schedule: n.Schedule, Step: n.Step, Period: strings.Join(all, ", ")}
+		}
+		if len(all) > 7 {
+			n.Period = human.Plural(len(all), "period") + " from " + all[0] + " to " + all[len(all)-1]
+		}
+		notes = append(notes, human.OneLine(app.DescribeNeed(n), 600))
 	}
 	return notes
 }

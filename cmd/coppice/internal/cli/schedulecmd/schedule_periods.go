@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -60,7 +61,10 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 			if next != "" {
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --cursor "+next)
 			}
-			return app.WriteList(a, page, app.TextIf(options.Missing, "missing ")+"periods", view.NewSchedulePeriod, writePeriods)
+			write := func(a *app.App, page []schedules.Period) error {
+				return writePeriods(cmd.Context(), a, pgdb.Of(target.store), page)
+			}
+			return app.WriteList(a, page, app.TextIf(options.Missing, "missing ")+"periods", view.NewSchedulePeriod, write)
 		}),
 	}
 	cmd.Flags().BoolVar(&options.Missing, "missing", false, "only the missing periods")
@@ -86,7 +90,22 @@ func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules
 	a.Hint("for the origins of the outdated steps, run coppice status")
 }
 
-func writePeriods(a *app.App, page []schedules.Period) error {
+// readWaivedNeeds returns the needs of a page's runs that have waivers.
+func readWaivedNeeds(ctx context.Context, db *pgdb.DB, page []schedules.Period) (map[tree.ID][]tree.NeededStep, error) {
+	page = pgdb.Without(page, func(p schedules.Period) bool { return p.Waived == 0 })
+	steps, err := waits.Reader{DB: db}.Runs(ctx, view.List(page, func(p schedules.Period) tree.ID { return p.JobID }), waits.Cells)
+	needs := map[tree.ID][]tree.NeededStep{}
+	for _, s := range steps {
+		needs[s.Tree] = append(needs[s.Tree], s.Needs...)
+	}
+	return needs, err
+}
+
+func writePeriods(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules.Period) error {
+	needs, err := readWaivedNeeds(ctx, db, page)
+	if err != nil {
+		return err
+	}
 	t := term.NewTable("period", "tick", "state", "tree", "note~")
 	for _, p := range view.List(page, view.NewSchedulePeriod) {
 		state := strings.ReplaceAll(p.State, "_", " ")
@@ -96,11 +115,16 @@ func writePeriods(a *app.App, page []schedules.Period) error {
 			state = a.Paint(term.Yellow, state+" (in part)")
 		}
 		state += app.TextIf(p.Outdated > 0, a.Paint(term.Yellow, " (outdated)"))
+		state += app.TextIf(p.PossiblyOutdated > 0 && p.Outdated == 0, a.Paint(term.Yellow, " (possibly outdated)"))
+		state += app.TextIf(p.Waived > 0, a.Paint(term.Yellow, " (waived)"))
 		root := "-"
 		if p.Job != 0 {
 			root = p.Job.String()
 		}
 		t.AddRow(p.Period, formatTick(p.Tick), state, root, human.OneLine(p.Explanation, 200))
+		for _, note := range waiverNotes(needs[p.Job]) {
+			t.AddLine(note)
+		}
 	}
 	return a.WriteTable(t)
 }
