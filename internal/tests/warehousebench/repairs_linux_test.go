@@ -45,12 +45,17 @@ func TestSevenNightsWithFaultsAndAWrongOne(t *testing.T) {
 	s.repairDownstream(s.source()[2])
 }
 
+// rerunOf returns the command that repeats a task.
+func (s *site) rerunOf(wrong *task) []string {
+	root := s.number(`SELECT root_id FROM coppice.periods WHERE schedule = $1 AND tick = $2`, wrong.pipeline.Name, wrong.tick)
+	return []string{"tree", "rerun", strconv.Itoa(root), "--from", wrong.step}
+}
+
 // repairDownstream repeats a task with one command, and checks what has run again.
 func (s *site) repairDownstream(wrong *task) {
 	s.t.Helper()
 	written := len(s.ledger())
-	root := s.number(`SELECT root_id FROM coppice.periods WHERE schedule = $1 AND tick = $2`, wrong.pipeline.Name, wrong.tick)
-	command := []string{"tree", "rerun", strconv.Itoa(root), "--from", wrong.step, "--downstream"}
+	command := append(s.rerunOf(wrong), "--downstream")
 	_, planned := s.run(append(command, "--dry-run")...)
 	began := time.Now()
 	s.run(append(command, "--yes")...)

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // slots is how many programs both workers together, or make, run at once.
@@ -63,6 +65,31 @@ func TestNightBesideMake(t *testing.T) {
 	}
 }
 
+func TestNightBesideARelease(t *testing.T) {
+	testspeed.Long(t)
+	release := os.Getenv("COPPICE_WAREHOUSE_RELEASE")
+	if release == "" {
+		t.Skip("set COPPICE_WAREHOUSE_RELEASE to the path of a released command")
+	}
+	current := buildCommand(t)
+	g := newGraph(t, 1, 1)
+	order := []string{release, current}
+	for pair := range sized(4, 1) {
+		took := map[string]float64{}
+		for _, binary := range order {
+			t.Run(fmt.Sprint("pair ", pair+1), func(t *testing.T) {
+				s := newSite(t, binary, g, noOp)
+				s.startWorkers(slotFlags()...)
+				took[binary] = s.timeNight().Seconds()
+				s.binary = current
+				s.run("migrate", "up") // for the check of the invariants
+			})
+		}
+		slices.Reverse(order)
+		t.Logf("%.2f s, the release %.2f s, rate ÷ the release's %.3f", took[current], took[release], took[release]/took[current])
+	}
+}
+
 func TestCopiesOfTheWarehouse(t *testing.T) {
 	testspeed.Long(t)
 	binary := buildCommand(t)
@@ -75,6 +102,16 @@ func TestCopiesOfTheWarehouse(t *testing.T) {
 			took := s.timeNight()
 			t.Logf("%d pipelines, %d steps: start-up %.1f s, night %.1f s, %d MB for each worker, %d connections for both",
 				len(s.pipelines), len(s.tasks), startup.Seconds(), took.Seconds(), s.peakMemory()/1e6, s.connections)
+			wrong := s.source()[0]
+			t.Logf("the plan for a wrong night of one copy: %.2f s", s.medianSeconds(append(s.rerunOf(wrong), "--downstream", "--dry-run")...))
+			var kinds []string
+			for n := range copies {
+				kinds = append(kinds, strings.Repeat("c", n)+strings.TrimLeft(wrong.pipeline.Name, "c")+":"+wrong.step)
+			}
+			all := []string{"tree", "rerun", "--where", `kind=["` + strings.Join(kinds, `","`) + `"]`, "--from", wrong.step, "--downstream", "--dry-run"}
+			plan, _ := s.run(all...)
+			require.Contains(t, plan, human.Plural(copies*len(downstream(wrong)), "step"))
+			t.Logf("the plan for all copies: %.2f s", s.medianSeconds(all...))
 		})
 	}
 }
