@@ -4,11 +4,13 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestStatusReportsEachOriginOnce(t *testing.T) {
@@ -84,4 +86,35 @@ func TestAWaiverPassesTheGate(t *testing.T) {
 	waived := f.schedule("waive rates --why closed --yes")
 	require.Contains(t, waived.ok(), "waived 1 need")
 	require.Contains(t, waived.err, "would run on outdated work")
+}
+
+func TestStatusSuggestsOnlyARepairThatWorks(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load", "draw total")
+	rerun := fmt.Sprint("tree rerun --yes ", f.start("orders", 1))
+	f.start("report", 1)
+	f.drain("orders", "report")
+	outdate := func() {
+		f.runWords(rerun).ok()
+		f.drain("orders")
+	}
+
+	outdate()
+	f.schedule("backfill report --period 2025-03-01 --rerun --yes").ok()
+	require.Empty(t, f.problems("outdated_steps"), "the repeat has been asked for")
+	f.drain("report", "report")
+
+	for _, c := range []struct{ removed, advice string }{{"draw", "--skip"}, {"total", "waive"}} {
+		f.exec(`UPDATE {s}.schedules SET job = replace(job::text, '` + c.removed + `', 'new_` + c.removed + `')::json WHERE name = 'report'`)
+		outdate()
+		problems := slices.DeleteFunc(f.problems("outdated_steps"), func(p view.StatusProblem) bool { return !p.NeedsAttention })
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[0].Command, c.advice)
+		f.follow(problems[0].Command)
+		f.drain("report")
+		f.run("status", "--strict").ok()
+	}
 }

@@ -13,7 +13,7 @@ import (
 //
 // If export:copy is outdated because report:sum is, then repeating the copy would only use the old sum again. So the advice on any
 // outdated step starts at its source. If a repair would leave the source as it is, the advice is to accept it. Package waits groups
-// the steps into problems, and adds the options that their runs need.
+// the steps into problems, and has the planner check each repair before it suggests it (outdated_advice.go).
 
 // Repair returns the action that brings the step up to date, together with all that was built on its source.
 func (s *OutdatedStep) Repair() tree.Remedy {

@@ -50,6 +50,7 @@ type cause struct {
 	fact        string   // follows the node's name in a sentence
 	command     []string // resolves it, or says more
 	wholePeriod bool     // it concerns every step of the period
+	canRun      bool     // the command does the work without repeating any, and nobody has given it up
 	cycle       link     // closes the cycle
 }
 
@@ -73,6 +74,11 @@ func ofStep(because, fact string, command ...string) cause {
 
 func ofPeriod(because, fact string, command ...string) cause {
 	return cause{because: because, fact: fact, command: command, wholePeriod: true}
+}
+
+// runnable returns the cause of a period that a plain backfill or trigger would run.
+func (u *unmetRow) runnable(because, fact string) cause {
+	return cause{because: because, fact: fact, command: u.start(false), wholePeriod: true, canRun: true}
 }
 
 // describe explains a job that waits for no other node.
@@ -169,9 +175,9 @@ func (u *unmetRow) describeEnded() cause {
 	case u.run.UndoFailed, u.run.DeadUndo != 0:
 		return ofPeriod(becauseCancelled, "was to be undone, but "+remedy.reason, remedy.instead...)
 	case u.run.RunUndone:
-		return ofPeriod(becauseCancelled, "was undone", u.start(false)...)
+		return u.runnable(becauseCancelled, "was undone")
 	case u.state == "cancelled":
-		return ofPeriod(becauseCancelled, "was cancelled", u.start(false)...)
+		return u.runnable(becauseCancelled, "was cancelled")
 	}
 	return ofStep(becauseCancelled, "was cancelled or deleted", u.start(true)...)
 }
@@ -185,7 +191,7 @@ func (u *unmetRow) describeUnstarted() cause {
 	case u.backfilling:
 		return ofPeriod(becauseQueued, "has not run, and a backfill is in progress", show...)
 	case u.reason == "paused" || (u.state == "" && !u.handled && u.paused && u.due):
-		return ofPeriod(becausePausedTick, "was skipped during a pause", u.start(false)...)
+		return u.runnable(becausePausedTick, "was skipped during a pause")
 	case u.state != "":
 		return ofPeriod(becauseMissing, "is missing", u.start(false)...)
 	case u.handled:

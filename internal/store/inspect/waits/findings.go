@@ -96,7 +96,7 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 	}
 	if f.Because == becauseOutdated { // a waiver would spread the old data, so the repair comes first
 		f.Text += "; repeat it, or go on with the old data: " + quote(n.waiveCommand(named...)...)
-	} else if f.Because == becausePausedTick { // nobody has decided against the work, and it can still run
+	} else if n.cause.canRun {
 		f.Text += "; run it, or go on without it: " + quote(n.waiveCommand(named...)...)
 	} else if f.Never {
 		if slices.Contains([]string{"backfill", "retry", "rerun", "trigger"}, verb) {

@@ -18,7 +18,7 @@ type outdatedRun struct {
 	obstacles
 
 	queues  []string // of its schedule; nil: that was removed
-	planned []string // the steps that a bulk operation is going to repeat
+	planned []string // the steps that a backfill, a trigger or a bulk operation is going to repeat
 	paused  int64    // that operation, if it is paused
 }
 
@@ -123,8 +123,11 @@ func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.readRequests(ctx); err != nil {
+		return nil, err
+	}
 	for _, g := range o.groups() {
-		found = append(found, o.finding(g))
+		found = append(found, o.checked(ctx, g, o.finding(g)))
 	}
 	return found, nil
 }

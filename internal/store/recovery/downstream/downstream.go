@@ -8,6 +8,7 @@
 //   - plan.go: the search through needs
 //   - new_needs.go: the steps that ran before they had their needs
 //   - other_params.go: the runs that have no period
+//   - advice.go: the check of a repair that the status suggests
 //   - skips.go: the option of that name
 //   - repeat.go: the new tree of one run
 package downstream

@@ -237,10 +237,8 @@ func (p *planner) checkRuns(ctx context.Context) (map[*run]rerun.Result, error) 
 		if !r.repeats {
 			continue
 		}
-		err := cmp.Or(r.check(p.Options), r.checkFailedSkips())
-		if err == nil && r.needsDryRun() {
-			results[r], err = p.insert(ctx, r, 0, jobsql.By{})
-		}
+		var err error
+		results[r], err = p.checkRun(ctx, r)
 		if p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, err) {
 			p.refused[r] = true
 		} else if err != nil {
@@ -248,6 +246,14 @@ func (p *planner) checkRuns(ctx context.Context) (map[*run]rerun.Result, error) 
 		}
 	}
 	return results, nil
+}
+
+// checkRun returns the refusal of a run whose steps are decided, or its dry run if it needs one.
+func (r *reader) checkRun(ctx context.Context, run *run) (rerun.Result, error) {
+	if err := cmp.Or(run.check(r.Options), run.checkFailedSkips()); err != nil || !run.needsDryRun() {
+		return rerun.Result{}, err
+	}
+	return r.insert(ctx, run, 0, jobsql.By{})
 }
 
 // leaveOut reports whether err is a refusal, and if so lists the run.
