@@ -37,7 +37,9 @@ func HasStates(root string) string {
 // The statement therefore looks up no tree unless one of the tables has a row between the lowest id, $2, and the highest, $3.
 var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_id, u.root),
 		coalesce(j.root_id, 0), coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = j.root_id), j.root_id, 0), j.undoes IS TRUE,
-		p.others, coalesce(p.superseded_by, 0), coalesce(p.given_up, '')
+		p.others, coalesce(p.superseded_by, 0), coalesce(p.given_up, ''),
+		(SELECT true FROM {s}.period_runs WHERE root_id = u.root) IS TRUE,
+		(num_nonnulls(r.root_id, j.job_id, p.others, p.given_up) > 0 OR (SELECT true FROM {s}.failures WHERE root_id = u.root)) IS TRUE
 	FROM (SELECT root FROM unnest($1::bigint[]) AS u(root) WHERE ` + HasStates("u.root") + ` AND $3::bigint >= least(
 		(SELECT root_id FROM {s}.failures WHERE root_id >= $2::bigint ORDER BY 1 LIMIT 1),
 		(SELECT job_id FROM {s}.failure_jobs WHERE job_id >= $2::bigint ORDER BY 1 LIMIT 1),
@@ -45,19 +47,28 @@ var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_
 		(SELECT root_id FROM {s}.reruns WHERE root_id >= $2::bigint ORDER BY 1 LIMIT 1)) OFFSET 0) u
 	LEFT JOIN LATERAL (SELECT * FROM {s}.reruns WHERE root_id = u.root OFFSET 0) r ON true
 	LEFT JOIN LATERAL (SELECT * FROM {s}.failure_jobs WHERE job_id = u.root OFFSET 0) j ON true
-	LEFT JOIN LATERAL ` + PeriodOf("u.root") + ` p ON true
-	WHERE num_nonnulls(r.root_id, j.job_id, p.others, p.given_up) > 0 OR (SELECT true FROM {s}.failures WHERE root_id = u.root)`
+	LEFT JOIN LATERAL ` + PeriodOf("u.root") + ` p ON true`
 
-func readLinks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (links []link, err error) {
+// readLinks also returns the trees that are runs of schedules.
+func readLinks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (links []link, scheduled []int64, err error) {
 	if len(roots) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var l link
+	var isScheduled, isLinked bool
 	targets := []any{
 		&l.root, &l.original, &l.work, &l.failedTree, &l.failedOriginal, &l.undoes, &l.period.others, &l.period.supersededBy, &l.period.givenUp,
+		&isScheduled, &isLinked,
 	}
-	err = pgdb.QueryTx(ctx, tx, db.SQL(linksSQL), []any{roots, slices.Min(roots), slices.Max(roots)}, pgdb.ScanEach(targets, func() { links = append(links, l) }))
-	return links, err
+	err = pgdb.QueryTx(ctx, tx, db.SQL(linksSQL), []any{roots, slices.Min(roots), slices.Max(roots)}, pgdb.ScanEach(targets, func() {
+		if isLinked {
+			links = append(links, l)
+		}
+		if isScheduled {
+			scheduled = append(scheduled, int64(l.root))
+		}
+	}))
+	return links, scheduled, err
 }
 
 // run is an original tree or one of its reruns.

@@ -106,6 +106,12 @@ func OfTree(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (Tree, e
 
 // OfTrees reads the states of trees, without locks. It omits those for which the zero value is right.
 func OfTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]Tree, error) {
+	trees, _, err := read(ctx, db, tx, roots, false)
+	return trees, err
+}
+
+// OfTreesAndRuns is [OfTrees], and also returns those of the trees that are runs of schedules, without a further statement.
+func OfTreesAndRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]Tree, []int64, error) {
 	return read(ctx, db, tx, roots, false)
 }
 
@@ -113,13 +119,14 @@ func OfTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[i
 // related trees, so of two operations that exclude each other, at least one sees the other and rolls back. Locks: rows of reruns,
 // then of failure_jobs, after all jobs.
 func Recheck(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]Tree, error) {
-	return read(ctx, db, tx, roots, true)
+	trees, _, err := read(ctx, db, tx, roots, true)
+	return trees, err
 }
 
-func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool) (map[int64]Tree, error) {
-	links, err := readLinks(ctx, db, tx, roots)
+func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool) (map[int64]Tree, []int64, error) {
+	links, scheduled, err := readLinks(ctx, db, tx, roots)
 	if err != nil || len(links) == 0 {
-		return nil, err
+		return nil, scheduled, err
 	}
 	runs, err := readRuns(ctx, db, tx, links, lock)
 	trees := make(map[int64]Tree, len(links))
@@ -139,7 +146,7 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 		t.addPeriod(l)
 		trees[int64(l.root)] = t
 	}
-	return trees, err
+	return trees, scheduled, err
 }
 
 // set records a state if it holds. Runs are added in ascending order, so the latest is named as the cause.
