@@ -10,7 +10,8 @@ import (
 var ErrNoBulk = bulk.ErrNoBulk
 
 // Start creates a bulk operation. It is stored in the database and executed by reapers or by [Letters.Run] in
-// any process, so it outlives the caller. Errors: [ErrAll], [ErrBadFilter].
+// any process, so it outlives the caller. [Letters.PlanMatching] and [Letters.PlanCanary] give the findings of a retry.
+// Errors: [ErrAll], [ErrBadFilter], [tree.ErrStrict].
 func (l *Letters) Start(ctx context.Context, by By, spec BulkSpec) (*Bulk, error) {
 	return bulk.Start(ctx, l.db, spec, by)
 }
@@ -47,19 +48,27 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 // step, or after two that ran at once: a retry of single jobs uses a second connection if the pool has two to spare
 // and no jobs are being inserted. While the operation is paused or another process is executing it, Run polls it.
 //
-// An operation that stops or refuses entries causes no error here. Call the Err method of the [Bulk].
+// An operation that stops or refuses entries causes no error here. Call the Err method of the [Bulk]. Only a retry with the
+// option Strict is then returned with [tree.ErrStrict].
 //
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].
 func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
-	return bulk.Run(ctx, l.db, id, progress)
+	return failIfStrict(bulk.Run(ctx, l.db, id, progress))
 }
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
 // job of the retry that is still live is held, stalled or awaiting a signal, because those need a person.
 // progress is also called after each count.
 func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
-	return bulk.WaitOutcomes(ctx, l.db, id, progress)
+	return failIfStrict(bulk.WaitOutcomes(ctx, l.db, id, progress))
+}
+
+func failIfStrict(b *Bulk, err error) (*Bulk, error) {
+	if err != nil {
+		return b, err
+	}
+	return b, bulk.StrictRetryError(b)
 }
 
 // CountOutcomes is like [Letters.Bulk], but counts the outcomes of a retry now instead of returning a reaper's last count.

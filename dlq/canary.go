@@ -6,7 +6,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 )
 
-// CanaryPlan says how large the canary of a bulk retry would be, and what it would not try. Fields:
+// CanaryPlan says how large the canary of a bulk retry would be, and what it would not try. Its Findings method
+// puts both into words. Fields:
 //
 //   - Jobs (int): the dead letters that it would restore. A tree returns all at once, whatever the pace.
 //   - JobsWithOnly (int): the same with the option Only. It is no smaller if the parents tolerate dead children, because those

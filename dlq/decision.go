@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
@@ -30,6 +31,8 @@ type Decision struct {
 	DryRun bool
 	// MaxMatched fails the call with [ErrTooManyMatches] if more entries match. Nil means no limit.
 	MaxMatched *int64
+	// Strict fails the call with [tree.ErrStrict], before any change, if there is a finding or an entry would be refused.
+	Strict bool
 }
 
 // Decided is the result of a [Decision].
@@ -44,9 +47,22 @@ type Decided struct {
 
 	Expired     int                  // for Undismiss, the entries past their retention, which the next purge removes
 	FailureJobs *tree.FailurePreview // for Dismiss, the failure jobs of the trees that are cancelled; nil: none
+
+	outlook gate.Outlook
 }
 
-func decided(r decision.Result, err error) (*Decided, error) { return new(Decided(r)), err }
+// Findings returns, for [Letters.Complete], what the steps that it lets start would do that the caller may not expect.
+func (d *Decided) Findings() []tree.Finding { return gate.Merge(d.outlook.Findings) }
+
+// Releases returns, for [Letters.Complete], up to 1,000 steps of other runs that wait for the entries, directly or not.
+func (d *Decided) Releases() []tree.StepRef { return slices.Clone(d.outlook.Releases) }
+
+func decided(r decision.Result, err error) (*Decided, error) {
+	return &Decided{
+		Matched: r.Matched, Changed: r.Changed, Finalizers: r.Finalizers, Cancelled: r.Cancelled, DeadParents: r.DeadParents, Orphans: r.Orphans,
+		Refused: r.Refused, Expired: r.Expired, FailureJobs: r.FailureJobs, outlook: r.Outlook,
+	}, err
+}
 
 // Dismiss records that dead letters must never run. They leave the dead-letter queue, so no retry restores them and nothing counts
 // them, and end as cancelled: their parents and dependents treat them as missing ([tree.OnMissing]). They stay as evidence, with

@@ -43,12 +43,13 @@ type FieldEdit = deadletter.FieldEdit
 //   - Edits (map[tree.ID]Edit): an edit for each of up to [MaxEntries] dead letters.
 //   - Filter ([Filter]): selects the dead letters to which Edit applies.
 //   - Edit ([Edit]): the edit for all matches of Filter.
-//   - Retry (*Options): retries the selected dead letters afterward. If nil, they stay dead.
+//   - Retry (*Options): retries the selected dead letters afterward. If nil, they stay dead. With Strict, a finding
+//     also prevents the edit.
 //   - DryRun (bool): writes nothing.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 type EditSpec = deadletter.EditSpec
 
-// Edited is the result of [Letters.EditMany]. Fields:
+// Edited is the result of [Letters.EditMany]. Its Findings method returns those of Plan or Retried. Fields:
 //
 //   - Matched (int): the dead letters selected.
 //   - Changed (int): those in which the edit changes a value. Hidden args always count as changed.

@@ -83,11 +83,18 @@ func (l *Letters) eachBatchInTurn(ctx context.Context, f Filter, do func(bounded
 // Rejected signal steps that match stay dead ([RefusedRejected]), unless f selects by id, tree, parent, queue, kind, reason or error.
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
 	total := &Retried{}
+	checked := !o.Strict
 	var skipped deadletter.Skipped
 	err := l.eachBatchInTurn(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		var err error
 		if o, err = deadletter.Compare(ctx, l.db, *bounded, o, nil); err != nil { // only before the first batch
 			return err
+		}
+		if !checked {
+			checked = true
+			if _, _, err := l.PlanMatching(ctx, o, *bounded); err != nil {
+				return err
+			}
 		}
 		// Entries already restored with an earlier entry's tree are no longer dead, and do not count as refused.
 		batch, err := deadletter.RestoreMatching(ctx, l.db, *bounded, ids, o, by, &skipped)
@@ -105,6 +112,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 		}
 		return err
 	})
+	err = deadletter.StrictOutcome(o.Strict, total.Jobs+total.Skipped, total.Refused, err)
 	return total, errors.Join(err, skipped.Err("restore dead letters"))
 }
 
@@ -151,8 +159,5 @@ const PlanEntries = MaxEntries
 // PlanMatching reports what retrying all matches of f would do, and their number, from one snapshot. It writes nothing,
 // and takes time in proportion to the number of matches. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
-	if plan, matched, err = deadletter.PlanMatching(ctx, l.db, f, o); err == nil {
-		err = deadletter.AddDifferences(ctx, l.db, plan, f, o)
-	}
-	return plan, matched, err
+	return deadletter.PreviewMatching(ctx, l.db, f, o)
 }

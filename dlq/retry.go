@@ -29,9 +29,13 @@ import (
 //   - Spread (time.Duration): adds a further delay of up to this duration, distributed evenly in id order. It is at
 //     most [tree.MaxDuration].
 //   - Priority (*int): is assigned to every restored job. If nil, jobs keep their priority.
+//   - Strict (bool): changes nothing if the [Plan] has a finding, and fails if an entry is left out. The error matches
+//     [tree.ErrStrict]. The retry is planned first, so it takes longer. A plan with this option is returned along with that error.
 type Options = deadletter.RestoreOptions
 
-// Retried is the result of a retry. Its Err method turns refusals into a [*RefusedError]. Fields:
+// Retried is the result of a retry. Its Err method turns refusals into a [*RefusedError]. Its methods Findings and Releases
+// are those of [Plan], but a retry does not search for what only a plan reports. So it has the findings that follow from the records
+// of scheduled runs, and from the counts below. Fields:
 //
 //   - Entries (int): the entries that caused a tree's restore, which is the first in each tree.
 //   - Trees (int): the trees in which jobs were restored.
@@ -58,7 +62,10 @@ type Options = deadletter.RestoreOptions
 type Retried = deadletter.Restored
 
 // Plan describes what a retry would do now. Counts cover the whole selection, and lists are bounded. Planning locks
-// nothing, so the actual counts may differ. Fields:
+// nothing, so the actual counts may differ.
+//
+// Its Findings method returns all that the caller may not expect, as a list of [tree.Finding]. Its Releases method returns up to 1,000
+// steps of other runs that wait for the jobs, directly or not, and can start once those have completed. Fields:
 //
 //   - Restored (embedded [Retried]): what the retry would return, with at most [PlanEntries] refusals and roots.
 //   - RefusedBy (map[RefusedBecause]int): all refusals, counted by reason.
@@ -176,9 +183,5 @@ func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (
 
 // Plan reports what [Letters.Retry] would do now. It writes nothing.
 func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, error) {
-	plan, err := deadletter.PlanRestore(ctx, l.db, ids, o)
-	if err == nil {
-		err = deadletter.AddDifferences(ctx, l.db, plan, Filter{IDs: ids}, o)
-	}
-	return plan, err
+	return deadletter.Preview(ctx, l.db, ids, o)
 }

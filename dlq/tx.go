@@ -39,7 +39,7 @@ func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
 }
 
 // Retry is like [Letters.Retry], but the whole call is atomic. After an error, the transaction is in the same
-// state as before the call.
+// state as before the call. The option Strict does not look for the plan's [Differences].
 func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
 	if t.tx == nil {
 		return &Retried{}, errNoTx

@@ -16,6 +16,7 @@ import (
 //	Reject  bool   // make the step a dead letter instead; a rejection has no payload
 //	Actor   string // the sender, for the audit log; required
 //	Note    string // for the audit log, and the error of a rejected step; optional
+//	Strict  bool   // send nothing if there is a finding, and fail with tree.ErrStrict
 type Delivery = store.Delivery
 
 // SignalReceipt is the result of [Inserter.SendSignal]. Its fields are:
@@ -29,6 +30,8 @@ type Delivery = store.Delivery
 //	Woken  []string           // queues in which jobs became ready
 //
 // Its field Corrected (bool) is set if a delivered signal replaced a payload that the step's parent had failed on.
+// In the run of a schedule, its Findings method says if the steps that follow would, for example, run on outdated work. Its Releases
+// method returns those of them that are in other runs.
 type SignalReceipt = store.SignalReceipt
 
 // SendSignal sends a signal to a step that waits for it ([tree.WaitFor]), given the id of the step, of an ancestor or of

@@ -1,11 +1,14 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,6 +19,7 @@ import (
 //	Reject  bool   // make the step a dead letter instead; a rejection has no payload
 //	Actor   string // the sender, for the audit log; required
 //	Note    string // for the audit log, and the error of a rejected step; optional
+//	Strict  bool   // send nothing if there is a finding, and fail with tree.ErrStrict
 type Delivery = signals.Delivery
 
 // SignalStatus says what became of a signal.
@@ -39,6 +43,8 @@ const (
 //	Woken  []string  // queues in which jobs became ready
 //
 // Its field Corrected (bool) is set if a delivered signal replaced a payload that the step's parent had failed on.
+// In the run of a schedule, its Findings method says if the steps that follow would, for example, run on outdated work. Its Releases
+// method returns those of them that are in other runs.
 type SignalReceipt = signals.Receipt
 
 // The error of a signal that changed nothing wraps one of these, or [ErrNotFound].
@@ -66,16 +72,26 @@ func (s *Store) SendSignal(ctx context.Context, to tree.ID, d Delivery) (SignalR
 }
 
 // SendSignals is [Store.SendSignal] for each of the steps, such as those from [Store.WaitingSignals]. It skips those that no longer
-// wait, and returns how many got the signal, even after an error.
+// wait, and returns how many got the signal, even after an error. With Strict, it sends none if one has a finding, and fails if it
+// skips any.
 func (s *Store) SendSignals(ctx context.Context, steps []tree.ID, d Delivery) (delivered int, err error) {
+	if d.Strict {
+		assessed, err := signals.AssessMany(ctx, s.db, steps, d)
+		if err := cmp.Or(err, assessed.Admit(true)); err != nil {
+			return 0, err
+		}
+	}
 	for _, step := range steps {
 		switch receipt, err := s.SendSignal(ctx, step, d); {
-		case errors.Is(err, ErrSignalRefused), errors.Is(err, ErrNotFound):
+		case errors.Is(err, ErrSignalRefused), errors.Is(err, ErrNotFound), errors.Is(err, tree.ErrStrict):
 		case err != nil:
 			return delivered, err
 		case receipt.Status == SignalDelivered:
 			delivered++
 		}
+	}
+	if skipped := len(steps) - delivered; skipped > 0 {
+		return delivered, gate.Strict(d.Strict, nil, human.Plural(skipped, "step"))
 	}
 	return delivered, nil
 }

@@ -56,7 +56,7 @@ func (s *server) stepUntilIdle(id dlq.BulkID) {
 	ctx, stop := context.WithCancel(s.config.Context)
 	defer stop()
 	for {
-		_, err := dlq.New(s.config.Store).Run(ctx, id, func(b dlq.Bulk) {
+		_, err := s.config.Store.RunBulk(ctx, id, func(b dlq.Bulk) {
 			if b.State == dlq.BulkPaused {
 				stop()
 			}

@@ -22,6 +22,7 @@ var quotedFailure = regexp.MustCompile(`job \d+ died in queue ("(?:[^"\\]|\\.)*"
 func (c *call) conceal(ctx context.Context, response any) error {
 	var searches []func(hidden []string) // nearly always empty, which saves a query
 	var findings []*tree.Finding
+	var outlooks []*view.Outlook
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {
 		switch v.Kind() {
@@ -42,8 +43,11 @@ func (c *call) conceal(ctx context.Context, response any) error {
 			if c.limited() {
 				c.concealFailureJobs(v.Addr().Interface())
 			}
-			if f, ok := v.Addr().Interface().(*tree.Finding); ok {
-				findings = append(findings, f)
+			switch part := v.Addr().Interface().(type) {
+			case *tree.Finding:
+				findings = append(findings, part)
+			case *view.Outlook:
+				outlooks = append(outlooks, part)
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
 				searches = append(searches, func(hidden []string) {
@@ -60,7 +64,7 @@ func (c *call) conceal(ctx context.Context, response any) error {
 		}
 	}
 	walk(reflect.ValueOf(response))
-	c.concealFindings(ctx, findings)
+	c.concealFindings(ctx, findings, outlooks)
 	if searches == nil {
 		return nil
 	}

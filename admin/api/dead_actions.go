@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -94,7 +95,7 @@ func retryOptions(in param.RetryOptions) (o dlq.Options, err error) {
 	o = dlq.Options{
 		Only: in.Only, Detach: in.Detach, Reopen: in.Reopen, Again: in.Again, SkipSuperseded: in.SkipSuperseded, Release: in.Release,
 		AllowUndone: in.AllowUndone, SupersededBy: in.SupersededBy,
-		Priority: in.Priority,
+		Priority: in.Priority, Strict: in.Strict,
 	}
 	if o.Delay, err = in.Delay.Duration(); err != nil {
 		return o, invalidAt("body.delay", err)
@@ -135,10 +136,14 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 	if err != nil {
 		return out, err
 	}
-	err = apply(ctx, c, p, p.Result.SetBulk)
+	var leftOut error // of a bulk operation that has ended already
+	err = apply(ctx, c, p, func(b dlq.Bulk) {
+		p.Result.SetBulk(b)
+		leftOut = bulk.StrictRetryError(&b)
+	})
 	p.Result.Evaluation = c.evaluation
 	running := p.Result.Bulk != nil && !p.Result.Bulk.State.Ended()
-	return retryResult{Retry: p.Result, Requeued: running || !in.Body.DryRun && p.Result.Jobs > 0}, err
+	return retryResult{Retry: p.Result, Requeued: running || !in.Body.DryRun && p.Result.Jobs > 0}, cmp.Or(err, leftOut)
 }
 
 type deleteRequest struct {

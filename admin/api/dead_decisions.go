@@ -48,7 +48,7 @@ type decisionRequest struct {
 func decideDeadLetters(decide ops.Decider, dismissed bool) func(context.Context, *call, *struct{ Body decisionRequest }) (view.Decision, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body decisionRequest }) (view.Decision, error) {
 		c.ops.Dismissed = dismissed
-		return c.decide(ctx, in.Body, decide)
+		return c.decide(ctx, in.Body, decide, false)
 	}
 }
 
@@ -56,18 +56,20 @@ type completeRequest struct {
 	param.DeadSelection
 	param.Action
 	Result json.RawMessage `json:"result" doc:"What the handler would have returned; null for nothing."`
+	Strict bool            `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
 }
 
 func completeDeadLetters(ctx context.Context, c *call, in *struct{ Body completeRequest }) (view.Decision, error) {
-	return c.decide(ctx, decisionRequest{in.Body.DeadSelection, in.Body.Action}, ops.Completing(in.Body.Result))
+	return c.decide(ctx, decisionRequest{in.Body.DeadSelection, in.Body.Action}, ops.Completing(in.Body.Result), in.Body.Strict)
 }
 
-func (c *call) decide(ctx context.Context, in decisionRequest, decide ops.Decider) (out view.Decision, err error) {
+func (c *call) decide(ctx context.Context, in decisionRequest, decide ops.Decider, strict bool) (out view.Decision, err error) {
 	sel, err := c.selectDead(ctx, in.DeadSelection, in.Action)
 	if err != nil {
 		return out, err
 	}
-	p, err := c.ops.PlanDecision(ctx, sel, decide)
+	c.ops.SkipPreview = c.ops.SkipPreview && !strict // all nodes are checked before the first changes
+	p, err := c.ops.PlanDecision(ctx, sel, decide.Strictly(strict))
 	if err != nil {
 		return out, err
 	}

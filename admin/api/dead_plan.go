@@ -56,7 +56,8 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	}
 	var sel ops.DeadSelection
 	// With superseded_by, each part would read the history again.
-	inParts := !isCluster && o.SupersededBy == "" && (in.Body.Quick || in.Body.Cursor != "")
+	isWhole := isCluster || o.Strict || o.SupersededBy != ""
+	inParts := !isWhole && (in.Body.Quick || in.Body.Cursor != "")
 	if inParts {
 		sel, err = c.resolveDead(ctx, in.Body.DeadSelection, param.Action{DryRun: true}, true)
 	} else {

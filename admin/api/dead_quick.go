@@ -32,6 +32,6 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	}
 	out.SetOrphanAdvice(advice)
 	others, err := c.letters.Unselected(ctx, &part.RestorePlan)
-	out.SetUnselected(&part.RestorePlan, others, o)
+	out.SetUnselected(&part.RestorePlan, others)
 	return out, err
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // concealFindings leaves only the code of a finding that names a schedule which the caller cannot read. A producer can read none.
 // The finding stays, because it still makes a strict request fail.
-func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding) {
+func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding, outlooks []*view.Outlook) {
 	mayRead := readers.allows(c.Role)
 	if mayRead && !c.limited() {
 		return
@@ -24,6 +25,11 @@ func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding) {
 			hidden[ref.Schedule] = !errors.Is(err, schedule.ErrNotFound) && (err != nil || c.checkSchedule(s.Queues) != nil)
 		}
 		return hidden[ref.Schedule]
+	}
+	for _, o := range outlooks {
+		if slices.ContainsFunc(o.Releases, isHidden) { // the others may wait through that schedule, and so tell of its needs
+			o.Releases = []tree.StepRef{{Schedule: jobsql.Hidden}}
+		}
 	}
 	for _, f := range findings {
 		if !mayRead || slices.ContainsFunc(f.Steps, isHidden) || isHidden(tree.StepRef{Schedule: f.Remedy.Schedule}) {

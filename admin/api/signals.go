@@ -92,6 +92,7 @@ type signalRequest struct {
 	Name    string          `json:"name,omitempty" doc:"The signal's name. Optional if the id is that of the step."`
 	Payload json.RawMessage `json:"payload,omitempty" doc:"The step's result: any JSON of at most 64 KiB."`
 	Reject  bool            `json:"reject,omitempty" doc:"Make the step a dead letter instead of completing it."`
+	Strict  bool            `json:"strict,omitempty" doc:"Send nothing if there is a finding."`
 }
 
 func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest]) (out view.SentSignal, err error) {
@@ -103,7 +104,7 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	d := store.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason}
+	d := store.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason, Strict: in.Body.Strict}
 	send := c.store.SendSignal
 	if in.Body.DryRun {
 		send = c.store.PlanSignal
@@ -135,6 +136,7 @@ type signalsRequest struct {
 	Queues  param.Strings   `json:"queue,omitempty" doc:"Only in these queues."`
 	Where   param.Strings   `json:"where,omitempty" doc:"Meeting all these conditions, such as root.args.site=7."`
 	Payload json.RawMessage `json:"payload,omitempty" doc:"The result of each step: any JSON of at most 64 KiB."`
+	Strict  bool            `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
 }
 
 func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signalsRequest }) (view.SentSignals, error) {
@@ -148,7 +150,7 @@ func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signals
 		if f.Where, err = c.resolveWhere(ctx, "body.where", in.Body.Where); err != nil {
 			return out, err
 		}
-		p, steps, err := c.ops.PlanSignals(ctx, f, store.Delivery{Payload: in.Body.Payload, Reject: reject})
+		p, steps, err := c.ops.PlanSignals(ctx, f, store.Delivery{Payload: in.Body.Payload, Reject: reject, Strict: in.Body.Strict})
 		if err == nil {
 			err = c.checkTrees(ctx, steps...)
 		}

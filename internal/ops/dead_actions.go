@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
@@ -47,7 +48,10 @@ func CheckBulk(spec dlq.BulkSpec) error {
 }
 
 // PlanRetry plans a retry with the options in spec. A filter, pace, canary or stop condition makes it a bulk operation.
+// If the retry is strict and any node has a finding, the plan comes with tree.ErrStrict.
 func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (*Plan[view.Retry], error) {
+	s.SkipPreview = s.SkipPreview && !spec.Options.Strict
+	spec.Options = bulk.PlanOptions(spec)
 	ctx, err := s.classifyFor(ctx, sel)
 	if err != nil {
 		return nil, err
@@ -60,22 +64,36 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 	if spec.Options, err = deadletter.Compare(ctx, s.db(), sel.Filter, spec.Options, s.Scope); err != nil {
 		return nil, err
 	}
-	s.skipsDownNodes = s.AcceptsPartial
+	s.skipsDownNodes = s.AcceptsPartial && !spec.Options.Strict
 	p, err := planDead(ctx, s, sel, (*view.Retry).Add, func(node *Session, sel DeadSelection) (*Plan[view.Retry], error) {
 		return node.planRetry(ctx, sel, spec)
 	})
 	if err == nil && (sel.ByID || !s.SkipPreview) {
 		err = s.addDifferences(ctx, &p.Result, sel.Filter, spec.Options)
 	}
-	if err != nil || spec.Canary == nil || p.Result.Jobs == 0 || s.SkipPreview {
+	if err != nil {
 		return p, err
 	}
-	canary, err := bulk.PlanCanaries(ctx, p.bulkParts())
-	if err != nil {
-		return nil, err
+	if spec.Canary != nil && p.Result.Jobs > 0 && !s.SkipPreview {
+		canary, err := bulk.PlanCanaries(ctx, p.bulkParts())
+		if err != nil {
+			return nil, err
+		}
+		p.Result.SetCanary(canary, spec.Canary.Trees)
 	}
-	p.Result.SetCanary(canary, spec.Canary.Trees)
-	return p, nil
+	return p, gate.Strict(spec.Options.Strict, p.Result.Findings, "")
+}
+
+// addFirstFindings gives a retry without a preview the findings of its first matches, which takes a bounded time.
+func (s *Session) addFirstFindings(ctx context.Context, r *view.Retry, f dlq.Filter, o dlq.Options) error {
+	part, err := deadletter.PlanInParts(ctx, s.db(), f, o, "")
+	if err == nil && part.Next == "" {
+		err = deadletter.AddDifferences(ctx, s.db(), &part.RestorePlan, f, o)
+	}
+	if err == nil {
+		r.SetOutlook(&part.RestorePlan)
+	}
+	return err
 }
 
 // addDifferences compares the selected dead letters of all nodes with each other.
@@ -122,12 +140,17 @@ func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p := newPlan(s, view.NewRetry(plan, matched, s.DryRun), count)
+	if s.SkipPreview && !sel.ByID {
+		if err := s.addFirstFindings(ctx, &p.Result, sel.Filter, spec.Options); err != nil {
+			return nil, err
+		}
+	}
 	others, err := s.letters().Unselected(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
 	p.Result.SupersededBy = spec.Options.SupersededBy
-	p.Result.SetUnselected(plan, others, spec.Options)
+	p.Result.SetUnselected(plan, others)
 	commands, err := s.localRunCommands(ctx, plan, sel.Filter)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,14 @@ func Completing(result json.RawMessage) Decider {
 	}
 }
 
+// Strictly returns the Decider with the option Strict, if that is set.
+func (decide Decider) Strictly(strict bool) Decider {
+	return func(l *dlq.Letters, ctx context.Context, by dlq.By, d dlq.Decision) (*dlq.Decided, error) {
+		d.Strict = strict
+		return decide(l, ctx, by, d)
+	}
+}
+
 // PlanDecision plans a dismissal, its reversal or a manual completion. Errors: [*InvalidError].
 func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide Decider) (*Plan[view.Decision], error) {
 	return planDead(ctx, s, sel, (*view.Decision).Add, func(node *Session, sel DeadSelection) (*Plan[view.Decision], error) {

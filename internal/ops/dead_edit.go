@@ -1,12 +1,14 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -52,7 +54,7 @@ func (e Edit) check(sel DeadSelection) error {
 	return spec.Check()
 }
 
-// PlanEdit plans an edit. It has a preview only in a dry run or a cluster, or if a filter or a retry may need confirmation.
+// PlanEdit plans an edit. It has a preview only in a dry run or a cluster, with a retry, or if a filter may need confirmation.
 func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Plan[view.Edit], error) {
 	if err := e.check(sel); err != nil {
 		return nil, invalid(err)
@@ -66,8 +68,9 @@ func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Pla
 	p, err := planDead(ctx, s, sel, (*view.Edit).Add, func(node *Session, sel DeadSelection) (*Plan[view.Edit], error) {
 		return node.planEdit(ctx, sel, e)
 	})
-	if err == nil && p.Result.Retry != nil {
+	if err == nil && p.Result.Retry != nil && len(p.nodes) > 1 { // each node has compared only its own
 		err = s.addDifferences(ctx, p.Result.Retry, sel.Filter, *e.Retry)
+		err = cmp.Or(err, gate.Strict(e.Retry.Strict, p.Result.Retry.Findings, ""))
 	}
 	return p, err
 }
@@ -82,8 +85,8 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 		return s.letters().EditMany(ctx, s.By, spec)
 	}
 	p, preview := newPlan(s, view.Edit{}, 0), &dlq.Edited{}
-	releases := e.Retry != nil && e.Retry.Release                                                      // only the preview names the holds
-	if s.DryRun || releases || s.Node.Number != 0 || !s.SkipPreview && (!sel.ByID || e.Retry != nil) { // it must fit on all nodes first
+	isShown := s.DryRun || (!s.SkipPreview && !sel.ByID)
+	if isShown || e.Retry != nil || s.Node.Number != 0 { // it must fit on all nodes first
 		if preview, err = run(ctx, true); err != nil {
 			return nil, err
 		}
@@ -94,7 +97,7 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 		if err != nil {
 			return nil, err
 		}
-		p.Result.Retry.SetUnselected(preview.Plan, others, *e.Retry)
+		p.Result.Retry.SetUnselected(preview.Plan, others)
 	}
 	commands, err := s.localRunCommands(ctx, preview.Plan, sel.Filter)
 	if err != nil {

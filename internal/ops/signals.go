@@ -1,10 +1,12 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -68,7 +70,12 @@ func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store
 		return err
 	}
 	p.noteApplied = func(r view.SentSignals, err error) error { return withApplied(err, r.Delivered, "step", "answered") }
-	var err error
+	assessed, err := signals.AssessMany(ctx, s.db(), ids, d)
+	if err := cmp.Or(err, assessed.Admit(d.Strict)); err != nil {
+		return nil, nil, err
+	}
+	p.Result.Findings = gate.Merge(assessed.Outlook().Findings)
+	p.Result.Releases = assessed.Outlook().Releases
 	if p.Result.Unevaluated, err = s.Store.UnevaluatedSignals(ctx, f); err == nil && d.Reject {
 		p.Result.Failing, p.Result.FailureJobs, err = effectsOfRejection(ctx, s.db(), ids...)
 	}

@@ -20,6 +20,7 @@ type Evaluation struct {
 // Retry is the result of retrying dead letters, or its plan in a dry run.
 type Retry struct {
 	Evaluation
+	Outlook
 
 	DryRun  bool   `json:"dry_run"`
 	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
@@ -100,9 +101,10 @@ type Retry struct {
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 
+	plan         dlq.Plan // after the retry, with its actual counts
+	outlookIsSet bool     // it no longer follows plan
+	ofCanary     []tree.Finding
 	localRuns    []string
-	differences  dlq.Differences
-	sideEffects  deadletter.SideEffects
 	orphanAdvice []OrphanAdvice
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
@@ -111,55 +113,69 @@ type Retry struct {
 // NewRetry returns the plan of a retry. matched is the number of dead letters that match its filter, or nil if they
 // were selected by ID. SetResult or SetBulk adds the result.
 func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
-	r := Retry{
-		DryRun: dryRun, Matched: matched, Lifts: plan.Lifts,
-		TreesHeld: plan.TreesHeld, HeldTrees: orEmpty(plan.HeldTrees), Finalizers: orEmpty(plan.Finalizers),
-		OrphanParents: plan.OrphanParents, OrphanGroups: orEmpty(plan.OrphanGroups), Superseded: orEmpty(plan.Superseded),
-		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys), KeysUnknown: plan.KeysUnknown,
-		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
-		RunsWaiting: plan.RunsWaiting, WaitingRuns: orEmpty(plan.WaitingRuns),
-		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone), FailureJobs: plan.FailureJobs,
-		ValuesMissing: plan.ValuesMissing, ValuesUnknown: plan.ValuesUnknown, sideEffects: deadletter.SideEffectsOf(plan),
-		Unkept: plan.Unkept, TreesWithStalledKeys: plan.TreesWithStalledKeys, StalledKeys: plan.StalledKeys,
-		FinalizersWithLaterRounds: plan.FinalizersWithLaterRounds, LaterRounds: plan.LaterRounds,
-	}
-	r.SetResult(&plan.Restored)
-	maps.Copy(r.Refused, plan.RefusedBy)
-	r.SetDifferences(plan.Differences)
+	r := Retry{DryRun: dryRun, Matched: matched, plan: *plan}
+	r.summarize()
 	return r
 }
 
-// SetResult replaces the planned counts and refusals with the actual ones.
+// SetOutlook takes the findings from another plan, for a retry that starts without one of its own.
+func (r *Retry) SetOutlook(plan *dlq.Plan) {
+	r.Outlook = Outlook{plan.Findings(), plan.Releases()}
+	r.outlookIsSet = true
+}
+
+// SetResult replaces the planned counts and refusals with the actual ones. The findings stay those of the plan.
 func (r *Retry) SetResult(got *dlq.Retried) {
-	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = got.Entries, got.Trees, got.Jobs, got.Waiting, got.Again, got.Stopped
-	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
-	r.Held, r.Released, r.Skipped, r.Cancelled = got.Held, got.Released, got.Skipped, got.Cancelled
-	r.AlreadyRerun, r.BesideFailureJob = got.AlreadyRerun, got.BesideFailureJob
-	r.GivenUp = got.GivenUp
-	r.RefusalSummary = summarizeRefusals(got.Refused)
+	r.plan = deadletter.WithResult(r.plan, got)
+	r.outlookIsSet = true
 	r.summarize()
 }
 
-// summarize sets the fields that follow from the counts.
-func (r *Retry) summarize() {
-	by := r.Refused
-	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone] +
-		by[dlq.RefusedResultUsed] + by[dlq.RefusedOperatorResult]
-	r.correctRefusals(r.Refusals)
-	if r.ScheduledRuns = r.sideEffects.ScheduledRuns; r.ScheduledRuns > 0 {
-		r.Periods = List(r.sideEffects.Periods, newRunPeriod)
-	}
-	r.Warnings = r.warnings()
-}
-
-// SetBulk replaces the planned counts and refusals with those of the bulk operation.
+// SetBulk is [Retry.SetResult] for a bulk operation.
 func (r *Retry) SetBulk(b dlq.Bulk) {
-	r.Entries, r.Trees, r.Jobs = int(b.Entries), int(b.Trees), int(b.Jobs)
-	r.Waiting, r.Again, r.Stopped, r.Cancelled = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped), int(b.Sums.Cancelled)
-	r.Reopened, r.Detached, r.Keys, r.Left = int(b.Sums.Reopened), int(b.Sums.Detached), int(b.Sums.Keys), 0
-	r.Held, r.Released, r.Skipped, r.Matched = int(b.Sums.Held), int(b.Sums.Released), int(b.Sums.Skipped), &b.Matched
-	r.RefusalSummary, r.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
+	s := b.Sums
+	r.plan.Restored = dlq.Retried{
+		Entries: int(b.Entries), Trees: int(b.Trees), Jobs: int(b.Jobs), Waiting: int(s.Waiting), Again: int(s.Again), Stopped: int(s.Stopped),
+		Reopened: int(s.Reopened), Detached: int(s.Detached), Keys: int(s.Keys), Held: int(s.Held), Released: int(s.Released),
+		Skipped: int(s.Skipped), Cancelled: int(s.Cancelled), Refused: b.Refusals,
+		AlreadyRerun: r.AlreadyRerun, GivenUp: r.GivenUp, BesideFailureJob: r.BesideFailureJob, // it does not count these
+	}
+	r.plan.RefusedBy = summarizeBulkRefusals(b).Refused
+	r.Matched = &b.Matched
+	r.Bulk = new(NewBulk(b))
+	r.outlookIsSet = true
 	r.summarize()
+}
+
+// summarize sets the fields that follow from the plan.
+func (r *Retry) summarize() {
+	p := &r.plan
+	effects := deadletter.SideEffectsOf(p)
+	*r = Retry{
+		Evaluation: r.Evaluation, Outlook: r.Outlook, DryRun: r.DryRun, Matched: r.Matched, More: r.More, SupersededBy: r.SupersededBy,
+		Unselected: r.Unselected, Canary: r.Canary, Bulk: r.Bulk,
+		plan: r.plan, outlookIsSet: r.outlookIsSet, ofCanary: r.ofCanary, localRuns: r.localRuns, orphanAdvice: r.orphanAdvice,
+
+		Entries: p.Entries, Trees: p.Trees, Jobs: p.Jobs, Waiting: p.Waiting, Again: p.Again, Stopped: p.Stopped, Reopened: p.Reopened,
+		Detached: p.Detached, Keys: p.Keys, Left: p.Left, Held: p.Held, Released: p.Released, Skipped: p.Skipped, Cancelled: p.Cancelled,
+		AlreadyRerun: p.AlreadyRerun, GivenUp: p.GivenUp, BesideFailureJob: p.BesideFailureJob, RefusalSummary: summarizeRefusals(p.Refused),
+		Lifts: p.Lifts, TreesHeld: p.TreesHeld, HeldTrees: orEmpty(p.HeldTrees), Finalizers: orEmpty(p.Finalizers),
+		Orphans: deadletter.CountOrphans(p), OrphanParents: p.OrphanParents, OrphanGroups: orEmpty(p.OrphanGroups),
+		Superseded: orEmpty(p.Superseded), KeysCompleted: p.KeysCompleted, CompletedKeys: orEmpty(p.CompletedKeys), KeysUnknown: p.KeysUnknown,
+		KeysHeld: p.KeysHeld, HeldKeys: orEmpty(p.HeldKeys), KeysShared: p.KeysShared, Sample: orEmpty(p.Sample),
+		RunsWaiting: p.RunsWaiting, WaitingRuns: orEmpty(p.WaitingRuns), ScheduledRuns: effects.ScheduledRuns,
+		Periods: List(effects.Periods, newRunPeriod), ProgressSampled: p.Differences.Sampled, ProgressUnreadable: p.Differences.Unreadable,
+		Groups: p.Groups, InFlight: p.InFlight, HalfDone: orEmpty(p.HalfDone), FailureJobs: p.FailureJobs,
+		ValuesMissing: p.ValuesMissing, ValuesUnknown: p.ValuesUnknown, Unkept: p.Unkept,
+		TreesWithStalledKeys: p.TreesWithStalledKeys, StalledKeys: p.StalledKeys,
+		FinalizersWithLaterRounds: p.FinalizersWithLaterRounds, LaterRounds: p.LaterRounds,
+	}
+	maps.Copy(r.Refused, p.RefusedBy)
+	r.correctRefusals(r.Refusals)
+	r.Warnings = r.warnings()
+	if !r.outlookIsSet {
+		r.Outlook = Outlook{append(p.Findings(), r.ofCanary...), p.Releases()}
+	}
 }
 
 // Delete is the result of deleting dead letters, or its plan in a dry run.

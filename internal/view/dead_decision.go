@@ -10,6 +10,7 @@ import (
 // Decision is the result of dismissing, undismissing or completing dead letters, or its plan in a dry run.
 type Decision struct {
 	Evaluation
+	Outlook
 
 	DryRun      bool `json:"dry_run"`
 	Matched     int  `json:"matched"`
@@ -32,7 +33,7 @@ func NewDecision(d *dlq.Decided, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
-		Expired: d.Expired, FailureJobs: d.FailureJobs,
+		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{d.Findings(), d.Releases()},
 	}
 }
 

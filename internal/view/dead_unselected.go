@@ -13,8 +13,6 @@ type Unselected struct {
 	KeptIDs     []tree.ID    `json:"kept_ids"`     // the first few
 	Rejected    int          `json:"rejected"`     // rejected signal steps, which would wait for a signal again
 	RejectedIDs []tree.ID    `json:"rejected_ids"` // the first few
-
-	options []string
 }
 
 // CauseShare counts the dead letters of one cause, or of one of its variants.
@@ -26,8 +24,8 @@ type CauseShare struct {
 	Estimated bool   `json:"estimated"` // from a sample
 }
 
-// SetUnselected adds what else a retry with these options restores.
-func (r *Retry) SetUnselected(plan *dlq.Plan, causes []dlq.CauseShare, o dlq.Options) {
+// SetUnselected adds what else a retry restores.
+func (r *Retry) SetUnselected(plan *dlq.Plan, causes []dlq.CauseShare) {
 	if plan.Unselected == 0 {
 		return
 	}
@@ -35,8 +33,4 @@ func (r *Retry) SetUnselected(plan *dlq.Plan, causes []dlq.CauseShare, o dlq.Opt
 		Count: plan.Unselected, Causes: List(causes, func(c dlq.CauseShare) CauseShare { return CauseShare(c) }),
 		Kept: plan.Kept, KeptIDs: orEmpty(plan.KeptIDs), Rejected: plan.Rejected, RejectedIDs: orEmpty(plan.RejectedIDs),
 	}
-	if !o.Only {
-		r.Unselected.options = []string{"only"}
-	}
-	r.summarize()
 }

@@ -29,6 +29,8 @@ func NewWaitingSignal(s store.WaitingSignal) WaitingSignal {
 
 // SentSignal is the result of sending a signal.
 type SentSignal struct {
+	Outlook
+
 	Status   store.SignalStatus `json:"status" enum:"delivered,kept,repeated"`
 	Name     string             `json:"name"`
 	Rejected bool               `json:"rejected"`
@@ -47,7 +49,7 @@ type SentSignal struct {
 
 // NewSentSignal returns the view of a signal's receipt.
 func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
-	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, 0, nil}
+	return SentSignal{Outlook{r.Findings(), r.Releases()}, r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, 0, nil}
 }
 
 // SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.

@@ -5,6 +5,7 @@ import "github.com/coppicehq/coppice/tree"
 // SentSignals is the result of answering many steps, or its plan in a dry run.
 type SentSignals struct {
 	Evaluation
+	Outlook
 
 	DryRun    bool `json:"dry_run"`
 	Matched   int  `json:"matched"`   // waiting steps

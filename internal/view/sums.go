@@ -5,30 +5,21 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 )
 
 // The methods in this file add the plan or result of another node. They replace the receiver's lists, maps and pointers, which
 // it may share with the first node's.
 
-// The lengths of the lists of examples in a plan.
-const (
-	fewExamples  = 10
-	manyExamples = 100
-)
+// fewExamples is the length of a list of examples in a plan.
+const fewExamples = 10
 
 // firstOf joins two lists, up to n elements or as many as one of them has.
 func firstOf[T any](n int, a, b []T) []T {
 	return orEmpty(slices.Concat(a, b)[:min(len(a)+len(b), max(n, len(a), len(b)))])
-}
-
-func largestOf[T any](a, b []T, size func(T) int) []T {
-	all := slices.Concat(a, b)
-	slices.SortStableFunc(all, func(x, y T) int { return size(y) - size(x) })
-	return orEmpty(all[:min(len(all), manyExamples)])
 }
 
 // sumOf adds two optional values.
@@ -45,34 +36,12 @@ func addCount(sum *int64, n int64) { *sum += n }
 
 // Add adds the retry of another node, except for its canary and its differences.
 func (r *Retry) Add(o Retry) {
-	r.Lifts = pauses.Merge(r.Lifts, o.Lifts)
-	r.FailureJobs = onfailure.Sum(r.FailureJobs, o.FailureJobs)
-	r.Matched, r.Unselected = sumOf(r.Matched, o.Matched, addCount), sumOf(r.Unselected, o.Unselected, (*Unselected).add)
-	r.Entries, r.Trees, r.Jobs, r.Waiting = r.Entries+o.Entries, r.Trees+o.Trees, r.Jobs+o.Jobs, r.Waiting+o.Waiting
-	r.Again, r.Stopped, r.Reopened, r.Detached = r.Again+o.Again, r.Stopped+o.Stopped, r.Reopened+o.Reopened, r.Detached+o.Detached
-	r.Keys, r.Left, r.Held, r.Released = r.Keys+o.Keys, r.Left+o.Left, r.Held+o.Held, r.Released+o.Released
-	r.Cancelled, r.Groups, r.OrphanParents = r.Cancelled+o.Cancelled, r.Groups+o.Groups, r.OrphanParents+o.OrphanParents
-	r.KeysUnknown, r.KeysShared, r.TreesHeld = r.KeysUnknown+o.KeysUnknown, r.KeysShared+o.KeysShared, r.TreesHeld+o.TreesHeld
-	r.HeldTrees = largestOf(r.HeldTrees, o.HeldTrees, func(t dlq.HeldTree) int { return t.Jobs })
-	r.OrphanGroups = largestOf(r.OrphanGroups, o.OrphanGroups, func(g dlq.OrphanGroup) int { return g.Entries })
-	r.RunsWaiting, r.WaitingRuns = r.RunsWaiting+o.RunsWaiting, firstOf(manyExamples, r.WaitingRuns, o.WaitingRuns)
-	r.AlreadyRerun, r.BesideFailureJob = r.AlreadyRerun+o.AlreadyRerun, r.BesideFailureJob+o.BesideFailureJob
-	r.Skipped, r.Superseded = r.Skipped+o.Skipped, firstOf(manyExamples, r.Superseded, o.Superseded)
-	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
-	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
-	r.ValuesMissing, r.ValuesUnknown = r.ValuesMissing+o.ValuesMissing, r.ValuesUnknown+o.ValuesUnknown
-	r.GivenUp += o.GivenUp
-	r.Unkept += o.Unkept
-	r.TreesWithStalledKeys += o.TreesWithStalledKeys
-	r.StalledKeys = firstOf(fewExamples, r.StalledKeys, o.StalledKeys)
-	r.FinalizersWithLaterRounds += o.FinalizersWithLaterRounds
-	r.LaterRounds = firstOf(fewExamples, r.LaterRounds, o.LaterRounds)
-	r.sideEffects.Add(o.sideEffects)
+	r.plan = deadletter.SumOfNodes(&r.plan, &o.plan)
+	r.Outlook = r.plus(o.Outlook)
+	r.Matched = sumOf(r.Matched, o.Matched, addCount)
+	r.Unselected = sumOf(r.Unselected, o.Unselected, (*Unselected).add)
 	r.orphanAdvice = slices.Concat(r.orphanAdvice, o.orphanAdvice)
 	r.localRuns = firstOf(fewExamples, r.localRuns, o.localRuns)
-	r.InFlight, r.HalfDone = r.InFlight+o.InFlight, firstOf(fewExamples, r.HalfDone, o.HalfDone)
-	r.Finalizers, r.Sample = firstOf(fewExamples, r.Finalizers, o.Finalizers), firstOf(fewExamples, r.Sample, o.Sample)
-	r.addRefusals(o.RefusalSummary)
 	r.summarize()
 }
 
@@ -127,6 +96,7 @@ func (e *Expiry) Add(o Expiry) {
 func (d *Decision) Add(o Decision) {
 	d.Blocks = cmp.Or(d.Blocks, o.Blocks) // only the home node has any
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
+	d.Outlook = d.plus(o.Outlook)
 	d.Expired += o.Expired
 	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers
 	d.Cancelled, d.DeadParents, d.Orphans = d.Cancelled+o.Cancelled, d.DeadParents+o.DeadParents, d.Orphans+o.Orphans
@@ -162,6 +132,7 @@ func (j *JobBulk) Add(o JobBulk) {
 
 // Add adds the signals of another node.
 func (s *SentSignals) Add(o SentSignals) {
+	s.Outlook = s.plus(o.Outlook)
 	s.Failing += o.Failing
 	s.Unevaluated += o.Unevaluated
 	s.FailureJobs = onfailure.Sum(s.FailureJobs, o.FailureJobs)

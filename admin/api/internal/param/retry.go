@@ -24,4 +24,6 @@ type RetryOptions struct {
 	Spread Quantity `json:"spread,omitempty" doc:"Spread start times evenly over this duration."`
 	// Priority sets dlq.Options.Priority.
 	Priority *int `json:"priority,omitempty" minimum:"-32768" maximum:"32767" doc:"The priority of the restored jobs."`
+	// Strict sets dlq.Options.Strict.
+	Strict bool `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
 }

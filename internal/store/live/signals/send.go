@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -29,6 +30,7 @@ type Delivery struct {
 	Reject  bool
 	Actor   string
 	Note    string
+	Strict  bool
 }
 
 // Status says what became of a signal.
@@ -52,6 +54,8 @@ type Receipt struct {
 	Woken  []string
 
 	Corrected bool
+
+	outlook gate.Outlook
 }
 
 // Effects is what remains to be done once signals have been delivered and committed.
@@ -85,10 +89,12 @@ type message struct {
 	Reject  bool            `json:"reject,omitempty"`
 	Actor   string          `json:"actor"`
 	Note    string          `json:"note,omitempty"`
+
+	strict bool
 }
 
 func newMessage(db *pgdb.DB, d Delivery) (m message, err error) {
-	m = message{Name: d.Name, Reject: d.Reject, Actor: d.Actor, Note: d.Note}
+	m = message{Name: d.Name, Reject: d.Reject, Actor: d.Actor, Note: d.Note, strict: d.Strict}
 	if err := (jobsql.By{Actor: d.Actor, Reason: d.Note}).Check(); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -183,8 +189,10 @@ func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r
 		*r, target, err = s.resolve(ctx, to, m)
 		m.Name = r.Name
 		switch {
-		case err != nil || r.Status == Repeated || dryRun:
+		case err != nil || r.Status == Repeated:
 			return err
+		case dryRun:
+			return s.assess(ctx, target, m, r)
 		case target.id != locked:
 			rows, parents := []int64{int64(target.id)}, []int64(nil)
 			if r.Status == Delivered && target.parent != 0 {
@@ -200,7 +208,9 @@ func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r
 		case r.Status == Kept:
 			err = s.keep(ctx, target, m, &r.SentAt)
 		default:
-			err = s.deliver(ctx, target.id, m, &r.SentAt, e)
+			if err = s.assess(ctx, target, m, r); err == nil {
+				err = s.deliver(ctx, target.id, m, &r.SentAt, e)
+			}
 		}
 		return err
 	}

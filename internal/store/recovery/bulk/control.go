@@ -47,6 +47,9 @@ func Start(ctx context.Context, db *pgdb.DB, p Spec, by jobsql.By) (*Bulk, error
 	if err == nil {
 		err = p.prepare(ctx, db)
 	}
+	if err == nil {
+		err = p.checkStrict(ctx, db)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("start a bulk operation: %w", err)
 	}

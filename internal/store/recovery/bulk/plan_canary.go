@@ -22,6 +22,8 @@ type CanaryPlan struct {
 
 	Jobs         int
 	JobsWithOnly int
+
+	size int // as requested
 }
 
 // PlanCanary reports the size of a bulk retry's canary, and the causes and kinds that it would not try. It looks for the canary
@@ -38,7 +40,7 @@ func PlanCanaries(ctx context.Context, parts []Part) (*CanaryPlan, error) {
 	if parts[0].Dead.Canary == nil {
 		return nil, errors.New("coppice: the bulk operation has no canary")
 	}
-	plan := &CanaryPlan{}
+	plan := &CanaryPlan{size: parts[0].Dead.Canary.Trees}
 	var all []deadletter.DeadCause
 	causes, kinds := map[string]bool{}, map[string]bool{}
 	trees := divideCanary(parts)

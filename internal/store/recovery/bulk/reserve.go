@@ -79,7 +79,8 @@ func reserveIfNeeded(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, id ID)
 			return err
 		}
 	}
-	needed := schema != "" || p.Options.AllowUndone || deadletter.NamesVariants(&p.Filter)
+	hasNewOption := p.Options.AllowUndone || p.Options.Strict
+	needed := schema != "" || hasNewOption || deadletter.NamesVariants(&p.Filter)
 	if !needed && p.Kind == KindRetry && len(p.IDs) == 0 && deadletter.SkipsRejections(&p.Filter) {
 		const anySQL = `SELECT min(root_id) IS NOT NULL FROM {s}.dead_jobs WHERE reason = 'rejected'` // by dead_jobs_rejected
 		err = tx.QueryRow(ctx, db.SQL(anySQL)).Scan(&needed)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Maximum entries per step. The first step is small, so that progress shows quickly, and each successful step doubles
@@ -199,6 +200,11 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *St
 		return true, stepRerun(ctx, db, tx, b, out, after)
 	}
 	stepped, err := stepDeadLetters(ctx, db, tx, b, want, out, after)
+	if found, ok := errors.AsType[*tree.StrictError](err); ok { // its savepoint has been rolled back
+		b.State = StateStopped
+		b.Why = "it is strict, and leaves " + deadletter.DescribeLateFinding(found)
+		return true, nil
+	}
 	return changed || stepped, err
 }
 

@@ -16,6 +16,7 @@
 //   - restore_readset.go finds the parents to lock, locks them and reads them again.
 //   - restore_states.go refuses trees because of their reruns, undo jobs and failure jobs.
 //   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
+//   - restore_gate.go passes scheduled runs through the gate, and has the checks of a strict retry.
 //   - restore_release.go lifts holds. restore_superseded.go and restore_retried.go find and cancel superseded dead letters.
 //     superseded_*.go compare them by a field, and spare those that a parent requires.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
@@ -23,7 +24,7 @@
 //     the fast path for trees of one job.
 //
 // plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes. The other
-// plan_*.go find what the plan warns of.
+// plan_*.go find what the plan warns of, and plan_findings.go puts it into words.
 //
 // # Purge
 //

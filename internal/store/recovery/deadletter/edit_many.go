@@ -75,6 +75,17 @@ type Edited struct {
 	FailureJobsLeft *tree.FailurePreview // those that a move leaves in other queues
 }
 
+// Findings returns those of the retry, or of its plan in a dry run.
+func (e *Edited) Findings() []tree.Finding {
+	switch {
+	case e.Plan != nil:
+		return e.Plan.Findings()
+	case e.Retried != nil:
+		return e.Retried.Findings()
+	}
+	return nil
+}
+
 // EditMany edits dead letters, and optionally restores them. It first tries the edit on all of them without writing, so
 // one that does not fit any of them changes nothing. It then writes them in transactions of 100, applying patches to
 // the args as they are under the lock. After an error, the result reports what was written.
@@ -105,14 +116,21 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 	if err == nil {
 		left, err = e.failureJobsLeft(ctx)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return &Edited{}, err
-	case spec.DryRun && spec.Retry != nil:
+	}
+	if spec.Retry != nil && (spec.DryRun || spec.Retry.Strict) {
 		o := *spec.Retry
+		o.previewed = true
+		spec.Retry = new(o)
 		o.Again = true // an edit resets the count of restores
-		out.Plan, err = PlanRestore(ctx, db, ids, o)
-	case spec.DryRun:
+		out.Plan, err = previewEdited(ctx, db, ids, o, func(id tree.ID) string { return cmp.Or(spec.Edits[id].StepDone, spec.Edit.StepDone) })
+	}
+	if err == nil && !spec.DryRun {
+		out.Plan = nil
+	}
+	switch {
+	case err != nil, spec.DryRun:
 	case spec.Retry != nil && len(spec.Edits) == 1:
 		out.Retried, err = EditAndRestore(ctx, db, ids[0], spec.Edits[ids[0]], *spec.Retry, by)
 		if err == nil && out.Retried.editApplied {
@@ -122,6 +140,7 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 		if out, ids, err = e.pass(ctx, true); err == nil && spec.Retry != nil {
 			out.Retried, err = Restore(ctx, db, ids, *spec.Retry, by)
 			out.Retried.Refused = PermanentRefusals(out.Retried.Refused)
+			err = StrictOutcome(spec.Retry.Strict, out.Written, nil, err)
 		}
 	}
 	out.FailureJobsLeft = left

@@ -25,7 +25,7 @@ import (
 var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
-		p.parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
+		p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest(@waiting_parents::bigint[]))) AS open,
 		CASE WHEN @postponed::boolean AND (SELECT true FROM {s}.jobs g
@@ -43,6 +43,7 @@ UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effec
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
 UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
+UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
@@ -188,6 +189,8 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 			lost = append(lost, tree.ID(id))
 		case "incomplete":
 			p.plan.sideEffects.Incomplete += n
+		case "local":
+			p.plan.sideEffects.Local += n
 		case "kept":
 			p.plan.Unkept += n
 		case "later_rounds":
@@ -218,7 +221,7 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	if err := p.addWaitingRuns(ctx, rs, out); err != nil {
 		return err
 	}
-	if err := p.addPeriods(ctx, out); err != nil {
+	if err := p.addPeriods(ctx, rs); err != nil {
 		return err
 	}
 	if err := p.addKeys(ctx, rs, out); err != nil {

@@ -9,37 +9,57 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// BypassedStep is a dead optional step whose dependents have gone on without it. Its retry does not repeat them.
-type BypassedStep struct {
-	ID, Tree tree.ID
+// Once an optional step has died, its dependents no longer wait for it. A retry of the step then comes too late for them, and a retry of
+// their rows can overtake it. This reads jobs, and not records like the gate, because it also concerns files without a schedule.
+
+// OptionalStep is an optional step that has not completed, with a step that has gone on without it.
+type OptionalStep struct {
+	ID, Tree        tree.ID
+	Name, Dependent string
 }
 
-// bypassedSQL selects the optional steps in pickedSQL that have a dependent which has started or completed. It does nothing unless
-// @trees have a dead optional step. It uses dead_jobs_pkey and the indexes of trees, without locks.
-var bypassedSQL = sync.OnceValue(func() statement {
-	return named(`WITH RECURSIVE ` + pickedSQL + `
-SELECT d.id, d.root_id FROM subtree b
-CROSS JOIN LATERAL (SELECT id, root_id, child_key FROM {s}.dead_jobs WHERE id = b.id AND parent_id = root_id AND ` + jobsql.IsOptional + ` OFFSET 0) d
-WHERE (SELECT true FROM unnest(@trees::bigint[]) AS u(root) WHERE ` + jobsql.HasDeadOptionalStep("u.root") + ` LIMIT 1)
-	AND (SELECT true FROM (
-			SELECT meta FROM {s}.history WHERE root_id = d.root_id AND parent_id = d.root_id AND state = 'completed'
-			UNION ALL SELECT meta FROM {s}.jobs WHERE root_id = d.root_id AND parent_id BETWEEN d.root_id AND d.root_id
-				AND (` + jobsql.Blocked + `) IS NOT TRUE OFFSET 0) j
-		WHERE d.child_key = ANY (` + jobsql.After + `) LIMIT 1)`)
+// optionalSQL selects such pairs in @trees, by optional step. It also tells whether pickedSQL has that step, whether it has the dependent
+// or a job below it, and whether the dependent is dead. It uses the primary keys and the indexes of trees, without locks.
+var optionalSQL = sync.OnceValue(func() statement {
+	const steps = ` WHERE root_id = u.root_id AND parent_id BETWEEN u.root_id AND u.root_id AND `
+	const unblocked = jobsql.Blocked + ` IS NOT TRUE`
+	return named(`WITH RECURSIVE ` + pickedSQL + `, above(id) AS (
+	SELECT unnest(ARRAY[id, parent_id]) FROM subtree UNION SELECT (SELECT parent_id FROM {s}.jobs WHERE id = above.id) FROM above
+)
+SELECT o.id, u.root_id, o.child_key, d.name, o.id IN (SELECT id FROM subtree), (d.id IN (SELECT id FROM above)) IS TRUE, d.state = 'dead'
+FROM (SELECT unnest(@trees::bigint[]) AS root_id, '' AS queue) u
+CROSS JOIN LATERAL (SELECT id, child_key FROM {s}.dead_jobs` + steps + jobsql.IsOptional + `
+	UNION ALL SELECT id, child_key FROM {s}.jobs` + steps + jobsql.IsOptional + ` AND ` + jobsql.InPipelineFile("u") + ` OFFSET 0) o
+CROSS JOIN LATERAL (SELECT id, coalesce(child_key, kind) AS name, state FROM (
+		SELECT id, child_key, kind, state, meta FROM {s}.history` + steps + `state = 'completed'
+		UNION ALL SELECT id, child_key, kind, state, meta FROM {s}.jobs` + steps + unblocked + `
+		UNION ALL SELECT id, child_key, kind, state, meta FROM {s}.dead_jobs` + steps + unblocked + ` OFFSET 0) j
+	WHERE o.child_key = ANY (` + jobsql.After + `)) d
+ORDER BY o.id, d.id`)
 })
 
-// findBypassed examines the optional steps that would be restored.
-func (p *planner) findBypassed(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
+// findOptional finds the optional steps that would run after their dependents.
+func (p *planner) findOptional(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
 	trees := e.branched(e.roots)
 	if len(trees) == 0 || len(rs.chosen) == 0 {
 		return nil
 	}
 	picked, _ := rs.pickedParams()
-	var step BypassedStep
-	return bypassedSQL().query(ctx, p.db, p.tx, pgdb.ScanEach([]any{&step.ID, &step.Tree}, func() {
-		if !rs.skip.has(int64(step.ID)) {
+	var step OptionalStep
+	var lastBypassed tree.ID
+	var returns, dependentReturns, dependentIsDead bool
+	targets := []any{&step.ID, &step.Tree, &step.Name, &step.Dependent, &returns, &dependentReturns, &dependentIsDead}
+	return optionalSQL().query(ctx, p.db, p.tx, pgdb.ScanEach(targets, func() {
+		if rs.skip.has(int64(step.ID)) {
+			return
+		}
+		if returns && !dependentIsDead && step.ID != lastBypassed {
+			lastBypassed = step.ID
 			s.Bypassed++
 			s.BypassedSteps = append(s.BypassedSteps, step)
+		}
+		if dependentReturns && (!returns || p.o.piecemeal) { // jobs that return with the step wait for it again
+			s.Overtaken = append(s.Overtaken, step)
 		}
 	}), picked, params{"trees": trees})
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
+	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 )
@@ -122,9 +124,8 @@ func planNextPart(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptio
 		return nil, err
 	}
 	c.Root, c.Sum.Planned = last, c.Sum.Planned+planned
-	c.Sum.merge(plan)
-	c.SideEffects.Add(plan.sideEffects)
 	c.Sum.sideEffects = c.SideEffects
+	c.Sum.merge(plan)
 	c.Sum.AtLeast = f.treeRange != nil && (c.Sum.Groups > 0 || c.Sum.Keys > 1)
 	if last < math.MaxInt64 {
 		c.Sum.Next, err = c.encode()
@@ -154,6 +155,8 @@ func endOfPart(ctx context.Context, db *pgdb.DB, f *DeadFilter, after int64, siz
 // encode returns the cursor, with few of the examples that can be long.
 func (c planCursor) encode() (string, error) {
 	p := &c.Sum
+	c.SideEffects = p.sideEffects
+	c.SideEffects.Outlook.Findings = gate.Merge(p.sideEffects.Outlook.Findings)
 	for _, keys := range []*[]HeldKey{&p.HeldKeys, &p.CompletedKeys, &p.Superseded} {
 		*keys = (*keys)[:min(len(*keys), planSample)]
 	}
@@ -163,9 +166,20 @@ func (c planCursor) encode() (string, error) {
 	return base64.RawURLEncoding.EncodeToString(raw), err
 }
 
+// SumOfNodes returns the plan of two nodes of a cluster, which share no group or dedup key. It has no differences.
+func SumOfNodes(a, b *RestorePlan) RestorePlan {
+	var sum RestorePlan
+	sum.merge(a)
+	sum.merge(b)
+	sum.Groups = a.Groups + b.Groups
+	return sum
+}
+
 // merge adds the plan of other trees. Groups and KeysShared become lower bounds.
 func (p *RestorePlan) merge(more *RestorePlan) {
 	p.Add(&more.Restored)
+	p.sideEffects.Add(more.sideEffects)
+	p.Lifts = pauses.Merge(p.Lifts, more.Lifts)
 	sample := MaxFilterIDs
 	if len(p.UnselectedIDs) < p.Unselected {
 		sample = len(p.UnselectedIDs)

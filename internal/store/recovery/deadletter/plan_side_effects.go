@@ -8,6 +8,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -37,14 +38,18 @@ type SideEffects struct {
 	RemovedKinds         []string // the kinds of those steps, in order
 
 	Bypassed      int            // optional steps whose dependents have gone on without them
-	BypassedSteps []BypassedStep // the first few
+	BypassedSteps []OptionalStep // the first few
+	Overtaken     []OptionalStep // the first few whose dependents return without them
 
 	Interrupted     int       // jobs of pipeline files whose only attempt was interrupted
 	InterruptedJobs []tree.ID // the first few
 
-	OutdatedRuns  int      // scheduled runs that continue although completed steps are outdated
-	OutdatedSteps []string // those steps as SCHEDULE:STEP, in order
+	OtherFailures int  // unselected dead letters that return, and had failed themselves
+	WholeTrees    bool // the option Only is not set, and would spare some unselected ones
+	MarkedDone    int  // dead letters whose interrupted effect an edit marks as done
+	Local         int  // jobs of "coppice run"
 
+	Outlook       gate.Outlook     // of the scheduled runs
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
 }
@@ -73,24 +78,34 @@ func (s *SideEffects) Add(more SideEffects) {
 	s.RunsWithRemovedSteps += more.RunsWithRemovedSteps
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
 	s.Bypassed += more.Bypassed
-	s.BypassedSteps = firstN(slices.Concat(s.BypassedSteps, more.BypassedSteps), planExamples, func(a, b BypassedStep) int { return cmp.Compare(a.ID, b.ID) })
+	byID := func(a, b OptionalStep) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Dependent, b.Dependent))
+	}
+	s.BypassedSteps = firstN(slices.Concat(s.BypassedSteps, more.BypassedSteps), planExamples, byID)
+	s.Overtaken = firstN(slices.Concat(s.Overtaken, more.Overtaken), planExamples, byID)
 	s.Interrupted += more.Interrupted
 	s.InterruptedJobs = firstN(slices.Concat(s.InterruptedJobs, more.InterruptedJobs), planSample, cmp.Compare[tree.ID])
-	s.OutdatedRuns += more.OutdatedRuns
-	s.OutdatedSteps = pgdb.SortedUnique(slices.Concat(s.OutdatedSteps, more.OutdatedSteps))
+	s.OtherFailures += more.OtherFailures
+	s.WholeTrees = s.WholeTrees || more.WholeTrees
+	s.MarkedDone += more.MarkedDone
+	s.Local += more.Local
+	s.Outlook = s.Outlook.Plus(more.Outlook)
 	s.ScheduledRuns += more.ScheduledRuns
 	s.Periods = firstN(slices.Concat(s.Periods, more.Periods), planExamples, period.RunName.Compare)
 }
 
-// addPeriods names the scheduled runs among the restored trees, and their outdated steps.
-func (p *planner) addPeriods(ctx context.Context, out *Restored) error {
-	names, err := period.RunNames(ctx, p.db, p.tx, out.Roots)
-	if err != nil || len(names) == 0 {
+// addPeriods names the scheduled runs among the restored trees, and passes them through the gate.
+func (p *planner) addPeriods(ctx context.Context, rs *readSet) error {
+	runs := p.states.toAssess(rs.chosen)
+	if len(runs) == 0 {
+		return nil
+	}
+	names, err := period.RunNames(ctx, p.db, p.tx, treeIDs(runs))
+	if err != nil {
 		return err
 	}
-	s := SideEffects{ScheduledRuns: len(names), Periods: names}
-	err = p.findOutdated(ctx, out.Roots, &s)
-	p.plan.sideEffects.Add(s)
+	assessed, err := p.states.assess(ctx, rs)
+	p.plan.sideEffects.Add(SideEffects{ScheduledRuns: len(names), Periods: names, Outlook: assessed.Outlook()})
 	return err
 }
 
@@ -126,7 +141,7 @@ func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, 
 		err = p.findRemovedSteps(ctx, rs, &s)
 	}
 	if err == nil {
-		err = p.findBypassed(ctx, rs, e, &s)
+		err = p.findOptional(ctx, rs, e, &s)
 	}
 	p.plan.sideEffects.Add(s)
 	return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -39,8 +40,14 @@ import (
 // Locks: the schedules of scheduled runs; then, each set by ascending id, live jobs that may regain children, dead parents,
 // ended ancestors in the history, the dead letters to restore, and finally the records of failures and reruns.
 func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
+	if o.Strict && !o.previewed {
+		if _, err := Preview(ctx, db, ids, o); err != nil {
+			return &Restored{}, err
+		}
+	}
 	var skipped Skipped
 	out, err := restoreInBatches(ctx, db, ids, o, by, &skipped)
+	err = StrictOutcome(o.Strict, out.Jobs+out.Skipped, out.Refused, err)
 	return out, errors.Join(err, skipped.Err("restore dead letters"))
 }
 
@@ -198,7 +205,11 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 		return err
 	}
 	if r.entries.allSingle(roots) && r.o.allowsSingles() {
-		if err := r.moveSingles(ctx, roots); err != nil {
+		assessed, err := states.assessSingles(ctx, roots)
+		if err != nil {
+			return err
+		}
+		if err := r.moveSingles(ctx, roots, assessed); err != nil {
 			return err
 		}
 		return states.confirm(ctx, roots, r.out)
@@ -215,14 +226,21 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 		return pgdb.ErrTreeChanged // its newer jobs were cancelled before it was locked
 	}
 	changed := r.rs.changedTrees()
-	if err := r.write(ctx, roots); err != nil {
+	assessed, err := states.assess(ctx, r.rs)
+	if err != nil {
+		return err
+	}
+	if err := r.write(ctx, roots, assessed); err != nil {
 		return err
 	}
 	return states.confirm(ctx, changed, r.out)
 }
 
 // write carries out the decisions. moveToJobs runs restoreSQL; each of the other steps does nothing without its option.
-func (r *restorer) write(ctx context.Context, roots []int64) error {
+func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Resumed) error {
+	if err := r.admit(assessed); err != nil {
+		return err
+	}
 	if err := r.editKey(ctx, roots); err != nil {
 		return err
 	}
@@ -349,9 +367,15 @@ func RestoreMatching(ctx context.Context, db *pgdb.DB,
 func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (out *Restored, err error) {
 	err = retryInSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
 		if o, err = compareTx(ctx, db, tx, byIDs(ids), o, nil); err == nil {
+			err = checkStrictTx(ctx, db, tx, ids, o)
+		}
+		if err == nil {
 			out, err = loadAndRestore(ctx, db, tx, ids, o, by)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return StrictOutcome(o.Strict, 0, out.Refused, nil)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("restore dead letters: %w", err)

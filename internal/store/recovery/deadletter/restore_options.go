@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -49,6 +50,8 @@ type RestoreOptions struct {
 	Spread time.Duration `json:"spread_ns,omitempty"`
 	// Priority is assigned to every restored job. If nil, jobs keep their priority.
 	Priority *int `json:"priority,omitempty"`
+	// Strict changes nothing if the plan has a finding, and fails if an entry is left out. Errors: tree.ErrStrict.
+	Strict bool `json:"strict,omitempty"`
 
 	bulk      int64       // the bulk operation that restores; zero: none
 	monitored bool        // the bulk's canary or stop condition counts the restored jobs
@@ -56,6 +59,8 @@ type RestoreOptions struct {
 	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
 	plainOnly bool        // see Request.PlainOnly
 	unnamed   bool        // a filter found the entries, although they are given by id
+	piecemeal bool        // see Piecemeal
+	previewed bool        // the first check of Strict is done
 	compared  *comparison // set by Compare
 }
 
@@ -119,6 +124,7 @@ type Restored struct {
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 	liveParents   []int64       // see LiveParents
+	outlook       gate.Outlook  // of the scheduled runs
 }
 
 // LiveParents returns the live and reopened jobs that regained children in a step of a bulk retry.
@@ -127,6 +133,7 @@ func LiveParents(r *Restored) []int64 { return r.liveParents }
 // Add merges the result of a later restore into r.
 func (r *Restored) Add(more *Restored) {
 	r.liveParents = append(r.liveParents, more.liveParents...)
+	r.outlook = r.outlook.Plus(more.outlook)
 	r.Entries += more.Entries
 	r.Trees += more.Trees
 	r.Jobs += more.Jobs

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -56,7 +57,10 @@ func (o *RestoreOptions) allowsSingles() bool {
 }
 
 // moveSingles restores trees that are one job each.
-func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
+func (r *restorer) moveSingles(ctx context.Context, roots []int64, assessed gate.Resumed) error {
+	if err := r.admit(assessed); err != nil {
+		return err
+	}
 	withoutKey, errWithout := json.Marshal(r.o.auditDetail("", 1, 0, 0))
 	withKey, errWith := json.Marshal(r.o.auditDetail("", 1, 0, 1))
 	if err := cmp.Or(errWithout, errWith); err != nil {

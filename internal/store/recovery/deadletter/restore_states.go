@@ -82,8 +82,9 @@ type stateCheck struct {
 	tx pgdb.Tx
 	o  RestoreOptions
 
-	trees   map[int64]endstate.Tree // of the current batch
-	started map[tree.ID]tree.ID     // by original, the run that this request restores
+	trees     map[int64]endstate.Tree // of the current batch
+	scheduled map[int64]bool          // its runs of schedules
+	started   map[tree.ID]tree.ID     // by original, the run that this request restores
 
 	onlySkipped map[int64]bool // see admitReplaced
 }
@@ -94,7 +95,10 @@ func newStateCheck(db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) *stateCheck {
 
 // refuse refuses the entries of the trees whose states prevent a restore, and returns the other trees. It takes no locks.
 func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (rest []int64, refused []Refusal, err error) {
-	if c.trees, err = endstate.OfTrees(ctx, c.db, c.tx, roots); err != nil || len(c.trees) == 0 {
+	var runs []int64
+	c.trees, runs, err = endstate.OfTreesAndRuns(ctx, c.db, c.tx, roots)
+	c.scheduled = pgdb.SetOf(runs)
+	if err != nil || len(c.trees) == 0 {
 		return roots, nil, err
 	}
 	if c.o.plainOnly {

@@ -97,11 +97,13 @@ type guardedOptions struct {
 const UnguardedOptions = `coalesce(jsonb_set((options -> 'guarded')::jsonb, '{cluster}', (options -> 'cluster')::jsonb)::json,
 	options -> 'guarded', options)`
 
-// EncodeOptions returns options as they are stored in bulks.options. With AllowUndone or SupersededBy they have no guard, which
+// EncodeOptions returns options as they are stored in bulks.options. With AllowUndone, Strict or SupersededBy they have no guard, which
 // release 0.2.0 would fail to decode; package bulk keeps older releases from running such an operation.
 func EncodeOptions(o RestoreOptions) ([]byte, error) {
 	plain, err := json.Marshal(o)
-	if err != nil || !o.SkipSuperseded && !o.Release || o.AllowUndone || o.SupersededBy != "" {
+	needsGuard := o.SkipSuperseded || o.Release
+	isReserved := o.AllowUndone || o.Strict || o.SupersededBy != ""
+	if err != nil || !needsGuard || isReserved {
 		return plain, err
 	}
 	return json.Marshal(guardedOptions{Guard: "these options need a Coppice newer than 0.1.0", Options: plain})

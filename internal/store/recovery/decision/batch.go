@@ -30,8 +30,9 @@ type batch struct {
 	by      jobsql.By
 	entries []entry // by ascending id, without the refused ones
 
-	action endstate.Operation
-	trees  map[int64]endstate.Tree // of the entries, by root
+	action    endstate.Operation
+	trees     map[int64]endstate.Tree // of the entries, by root
+	scheduled []int64                 // the roots that are runs of schedules
 
 	parents []int64 // whose counters change, ascending
 	counts  []int32 // by how much

@@ -2,6 +2,7 @@ package decision
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -75,13 +77,27 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 			return err
 		}
 		outliving, err := findOutliving(ctx, b)
-		if err == nil {
-			decideComplete(b, plaintext, reruns, outliving)
+		if err != nil {
+			return err
 		}
-		return err
+		decideComplete(b, plaintext, reruns, outliving)
+		assessed, err := gate.Resume(ctx, db, b.tx, gate.Complete, b.scheduledEntries()...)
+		b.Outlook = assessed.Outlook()
+		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
 	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
+}
+
+// scheduledEntries returns the entries that belong to runs of schedules.
+func (b *batch) scheduledEntries() (jobs []gate.Job) {
+	scheduled := pgdb.SetOf(b.scheduled)
+	for _, e := range b.entries {
+		if scheduled[e.root] {
+			jobs = append(jobs, gate.Job{ID: tree.ID(e.id), Parent: tree.ID(e.parent), Tree: tree.ID(e.root)})
+		}
+	}
+	return jobs
 }
 
 // dependenciesMetSQL lists those of the blocked dead letters $1 that a retry would start at once, because their dependencies have

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -28,6 +29,7 @@ type Request struct {
 	Filter     deadletter.DeadFilter // must not be empty
 	DryRun     bool                  // decide without locks or changes
 	MaxMatched *int64                // nil: no limit
+	Strict     bool                  // change nothing if there is a finding or a refusal
 }
 
 // Result is the outcome of a decision. dlq.Decided documents the fields.
@@ -37,9 +39,11 @@ type Result struct {
 
 	Expired     int
 	FailureJobs *tree.FailurePreview
+	Outlook     gate.Outlook
 }
 
 func (r *Result) add(more Result) {
+	r.Outlook = r.Outlook.Plus(more.Outlook)
 	r.Changed += more.Changed
 	r.Finalizers += more.Finalizers
 	r.Cancelled += more.Cancelled
@@ -72,6 +76,13 @@ func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By
 	if err := by.Check(); err != nil {
 		return out, err
 	}
+	if r.Strict && !r.DryRun { // a finding in the last transaction must prevent the first
+		preview := r
+		preview.DryRun = true
+		if plan, err := o.run(ctx, db, preview, by); err != nil {
+			return Result{Matched: plan.Matched, Refused: plan.Refused, Outlook: plan.Outlook}, err
+		}
+	}
 	if o.table == dismissedTable {
 		r.Filter = deadletter.OfDismissed(r.Filter)
 	}
@@ -81,9 +92,11 @@ func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By
 		err = o.runBatch(ctx, db, r, by, batches[i], &out)
 	}
 	if err != nil {
-		return out, fmt.Errorf("%s dead letters: %w", o.action, err)
+		err = fmt.Errorf("%s dead letters: %w", o.action, err)
+	} else if err := gate.Strict(r.Strict, gate.Merge(out.Outlook.Findings), ""); err != nil {
+		return out, err
 	}
-	return out, nil
+	return out, deadletter.StrictOutcome(r.Strict, out.Changed, out.Refused, err)
 }
 
 // find divides the matches into batches of whole trees, and refuses the named jobs that are not in the operation's table.
@@ -137,7 +150,7 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobs
 			b.Refused, err = o.refuseAbsent(ctx, db, b.tx, ids)
 		}
 		if err == nil {
-			b.trees, err = endstate.OfTrees(ctx, db, b.tx, b.roots())
+			b.trees, b.scheduled, err = endstate.OfTreesAndRuns(ctx, db, b.tx, b.roots())
 		}
 		if err == nil {
 			err = o.decide(ctx, b)

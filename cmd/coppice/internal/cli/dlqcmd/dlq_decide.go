@@ -79,6 +79,7 @@ cannot be undone.`,
   coppice dlq complete --kind notify --result null --dry-run`,
 	}
 	selection := newDecisionFlags(a, cmd)
+	a.AddStrictFlag(cmd)
 	text := cmd.Flags().String("result", "", "the result as JSON or @FILE; null for none (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *text == "" {
@@ -88,7 +89,7 @@ cannot be undone.`,
 		if err != nil {
 			return err
 		}
-		return decision{ops.Completing(result), "complete", "completed", "get the result"}.run(a, cmd, selection, args)
+		return decision{ops.Completing(result).Strictly(a.Flags.Strict), "complete", "completed", "get the result"}.run(a, cmd, selection, args)
 	}
 	app.UsualFlags(cmd, "result", "where", "why", "dry-run")
 	return cmd
@@ -120,6 +121,7 @@ func (d decision) run(a *app.App, cmd *cobra.Command, selection *filterFlags, ar
 	}
 	r := &p.Result
 	selection.WarnUnknown(cmd, s.Store, r.Matched > 0)
+	a.WarnOfOutlook(r.Outlook)
 	text := d.describe(*r, " would be "+d.done) + "; no changes made"
 	if !s.DryRun && !p.Empty {
 		if err := a.Confirm(cmd, d.verb+" "+d.describe(*r, "")+"."); err != nil {

@@ -40,7 +40,7 @@ dead letters, all are edited first, and the edits stay even if a retry is refuse
 	}
 	f.Add(cmd.Flags())
 	f.AddSteps(cmd.Flags())
-	readRetry := addEditRetryFlags(cmd)
+	readRetry := addEditRetryFlags(a, cmd)
 	a.AddChangeFlags(cmd)
 	selection := addEditTargetFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -83,6 +83,9 @@ func runEdit(a *app.App, cmd *cobra.Command, args []string, selection *filterFla
 		return app.AsUsage(cmd, err)
 	}
 	selection.WarnUnknown(cmd, s.Store, !p.Empty)
+	if p.Result.Retry != nil {
+		warnOfFindings(a, p.Result.Retry)
+	}
 	if s.DryRun || p.Empty {
 		p.Result.DryRun = s.DryRun
 		return writeEdited(a, p.Result, true)

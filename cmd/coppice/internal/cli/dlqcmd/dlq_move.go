@@ -21,7 +21,7 @@ unless you pass --retry. For live jobs, see "coppice job move".`,
 		Example: "  coppice dlq move --kind mail.v1 --to-kind mail.send --retry\n  coppice dlq move 4711 --to-queue mail --dry-run",
 	}
 	jobcmd.AddMoveFlags(cmd, &edit.Common.Move, true)
-	readRetry := addEditRetryFlags(cmd)
+	readRetry := addEditRetryFlags(a, cmd)
 	a.AddChangeFlags(cmd)
 	selection := addEditTargetFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -38,15 +38,17 @@ unless you pass --retry. For live jobs, see "coppice job move".`,
 }
 
 // addEditRetryFlags adds --dry-run, and --retry with its options. read returns those, or nil without --retry.
-func addEditRetryFlags(cmd *cobra.Command) (read func() (*dlq.Options, error)) {
+func addEditRetryFlags(a *app.App, cmd *cobra.Command) (read func() (*dlq.Options, error)) {
 	var o dlq.Options
 	flags := cmd.Flags()
 	retry := flags.Bool("retry", false, "retry the dead letters after editing them")
-	options := addRestoreFlags(flags, &o)
-	app.GroupFlags(flags, app.RetryGroup, "retry")
+	a.AddStrictFlag(cmd)
+	options := append(addRestoreFlags(flags, &o), "strict")
+	app.GroupFlags(flags, app.RetryGroup, "retry", "strict")
 	flags.Bool("dry-run", false, "show the diff without changing anything")
 	return func() (*dlq.Options, error) {
 		if *retry {
+			o.Strict = a.Flags.Strict
 			return &o, nil
 		}
 		for _, name := range options {

@@ -23,6 +23,26 @@ const maxPlanCauses = 10
 // maxPlanPeriods is the same for the periods of scheduled runs.
 const maxPlanPeriods = 10
 
+// warnOfFindings writes the findings that the lines of the plan do not state.
+func warnOfFindings(a *app.App, r *view.Retry) {
+	for _, n := range r.Notes() {
+		for _, stated := range append(n.Restates, n.Finding) {
+			a.WarnOfFindings([]tree.Finding{stated}, stated.Code)
+		}
+	}
+	a.WarnOfFindings(r.Findings)
+}
+
+// warnWithoutPlan stands in for those lines, for a bulk retry by ID. The operation itself reports refusals and holds.
+func warnWithoutPlan(a *app.App, r *view.Retry) {
+	for _, n := range r.Notes() {
+		if !n.Expected && !slices.Contains([]tree.FindingCode{tree.FindingRefused, tree.FindingOrphans, tree.FindingHeld}, n.Code) {
+			a.Hint("warning: %s", n.Text)
+		}
+	}
+	a.WarnOfOutlook(r.Outlook)
+}
+
 // planLines lists what the user should know about a retry, each with its option and a few examples.
 func planLines(a *app.App, r view.Retry) (lines []string) {
 	add := func(text string, examples []string, total int, all bool) {
@@ -46,6 +66,9 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 		if more := r.ScheduledRuns - len(periods); more > 0 {
 			lines = append(lines, "  and "+human.Plural(more, "more scheduled run"))
 		}
+	}
+	if text := a.DescribeReleases(r.Outlook); text != "" {
+		lines = append(lines, text)
 	}
 	if r.Skipped > 0 {
 		add(human.Plural(r.Skipped, "superseded job")+app.TextIf(r.DryRun, " would be")+" cancelled",

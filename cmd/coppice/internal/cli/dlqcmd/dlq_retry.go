@@ -46,7 +46,7 @@ some of the selected jobs below it complete, all of them are restored together, 
 none.`
 
 func dlqRetry(a *app.App) *cobra.Command {
-	var strict bool
+	var failOnRefused bool
 	var o dlq.Options
 	var priority int
 	var bulk jobcmd.BulkFlags
@@ -83,10 +83,13 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 	app.ExplainFlags(cmd, app.BulkGroup, bulkRetryHelp)
 	flags.Bool("dry-run", false, "show what would be restored, without changing anything")
 	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
-	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused, or gone before its turn")
+	flags.BoolVar(&failOnRefused, "fail-on-refused", false, "exit with status 1 if any dead letter is refused, or gone before its turn")
+	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
+		o.Strict = a.Flags.Strict
+		strict := failOnRefused || o.Strict
 		if flags.Changed("priority") {
 			o.Priority = &priority
 		}
@@ -96,7 +99,7 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		if err := bulk.Check(cmd, o); err != nil {
 			return err
 		}
-		if strict && bulk.NoWait {
+		if failOnRefused && bulk.NoWait {
 			return app.Usage(cmd, "--fail-on-refused and --no-wait cannot be used together: refusals are known only at the end")
 		}
 		s, sel, err := selection.open(a, cmd, args)
@@ -104,9 +107,15 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 			return err
 		}
 		p, err := s.PlanRetry(ctx, sel, bulk.Spec(o))
+		if errors.Is(err, tree.ErrStrict) { // the plan has the examples, and the flags that help
+			p.Result.DryRun = true
+			warnOfFindings(a, &p.Result)
+			return cmp.Or(WriteRetry(a, p.Result), err)
+		}
 		if err != nil {
 			return err
 		}
+		warnOfFindings(a, &p.Result)
 		noMatch := !sel.ByID && *p.Result.Matched == 0
 		selection.WarnUnknown(cmd, s.Store, !noMatch)
 		if noMatch {
@@ -137,9 +146,7 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		if p.InBulk || jobcmd.AnyBulkFlagSet(flags) {
 			if !showsPlan {
 				a.WriteLifts("hold", p.Result.Lifts)
-				for _, w := range p.Result.SideEffectWarnings() {
-					a.Hint("warning: %s", w.Text)
-				}
+				warnWithoutPlan(a, &p.Result)
 			}
 			return retryInBulk(ctx, a, s.Store, p, bulk, strict)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -160,6 +161,9 @@ func bulkExitError(b *dlq.Bulk, waited bool) error {
 	}
 	if b.State.Ended() && (b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0) {
 		return app.ErrReported
+	}
+	if err := bulk.StrictRetryError(b); err != nil {
+		return err
 	}
 	if o := b.Outcomes; waited && o != nil && o.Died+o.Cancelled+o.Live > 0 {
 		return app.ErrReported

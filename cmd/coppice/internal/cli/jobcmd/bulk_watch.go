@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -116,7 +118,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 	}
 	if wait && (b.Outcomes == nil || !b.Outcomes.Final) {
 		a.Hint("waiting for the restored jobs to end, and for the finalizers above them; Ctrl-C stops waiting")
-		if b, err = dlq.New(st).Wait(ctx, b.ID, nil); err != nil {
+		if b, err = bulk.WaitOutcomes(ctx, pgdb.Of(st), b.ID, nil); err != nil {
 			return err
 		}
 	}
@@ -148,7 +150,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 // bulkOutcomes returns an ended operation with its current outcomes or, if wait is set, its last ones.
 func bulkOutcomes(ctx context.Context, st *store.Store, b *store.Bulk, wait bool, progress func(store.Bulk)) (*store.Bulk, error) {
 	if wait {
-		return dlq.New(st).Wait(ctx, b.ID, progress)
+		return bulk.WaitOutcomes(ctx, pgdb.Of(st), b.ID, progress)
 	}
 	return withCurrentOutcomes(ctx, st, b), nil
 }

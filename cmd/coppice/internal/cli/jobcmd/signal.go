@@ -101,7 +101,7 @@ func signalSend(a *app.App) *cobra.Command {
   coppice signal send --signal approve --queue refunds --dry-run`,
 		Args: signalArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			var d store.Delivery
+			d := store.Delivery{Strict: a.Flags.Strict}
 			if cmd.Flags().Changed("payload") {
 				if d.Payload, err = app.ReadJSONFlag(cmd, "payload", payload, tree.MaxSignalPayloadBytes); err != nil {
 					return err
@@ -112,6 +112,7 @@ func signalSend(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&payload, "payload", "", "the step's result: JSON, @FILE, or @- for standard input")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without sending it")
+	a.AddStrictFlag(cmd)
 	addSignalFilter(cmd, &filter)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "payload", "why", "signal", "dry-run")
@@ -152,6 +153,7 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if errors.Is(err, store.ErrInvalidSignal) {
 		return app.Usage(cmd, "%v", err)
 	}
+	a.WarnOfOutlook(view.NewSentSignal(receipt, d.Reject, true).Outlook)
 	var failing int64
 	var failureJobs *tree.FailurePreview
 	if err == nil {

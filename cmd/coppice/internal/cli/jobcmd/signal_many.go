@@ -55,6 +55,7 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 	}
 	app.Names{browse.QueueName: f.Queues}.WarnUnknown(cmd, s.Store, !p.Empty)
 	a.WarnOfUnevaluated(p.Result.LeftOut, "step")
+	a.WarnOfOutlook(p.Result.Outlook)
 	verb, done := "complete", "completed"
 	if d.Reject {
 		verb, done = "reject", "rejected"

@@ -1,0 +1,48 @@
+package signals
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Findings returns what the steps that the signal lets start would do that its sender may not expect.
+func (r Receipt) Findings() []tree.Finding { return gate.Merge(r.outlook.Findings) }
+
+// Releases returns up to 1,000 steps of other runs that wait for the signal's step, directly or not.
+func (r Receipt) Releases() []tree.StepRef { return slices.Clone(r.outlook.Releases) }
+
+// assess passes a signal through the gate if it completes a step of a scheduled run. Other signals cost no statement.
+func (s session) assess(ctx context.Context, step job, m message, r *Receipt) error {
+	completes := r.Status == Delivered && !r.Corrected && !m.Reject
+	if !completes || step.meta[reserved.Schedule] == "" {
+		return nil
+	}
+	assessed, err := gate.Resume(ctx, s.db, s.tx, gate.Signal, gate.Job{ID: step.id, Parent: step.parent, Tree: step.root})
+	r.outlook = assessed.Outlook()
+	return cmp.Or(err, assessed.Admit(m.strict))
+}
+
+// scheduledSQL selects those of the live jobs $1 that may belong to a schedule. It uses jobs_pkey, without locks.
+const scheduledSQL = `SELECT j.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+	SELECT id, coalesce(parent_id, 0), root_id FROM {s}.jobs WHERE id = u.id AND ` + jobsql.MayHaveSchedule + ` OFFSET 0) j`
+
+// AssessMany passes one signal for many waiting steps through the gate. A rejection releases nothing.
+func AssessMany(ctx context.Context, db *pgdb.DB, steps []tree.ID, d Delivery) (gate.Resumed, error) {
+	if d.Reject {
+		return gate.Resumed{}, nil
+	}
+	jobs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[gate.Job], scheduledSQL, pgdb.Bigints(steps))
+	if err != nil {
+		return gate.Resumed{}, err
+	}
+	return gate.Resume(ctx, db, db.Autocommit(), gate.Signal, jobs...)
+}
