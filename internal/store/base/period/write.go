@@ -9,12 +9,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// startSQL locks only new rows. The run exists already if it supersedes another.
+// startSQL locks only new rows. The run exists already if it supersedes another. It leaves maybe_same empty for the scheduler's own
+// runs of a period, for which [MaybeSame] is false under every definition.
 const startSQL = `WITH run AS (
 		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value, named_value, maybe_same)
 		VALUES ($1::bigint, $2::text, $3::timestamptz, $4::text, nullif($5::text, ''), CASE WHEN $5::text <> '' THEN $6::timestamptz END,
 			CASE WHEN $5::text <> '' THEN $7::integer END, CASE WHEN $5::text <> '' THEN $8::text END,
-			CASE WHEN $5::text = '' THEN nullif($8::text, '') END, CASE WHEN NOT $10::boolean THEN $9::boolean END)
+			CASE WHEN $5::text = '' THEN nullif($8::text, '') END,
+			CASE WHEN $10::boolean THEN NULL WHEN $9::boolean OR $5::text = '' OR $4::text = 'insert' THEN $9::boolean END)
 		ON CONFLICT (root_id) DO UPDATE SET tick = excluded.tick, cause = excluded.cause, kind = excluded.kind, starts_at = excluded.starts_at,
 			position = excluded.position, value = excluded.value, named_value = excluded.named_value, maybe_same = excluded.maybe_same
 	) INSERT INTO {s}.period_changes (root_id, job_id, event) VALUES ($1::bigint, $1::bigint, 'started') ON CONFLICT DO NOTHING`
