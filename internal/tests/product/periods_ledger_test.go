@@ -186,6 +186,7 @@ func (l *scheduleLedger) enterRun(root newRoot, jobs map[string]seenJob) {
 	cause := schedule.Cause(root.Meta[schedule.MetaCause])
 	var source tree.ID
 	_, _ = fmt.Sscan(root.Meta["coppice.rerun_of"], &source) // most trees have none
+	r.isRepair = cause != schedule.CauseTick || source != 0
 	l.logf("  tree %d of %s starts for %s (%s at %s, rerun of %d)", r.id, l.def.Name, value, cause, root.Meta[schedule.MetaTime], source)
 	switch {
 	case l.downstream != nil:

@@ -140,6 +140,18 @@ func (n neededStep) isMet() bool {
 	return n.previous && n.key.compare(n.upstream.periodKeys()[0]) < 0
 }
 
+// isAskedFor reports whether a backfill or a trigger may still run the needed period.
+func (n neededStep) isAskedFor() bool {
+	q := n.upstream.backfill
+	return n.upstream.triggers[n.key.value] > 0 || (q != nil && slices.Contains(q.selected, n.key))
+}
+
+// mayBeInRepair reports whether a repair may be delaying the needed work, directly or through what its run waits for.
+func (n neededStep) mayBeInRepair() bool {
+	r := n.period().current
+	return n.isAskedFor() || (r != nil && r.state() == schedule.RunRunning)
+}
+
 // mayBeFirst reports whether the step that has this need may have been in the first period that its schedule had recorded.
 func (n neededStep) mayBeFirst() bool {
 	return n.previous && n.period().current == nil && !slices.ContainsFunc(n.upstream.ticks, func(t *ledgerTick) bool {
@@ -232,8 +244,12 @@ func (l *scheduleLedger) checkWaits() {
 			continue
 		}
 		unmet := r.unmet(r.nextStep())
-		l.requiref(len(unmet) > 0, "%v waits, although the needs of %q are met", r, r.nextStep())
+		awaitsRequest := r.isRepair && slices.ContainsFunc(r.needed(r.nextStep()), neededStep.isAskedFor)
+		l.requiref(len(unmet) > 0 || awaitsRequest, "%v waits, although the needs of %q are met", r, r.nextStep())
 		if r.waitingSince.IsZero() {
+			r.waitingSince = l.now
+		}
+		if slices.ContainsFunc(unmet, neededStep.mayBeInRepair) { // that time need not count
 			r.waitingSince = l.now
 		}
 		for _, n := range unmet {

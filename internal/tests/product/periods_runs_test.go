@@ -33,6 +33,7 @@ type ledgerRun struct {
 	id       tree.ID
 	schedule *scheduleLedger
 	period   *ledgerPeriod
+	isRepair bool // no regular tick started it
 
 	jobs     map[string]seenJob // by step
 	outcomes map[string]stepOutcome
