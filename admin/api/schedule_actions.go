@@ -91,7 +91,14 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if err := c.checkRuns(ctx, in.Name, cmp.Or(overlap, s.Overlap)); err != nil {
 		return out, err
 	}
-	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap); err != nil {
+	waiting, err := schedules.WaitingRunsOf(ctx, c.db, in.Name, in.Body.Params)
+	if err == nil && cmp.Or(overlap, s.Overlap) == schedule.OverlapCancel { // an inserted run may be in other queues
+		err = c.checkTrees(ctx, waiting...)
+	}
+	if err != nil {
+		return out, err
+	}
+	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap, waiting...); err != nil {
 		return out, err
 	}
 	if len(in.Body.Params) > 0 && !in.Body.DryRun {

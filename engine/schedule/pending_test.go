@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -50,6 +51,9 @@ func TestAWaitingRunIsInProgressForItsOwnPeriod(t *testing.T) {
 			n.add("s", schedule.Definition{Missed: schedule.MissedSkip}, stepNamed("sum", `"needs": [{"previous": true}]`), stepNamed("other"))
 			n.runNights(1, 1)
 			n.runNights(3, 3)
+			waiting, err := rows.WaitingRunsOf(n.t.Context(), pgdb.Of(n.client.Store()), "s", nil)
+			require.NoError(n.t, err)
+			require.Equal(n.t, []tree.ID{n.rootOf("s", 3)}, waiting)
 			n.triggerMarch("s", 3, schedule.OverlapQueue)
 			n.requirePendingWork("s", 3, standing.PendingRun, standing.PendingTrigger)
 			n.runNights(4, 4)

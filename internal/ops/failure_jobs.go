@@ -60,10 +60,16 @@ func effectsOfRejection(ctx context.Context, db *pgdb.DB, steps ...tree.ID) (fai
 }
 
 // PlanTrigger returns the dry run of a trigger. st is the store of the schedule's node. An empty overlap means the schedule's.
-func PlanTrigger(ctx context.Context, st *store.Store, s schedule.Schedule, overlap schedule.OverlapPolicy) (view.ScheduleTrigger, error) {
+// waiting is the result of [schedule.WaitingRunsOf].
+func PlanTrigger(
+	ctx context.Context, st *store.Store, s schedule.Schedule, overlap schedule.OverlapPolicy, waiting ...tree.ID,
+) (view.ScheduleTrigger, error) {
 	db := pgdb.Of(st)
 	s.Overlap = cmp.Or(overlap, s.Overlap)
 	runs, err := schedule.InProgress(ctx, db, s.Definition)
+	for _, root := range waiting {
+		runs = append(runs, schedule.Run{JobID: root})
+	}
 	plan := view.NewScheduleTrigger(s, runs, overlap)
 	if err != nil || plan.Overlap != string(schedule.OverlapCancel) {
 		return plan, err

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // A run that only waits for needs gives up its turn, so that other periods can run. It is still in progress for its own period. Otherwise
@@ -90,7 +92,7 @@ func (s *step) repeatsIdleRun(ctx context.Context, r *run, p period.Period, idle
 		return true, nil
 	}
 	root, err := s.documentOf(ctx, r)
-	if errors.Is(err, errParamsUnfit) {
+	if errors.Is(err, errParamsUnfit) || errors.Is(err, payload.ErrDecrypt) { // starting the run reports these
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -135,4 +137,23 @@ func (s *step) reviewQueuedTriggers(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// WaitingRunsOf returns the roots of the idle runs that a trigger with these params would overlap, beyond those of [InProgress].
+// It takes no locks.
+func WaitingRunsOf(ctx context.Context, db *pgdb.DB, name string, given map[string]string) ([]tree.ID, error) {
+	l, err := snapshot(ctx, db, name)
+	if l == nil { // a host that lacks the zone can still trigger
+		return nil, wrap(db, "list the runs of", name, err)
+	}
+	s := &step{locked: l}
+	s.hasNeeds = true // an earlier definition may have had them
+	r, err := s.request(given)
+	if err == nil {
+		err = s.findIdlePeers(ctx, r)
+	}
+	if err != nil {
+		return nil, wrap(db, "list the runs of", name, err)
+	}
+	return pgdb.Column(r.idlePeers, func(peer *run) tree.ID { return peer.JobID }), nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -134,7 +135,11 @@ operator has dismissed. With --strict, it then starts nothing.`,
 				return err
 			}
 			a.WarnOfFindings(run.Findings())
-			result, err := ops.PlanTrigger(cmd.Context(), target.store, target.Schedule, options.Overlap)
+			waiting, err := schedules.WaitingRunsOf(cmd.Context(), pgdb.Of(target.store), target.Name, options.Params)
+			if err != nil {
+				return err
+			}
+			result, err := ops.PlanTrigger(cmd.Context(), target.store, target.Schedule, options.Overlap, waiting...)
 			if err != nil {
 				return err
 			}
