@@ -226,6 +226,18 @@ func TestRerunsOfAllSortsHaveTheSameFindings(t *testing.T) {
 			r.requireFindings(nil, tree.FindingOutdatedInput)
 			require.Empty(r.t, r.plan(spec, "sum1 mail1").Findings())
 		},
+		"a selected step that is dismissed or has not started is left out": func(r *repairs) {
+			r.chain()
+			r.failing = "load1"
+			r.nights(1)
+			r.succeeds(dlq.New(r.client.Store()).Dismiss(r.t.Context(), storetest.Actor(), dlq.Decision{Filter: dlq.Filter{All: true}}))
+			for warning, spec := range map[string]store.DownstreamSpec{"dismissed": r.fromLoad(), "not started": {Tree: r.tree("export", 1)}} {
+				require.Contains(r.t, r.plan(spec, "").Warnings[0], warning)
+				spec.Strict = true
+				_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
+				require.ErrorIs(r.t, err, tree.ErrStrict)
+			}
+		},
 		"a cancelled run is a decision, or is left out": func(r *repairs) {
 			r.chain()
 			r.failing = "mail1"

@@ -128,7 +128,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	if i := slices.IndexFunc(selection.Periods, isLeftOut); i >= 0 {
 		return out, p.checkStrict("the period " + selection.Periods[i].Value)
 	}
-	return out, p.checkStrict("")
+	return out, p.checkStrict(out.PassedOver)
 }
 
 // Recheck is for a caller that has kept the plan for a while, as during a prompt. Any plan repeats at most the steps that it lists. If it

@@ -46,6 +46,8 @@ type Plan struct {
 	LeftOut  []LeftOut
 	Warnings []string
 	Findings rerun.Findings
+
+	PassedOver string // a run whose selected steps do not run, although it is not refused; "": none
 }
 
 // Steps counts the steps that run.

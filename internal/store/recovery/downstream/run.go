@@ -188,10 +188,14 @@ func (r *run) reset() {
 	}
 }
 
-// start asks for the step to run, and reports whether that is new. A dismissed step did no work that could be out of date.
+// staysDismissed reports whether no repair starts from the step, because it did no work that could be out of date.
+func (s *step) staysDismissed() bool {
+	return s.state == period.Dismissed && !s.isSkipped() && !s.run.fromDefinition
+}
+
+// start asks for the step to run, and reports whether that is new.
 func (s *step) start(why rerun.Why) bool {
-	staysDismissed := s.state == period.Dismissed && !s.isSkipped() && !s.run.fromDefinition
-	if staysDismissed || s.Start != "" {
+	if s.staysDismissed() || s.Start != "" {
 		return false
 	}
 	s.Start = why

@@ -95,11 +95,19 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 			if slices.ContainsFunc(steps, func(s *step) bool { return s.hasStarted() || s.Job == 0 }) {
 				p.selected = append(p.selected, steps...)
 			} else {
-				p.warn(r, "the selected work has not started yet")
+				p.passOver(r, "the selected work has not started yet")
+			}
+			if r.scope == someSteps && slices.ContainsFunc(steps, (*step).staysDismissed) {
+				p.passOver(r, "the selected step is left out, because an operator has dismissed it")
 			}
 		}
 	}
 	return nil
+}
+
+func (p *planner) passOver(r *run, warning string) {
+	p.warn(r, warning)
+	p.PassedOver = r.schedule + " " + r.name()
 }
 
 // hasRepeated reports whether the period's current run has repeated the steps of the tree that the operator has named, or is doing so.
