@@ -111,15 +111,21 @@ func (s *scenario) checkOutdated(status string) {
 	}
 }
 
-// checkWaiver requires that the reason for an advised waiver is true: some step lacks fresh work of the pipeline that it names.
+// checkWaiver requires that the reason for an advised waiver is true: some step lacks fresh work of the periods that it names.
 func (s *scenario) checkWaiver(c commandLine) {
 	if c.subject() == "" || c.has("--outdated") || slices.Contains(c.values("--period"), "none") {
 		return
 	}
-	isLacking := func(input unit) bool {
-		return input.pipeline == c.subject() && (s.record(input).output == nil || !s.isFresh(input))
+	p := s.pipeline(c.subject())
+	periods := p.periods
+	if named := c.values("--period"); len(named) > 0 {
+		periods = p.within(strings.Split(strings.Join(named, ","), ","))
 	}
-	if !s.anyJob(func(j *job) bool { return isLiveStep(j) && slices.ContainsFunc(s.needed(j.unit), isLacking) }) {
+	isLacking := func(input unit) bool {
+		isNamed := input.pipeline == p.name && slices.Contains(periods, input.period)
+		return isNamed && (s.record(input).output == nil || !s.isFresh(input))
+	}
+	if len(periods) > 0 && !s.anyJob(func(j *job) bool { return isLiveStep(j) && slices.ContainsFunc(s.needed(j.unit), isLacking) }) {
 		s.fail(waitsForAReason, "the status advises %v", c)
 	}
 }

@@ -5,7 +5,6 @@ package ledger
 import (
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -249,9 +248,9 @@ func (s *scenario) noteTick(p *pipeline, tick time.Time) {
 }
 
 func (s *scenario) lift() {
-	for _, id := range slices.Sorted(maps.Keys(s.held)) {
-		if s.jobs[id].Place == live {
-			s.operate(commandLine{"tree", "release", fmt.Sprint(id)})
+	for _, j := range s.jobsWhere(func(j *job) bool { return s.held[j.ID] }) {
+		if j.isLive() {
+			s.operate(commandLine{"tree", "release", fmt.Sprint(j.ID)})
 		}
 	}
 	clear(s.held)
