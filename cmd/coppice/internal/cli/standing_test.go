@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -117,4 +118,20 @@ func TestStatusSuggestsOnlyARepairThatWorks(t *testing.T) {
 		f.drain("report")
 		f.run("status", "--strict").ok()
 	}
+}
+
+func TestStatusSuggestsRunningANeededDayThatNeverRan(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load")
+	day := time.Now().AddDate(0, 0, -13).Format(time.DateOnly)
+	f.schedule("trigger report --yes --param day=" + day).ok()
+	f.release()
+	command := f.problems("unmet_need")[0].Command
+	require.Equal(t, []string{"schedule", "backfill", "orders", "--period", day}, command)
+	f.follow(command)
+	f.drain("orders", "report")
+	require.Equal(t, "completed", f.jobs.QueryText(`SELECT state FROM coppice.periods WHERE schedule = 'report' AND value = $1`, day))
 }

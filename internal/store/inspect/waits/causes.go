@@ -194,6 +194,8 @@ func (u *unmetRow) describeUnstarted() cause {
 		return u.runnable(becausePausedTick, "was skipped during a pause")
 	case u.state != "":
 		return ofPeriod(becauseMissing, "is missing", u.start(false)...)
+	case u.handled && u.neverRan:
+		return u.runnable(becauseNoPeriod, "has not run")
 	case u.handled:
 		return ofPeriod(becauseNoPeriod, "has not run, or its record has expired", u.start(true)...)
 	case u.paused:

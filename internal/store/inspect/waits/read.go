@@ -126,6 +126,7 @@ type unmetRow struct {
 	queues                              []string // of the schedule; nil: there is none
 	removed, paused, overdue, manual    bool
 	due, handled, backfilling, declared bool // declared: the schedule's definition has the step
+	neverRan                            bool // if it has no record
 	param                               string
 }
 
@@ -138,6 +139,11 @@ const joinUpstream = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p
 // upstreamColumns is the [tree.StepRef] of what edge e needs.
 const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CASE WHEN e.step = '' THEN up.root_id END, us.job_id, 0), coalesce(up.root_id, 0)`
 
+// neverRan is true if the period of edge e would have a record had it run: it is within the default retention of records, and later than
+// all that schedule c has forgotten or ran before it kept records.
+const neverRan = `(e.kind <> 'tick' AND e.tick > now() - interval '400 days' AND e.starts_at > coalesce(c.expired_through, '-infinity')
+	AND extract(epoch FROM e.tick) * 1e6 > ALL (coalesce(c.covered_before, '{}'))) IS TRUE`
+
 // unmetSQL reads the edges of the blocked jobs $1 by the primary keys. Many steps need the same, so it examines only one edge of each
 // such group. Steps that wait for a request are a group apart, since the same need is met for others. A group that is met has no row.
 const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''), e.tick,
@@ -148,7 +154,7 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 			OR asked.source IN ('backfill', 'trigger')
 		THEN ` + stalledAhead + ` END, 0),
 	c.queues, c.removed_at IS NOT NULL, c.paused_at IS NOT NULL, c.overdue IS TRUE, (c.cron = '@manual') IS TRUE,
-	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE,
+	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE, ` + neverRan + `,
 	(c.backfill ->> 'finished_at' IS NULL AND e.tick BETWEEN (c.backfill ->> 'from')::timestamptz AND (c.backfill ->> 'to')::timestamptz) IS TRUE,
 	us.job_id IS NOT NULL OR e.step = '' OR strpos(coalesce(c.job::text, ''), to_json(e.step)::text) > 0,
 	coalesce((SELECT d ->> 'name' FROM json_array_elements(c.params) d WHERE c.cron = '@manual' AND coalesce(d ->> 'date', d ->> 'time') <> '' LIMIT 1), ''),
@@ -176,7 +182,7 @@ func (u *unmetRow) targets() []any {
 	return append([]any{
 		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp,
 		&u.request.Source, &u.request.Bulk, &u.request.Paused,
-		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
+		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.neverRan, &u.backfilling,
 		&u.declared, &u.param, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
 	}, u.run.targets()...)
 }
