@@ -184,6 +184,8 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "AttemptLog", doc: "The log of one attempt."},
 		{schema: "PlannedFailure", doc: "A failure job that an action would start."},
 		{schema: "FailurePreview", doc: "The failure jobs that an action would start."},
+		{schema: "Remedy", doc: "An action that resolves a finding."},
+		{schema: "ActionFinding", doc: "What an action does that its caller may not expect."},
 		{schema: "SentSignal", doc: "What a signal did."},
 		{schema: "Insert", name: "Inserted", doc: "What an insert did.", typeScriptOnly: true},
 		{schema: "JobOutcome", doc: "How a job ended, or that it has not.", typeScriptOnly: true},

@@ -138,9 +138,9 @@ export interface StepNeeds {
   job?: number;
   /** How many are not listed. */
   more_needs?: number;
-  /** Up to 20, in the order outdated, waiting, waived, met. */
+  /** Up to 20, in the order outdated, waiting, waived, met. Those that the step does without are all listed. */
   needs?: NeededStep[];
-  /** A step that it needed has run again since. That is the first of its needs. */
+  /** An input has changed since it began, or is outdated. That is the first of its needs. */
   outdated?: boolean;
   /** The value of the schedule's date or time param, or else the tick. */
   period?: string;
@@ -287,6 +287,44 @@ export interface FailurePreview {
   undos: number;
 }
 
+/** An action that resolves a finding. */
+export interface Remedy {
+  /** Such as backfill, rerun, retry, resume or inspect. */
+  action?: string;
+  /** The backfill or rerun also repeats what was built on the work. */
+  downstream?: boolean;
+  /** The key or ID of the job from which the rerun starts. */
+  from?: string;
+  /** Options of the same request that avoid the finding, such as only or reopen. */
+  options?: string[];
+  /** The periods to backfill. */
+  periods?: string[];
+  /** The rerun cancels what is left of the tree. */
+  replace?: boolean;
+  /** The backfill includes periods that have run. */
+  rerun?: boolean;
+  /** The schedule to backfill or resume. */
+  schedule?: string;
+  /** The steps that the backfill or rerun leaves out. */
+  skip?: string[];
+  /** The tree to rerun, retry or inspect. */
+  tree?: number;
+}
+
+/** What an action does that its caller may not expect. */
+export interface ActionFinding {
+  /** A stable word, such as decided, interrupted or outdated_input. Later releases may add codes. */
+  code: string;
+  /** For people. Its wording may change. */
+  text: string;
+  /** How many jobs or trees it concerns, if it sums up several. */
+  count?: number;
+  /** What to do first or instead, if one action helps. */
+  remedy?: Remedy;
+  /** The steps or runs concerned, each with the tree in which it was found. */
+  steps?: StepRef[];
+}
+
 /** What a signal did. */
 export interface SentSignal {
   /** of a repeated signal, its first sender */
@@ -304,6 +342,10 @@ export interface SentSignal {
   failing?: number;
   /** in a dry run, the one that a rejection would start */
   failure_jobs?: FailurePreview;
+  /** What the action does that the caller may not expect. */
+  findings?: ActionFinding[];
+  /** Up to 1,000 steps of other runs that wait for these jobs, directly or not. */
+  releases?: StepRef[];
   /** likewise; absent if a dry run would send it */
   sent_at?: string;
 }
@@ -326,6 +368,8 @@ export interface Inserted {
   stalled: boolean;
   /** the holder has completed, and keeps the key for a period */
   completed?: boolean;
+  /** what the run of a pipeline file does to earlier work */
+  findings?: ActionFinding[];
 }
 
 /** How a job ended, or that it has not. */

@@ -256,6 +256,38 @@ class FailurePreview(TypedDict):
     undos: int
 
 
+Remedy = TypedDict(
+    "Remedy",
+    {
+        "action": str,
+        "downstream": bool,
+        "from": str,
+        "options": Sequence[str],
+        "periods": Sequence[str],
+        "replace": bool,
+        "rerun": bool,
+        "schedule": str,
+        "skip": Sequence[str],
+        "tree": int,
+    },
+    total=False,
+)
+"""An action that resolves a finding."""
+
+
+class _ActionFinding(TypedDict):
+    code: str
+    text: str
+
+
+class ActionFinding(_ActionFinding, total=False):
+    """What an action does that its caller may not expect."""
+
+    count: int
+    remedy: Remedy
+    steps: Sequence[StepRef]
+
+
 class _SentSignal(TypedDict):
     actor: str
     dry_run: bool
@@ -272,4 +304,6 @@ class SentSignal(_SentSignal, total=False):
     corrected: bool
     failing: int
     failure_jobs: FailurePreview
+    findings: Sequence[ActionFinding]
+    releases: Sequence[StepRef]
     sent_at: str
