@@ -135,3 +135,25 @@ func TestStatusSuggestsRunningANeededDayThatNeverRan(t *testing.T) {
 	f.drain("orders", "report")
 	require.Equal(t, "completed", f.jobs.QueryText(`SELECT state FROM coppice.periods WHERE schedule = 'report' AND value = $1`, day))
 }
+
+func TestOutdatedSpreadsThroughAPeriodThatWasGivenUp(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load", "approve total")
+	f.define("export", "copy report:total")
+	orders := f.start("orders", 1)
+	report := f.start("report", 1)
+	f.start("export", 1)
+	f.drain("orders", "report", "export")
+	f.runWords(fmt.Sprint("tree cancel --yes ", report)).ok()
+	f.schedule("give-up report --missing --why no --yes").ok()
+	f.runWords(fmt.Sprint("tree rerun --yes ", orders)).ok()
+	f.drain("orders")
+	problems := f.problems("outdated_steps")
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Text, "1 step in 1 run of export")
+	f.follow(problems[0].Command)
+	require.Empty(t, f.problems("outdated_steps"))
+}

@@ -44,7 +44,7 @@ type OutdatedStep struct {
 	Source    *OutdatedStep // the nearest step with changed inputs from which it inherits, or itself if it has any
 }
 
-// Outdated holds the outdated steps of all periods, except those that were given up.
+// Outdated holds the outdated steps of all periods.
 type Outdated struct {
 	Steps   []*OutdatedStep // in the order of their jobs
 	Partial bool            // more steps inherit than were examined
@@ -116,8 +116,12 @@ func (o *Outdated) Accepting(inputs []*Input) []*OutdatedStep {
 }
 
 // IsLeftToItsRun reports whether the step is part of a repeat that failed or was cancelled before it. Its period is then missing, and
-// finishing that run repeats the step, so it is not a second problem.
+// finishing that run repeats the step, so it is not a second problem. Nor is any step of a period that was given up. What other
+// periods built on such steps is reported all the same.
 func (s *OutdatedStep) IsLeftToItsRun() bool {
+	if s.GivenUp {
+		return true
+	}
 	return s.State == Completed && s.Recorded != period.Completed && s.Recorded != period.Skipped
 }
 

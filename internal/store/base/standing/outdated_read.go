@@ -23,7 +23,7 @@ const (
 	// only if its replacement ended before all steps. It uses the primary keys.
 	currentRun = `CASE WHEN r.kind IS NULL THEN CASE WHEN ` + period.CurrentWithoutPeriod + ` THEN r.root_id END ELSE (
 		SELECT p.root_id FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)
-			AND p.given_up_at IS NULL AND (p.root_id = r.root_id OR p.state IN ('cancelled', 'dead', 'stalled'))) END`
+			AND (p.root_id = r.root_id OR p.state IN ('cancelled', 'dead', 'stalled'))) END`
 
 	// edgeColumns and joinUser describe the edge e of a released step. An acceptance counts the present work as used.
 	edgeColumns = `c.root, s.name, e.job_id, e.number, e.upstream, e.step, coalesce(e.value, ''), e.starts_at, e.outdated_at,

@@ -33,6 +33,7 @@ type Work struct {
 	Recorded          period.State // how the current run has ended it
 	ByOperator        bool         // an operator completed or skipped it there
 	Start             *time.Time   // of its period; nil: the run has other params than the period that it names
+	GivenUp           bool         // its period
 	Inputs            []string     // the steps of its own run that it comes after, or has as conditions
 
 	conditions     []string
@@ -53,8 +54,10 @@ const stepsSQL = `SELECT (step).root_id, (step).job_id, (step).name, standing, c
 	(step).by_operator, coalesce((step).dependencies, '[]'), (step).conditions, (step).outdated_by, (step).outdated_at, (step).accepted_inputs, (step).accepted_at
 	FROM {s}.standing_steps({name}, $1::bigint[], NULL)`
 
-// periodsOfRunsSQL uses period_runs_pkey, without locks.
-const periodsOfRunsSQL = `SELECT root_id, schedule, coalesce(value, named_value, ''), starts_at FROM {s}.period_runs WHERE root_id = ANY ($1::bigint[])`
+// periodsOfRunsSQL uses the primary keys, without locks.
+const periodsOfRunsSQL = `SELECT root_id, schedule, coalesce(value, named_value, ''), starts_at, (SELECT p.given_up_at FROM {s}.periods p
+		WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND r.state <> 'completed') IS NOT NULL
+	FROM {s}.period_runs r WHERE root_id = ANY ($1::bigint[])`
 
 // ReadSteps returns what stands of the steps of some runs, in the order of their jobs. Each run should be the current one of its period.
 func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (steps []*Work, err error) {
@@ -62,7 +65,7 @@ func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (s
 	runs := map[tree.ID]Work{}
 	var run Work
 	err = pgdb.Queue(ctx, tx, db.SQL(periodsOfRunsSQL), args,
-		pgdb.ScanEach([]any{&run.Tree, &run.Schedule, &run.Period, &run.Start}, func() { runs[run.Tree] = run }))
+		pgdb.ScanEach([]any{&run.Tree, &run.Schedule, &run.Period, &run.Start, &run.GivenUp}, func() { runs[run.Tree] = run }))
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +86,7 @@ func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (s
 		s.Schedule = of.Schedule
 		s.Period = of.Period
 		s.Start = of.Start
+		s.GivenUp = of.GivenUp
 		steps = append(steps, s)
 		return err
 	}))

@@ -75,6 +75,7 @@ const (
 	repairRun                 // select the outdated run itself, because a repair from upstream would leave it out
 	resumeRepair              // a paused operation is going to repeat it
 	acceptSkip                // it was skipped in the run that would have brought it up to date
+	acceptGivenUp             // its period was given up, but other periods were built on it
 	acceptStep                // the step that it inherits from is out of reach
 )
 
@@ -97,6 +98,8 @@ func (o *outdated) originOf(source *standing.OutdatedStep, in *standing.Input) o
 	case run.plans(source.Step):
 		found.way = resumeRepair
 		found.detail = strconv.FormatInt(run.paused, 10)
+	case source.GivenUp:
+		found.way = acceptGivenUp
 	case source.StaysSkipped(in):
 		found.way = acceptSkip
 	case found.upstream == "" || remedy.reason != "":
@@ -174,6 +177,10 @@ func (o *outdated) finding(g *outdatedGroup) Finding {
 	case acceptStep:
 		f.Text = "work in other queues or in a removed schedule is outdated, and with it " + f.Steps.Text + "; have that work repaired, or accept each step"
 		f.Command = acceptCommand(first.Job)
+		return f
+	case acceptGivenUp:
+		f.Text = fmt.Sprintf("%s, which has outdated %s through %s; that period was given up, so no repair reaches them", g.event(), f.Steps.Text, source)
+		f.Command = acceptCommand(source.Job)
 		return f
 	case acceptSkip:
 		f.Text = fmt.Sprintf("%s, which has outdated %s, because %s was skipped", g.event(), f.Steps.Text, source)
