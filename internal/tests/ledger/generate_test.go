@@ -115,7 +115,8 @@ func (g *generator) definePipelines() {
 	for i, own := range names[:oneOf(g, 2, 2, 3)] {
 		periods := "days"
 		// The first day of a pipeline with dates has no plain tick to need, and would keep most scenarios waiting for a waiver.
-		if followsTicks := i > 0 && g.pipelines[i-1].calendar == ticks; g.wants("ticks") || (followsTicks && g.chance(0.7)) {
+		followsTicks := i > 0 && g.pipelines[i-1].calendar == ticks
+		if g.wants("ticks") || (followsTicks && g.chance(0.7)) {
 			periods = "ticks"
 		} else if i == 0 && g.chance(0.2) {
 			periods = "hours"

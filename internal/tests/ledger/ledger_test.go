@@ -87,8 +87,8 @@ func checkSeed(t *testing.T, command binary, seed uint64) (used []string) {
 	t.Helper()
 	out := play(t, command, func(s *scenario) { used = generate(s, seed) })
 	requireNoBreach(t, command, out)
-	s := strings.Join(out.transcript, "\n")
-	require.NoError(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "transcript"), []byte(s), 0o600)) // which -artifacts keeps
+	text := strings.Join(out.transcript, "\n")
+	require.NoError(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "transcript"), []byte(text), 0o600)) // which -artifacts keeps
 	t.Logf("transcript %s uses: %s", out.digest(), strings.Join(used, ", "))
 	return used
 }
