@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,24 +25,22 @@ func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 	testspeed.Slow(t)
+	t.Parallel()
 	command := commandUnderTest(t)
-	seeds := []uint64{11, 22, 25, 31, 34, 41, 47, 54, 58, 69}
-	used := map[string]bool{}
-	passed := 0
-	for _, seed := range seeds {
+	seeds := []uint64{11, 22, 25, 31, 41, 47, 54, 58, 69, 106, 147}
+	used := make([][]string, len(seeds))
+	for i, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			for _, name := range checkSeed(t, command, seed) {
-				used[name] = true
-			}
-			passed++
+			t.Parallel()
+			used[i] = checkSeed(t, command, seed)
 		})
 	}
-	if passed < len(seeds) { // one has failed, or -run has left it out
-		return
-	}
-	for _, name := range repertoire() {
-		assert.True(t, used[name], "no seed uses %q; make test-ledger shows what other seeds use", name)
-	}
+	t.Cleanup(func() {
+		if slices.ContainsFunc(used, func(names []string) bool { return names == nil }) { // a seed has failed, or -run has left it out
+			return
+		}
+		assert.Subset(t, slices.Concat(used...), repertoire(), "add a seed; make test-ledger shows what each uses")
+	})
 }
 
 func TestNewSeeds(t *testing.T) {
