@@ -132,7 +132,8 @@ endif
 soak: export COPPICE_ALL := 1
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
-	COPPICE_SCENARIOS=1500 go test -count 1 -timeout 90m -skip TestEveryPeriod ./internal/tests/product
+	COPPICE_SCENARIOS=1500 go test -count 1 -timeout 90m -skip 'TestPipelinesOnWorkers|TestEveryPeriod' ./internal/tests/product
+	COPPICE_SCENARIOS=300 go test -count 1 -timeout 90m -run TestPipelinesOnWorkers ./internal/tests/product
 	$(MAKE) test-ledger SEEDS=300
 	COPPICE_SCENARIOS=300 go test -count 1 -timeout 90m -run TestEveryPeriod ./internal/tests/product
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./internal/tests/integration ./store ./engine

@@ -21,7 +21,16 @@
 // one tree. The scenarios in local_*_test.go hold "coppice run" to the same properties, with real programs that write their
 // ledger to a file.
 //
-// Pipeline files on a real worker are left to package ledger.
+// The scenarios in deployed_*_test.go run a pipeline file on a real "coppice work" process, and operate it with the command. They
+// restart the worker, change its file, fail its reads of the database, and let the history expire. Their ledger requires that:
+//
+//   - a step with one attempt never starts twice without an operator's action, and never dies unstarted from a passing fault;
+//   - every program sees the params of its run;
+//   - an action changes exactly what its plan counted;
+//   - every command that a refusal suggests is accepted.
+//
+// COPPICE_TEST_COMMAND gives these scenarios the absolute path of another coppice binary, such as a release, which they test on its
+// own schema. To extend them, add an action to one of the lists in runDeployment, and the counts of its plan to printedPlan.promise.
 //
 // The scenarios in periods_*_test.go play two months of a schedule, across a change of the clocks. They move its clock and take each
 // step of the scheduler themselves. Their ledger computes the ticks on its own, and requires that:

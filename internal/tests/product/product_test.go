@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/cmd/coppice/testdata/inprocess"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -30,7 +31,15 @@ const (
 	maxFailures     = 50
 )
 
-func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
+// asCommandEnv names the variable that makes the test binary act as the coppice command, which saves building one.
+const asCommandEnv = "COPPICE_TEST_AS_COMMAND"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asCommandEnv) != "" {
+		inprocess.Main()
+	}
+	testdb.MainWithFewPartitions(m)
+}
 
 func TestFeaturesWorkTogether(t *testing.T) {
 	search{short: 1, usual: 15}.inTestKit(t, (*scenario).combineFeatures)
