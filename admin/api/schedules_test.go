@@ -105,8 +105,10 @@ func testScheduleActions(t *testing.T, f *fixture) {
 	require.Equal(t, []string{"paused", "ann", "migrating"}, []string{s.State, s.PausedBy, s.PauseNote})
 
 	first := decode[view.ScheduleTrigger](f.post("/schedules/s/trigger", nil)).Run
-	require.Equal(t, view.ScheduleTrigger{DryRun: true, Overlap: "cancel", InProgress: 1},
-		decode[view.ScheduleTrigger](f.post("/schedules/s/trigger", object{"overlap": "cancel", "dry_run": true})))
+	plan := decode[view.ScheduleTrigger](f.post("/schedules/s/trigger", object{"overlap": "cancel", "dry_run": true}))
+	require.Equal(t, view.ScheduleTrigger{DryRun: true, Overlap: "cancel", InProgress: 1, Findings: plan.Findings}, plan)
+	require.Len(t, plan.Findings, 1)
+	require.EqualValues(t, "paused", plan.Findings[0].Code)
 	second := decode[view.ScheduleTrigger](f.post("/schedules/s/trigger", nil)).Run
 	require.Equal(t, []any{"skipped", "overlap", first.Job}, []any{second.State, second.Reason, second.BlockedBy})
 	require.Equal(t, []view.ScheduleRun{*second, *first}, f.schedule("s").Runs)

@@ -19,10 +19,10 @@ const maxRequested = 100
 
 // TriggerOptions has the fields of the public type with that name.
 type TriggerOptions struct {
-	Overlap OverlapPolicy
-	Params  map[string]string
-	DryRun  bool
-	Strict  bool
+	Overlap OverlapPolicy     // "": that of the schedule
+	Params  map[string]string // the values that differ from the defaults
+	DryRun  bool              // only assess the run
+	Strict  bool              // refuse if there is a finding
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.

@@ -44,7 +44,7 @@
 // against a release, so their seeds may not reproduce a failure every time. The ledger also maps the needs to periods, and requires that:
 //
 //   - no step starts before its needs, none waits without a cause, and a released run works beside no other;
-//   - a step is shown as outdated if a later completion has replaced one that it used, and only if that work was started again;
+//   - a step is shown as outdated if a later completion has replaced one that it used;
 //   - nothing waits in the end, although only the needs that no run will meet are waived.
 //
 // COPPICE_SEED sets the first seed, and COPPICE_SCENARIOS the number of scenarios. From 100 on, a search continues until every

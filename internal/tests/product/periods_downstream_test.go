@@ -106,7 +106,9 @@ func (s *season) repairOutdated() {
 				return true
 			})
 			s.finishWork()
-			s.requiref(slices.Contains(leftOut, r.id) || len(l.shownOutdated()[r.period.current.id]) == 0, "%v is still outdated", r.period.current)
+			wasLeftOut := slices.Contains(leftOut, r.id)
+			r = r.period.current
+			s.requiref(wasLeftOut || !slices.ContainsFunc(l.steps, isOutdated), "%v is still outdated", r)
 			s.count("outdated step repaired")
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -159,28 +158,16 @@ func (n neededStep) mayBeFirst() bool {
 	})
 }
 
-// isOutdated reports whether the needed work is done, but a repair left it or a step before it outdated. Where the ledger allows a
-// mark, the database decides; compareOutdated checks those marks.
+// isOutdated reports whether the needed work is done, but a repair left it outdated. The database decides that; package ledger
+// judges it independently.
 func (n neededStep) isOutdated() (marked bool) {
 	r := n.period().current
 	if r == nil || !n.isMet() {
 		return false
 	}
 	l := r.schedule
-	var candidates []string
-	for _, step := range l.steps {
-		if _, mayBe := r.isOutdated(step); mayBe && r.outcomes[step] == stepCompleted {
-			candidates = append(candidates, step)
-		}
-		if step == n.step {
-			break
-		}
-	}
-	if candidates != nil {
-		const text = `SELECT EXISTS (SELECT FROM {s}.need_steps s JOIN {s}.need_edges e USING (job_id)
-			WHERE root_id = $1::bigint AND name = ANY ($2::text[]) AND e.unrepaired AND ` + needs.Outdated + `)`
-		l.check(nil, l.env.Pool().QueryRow(l.ctx(), l.db.SQL(text), int64(r.id), candidates).Scan(&marked))
-	}
+	const text = `SELECT EXISTS (SELECT FROM {s}.period_steps WHERE root_id = $1::bigint AND unrepaired AND (name = $2::text OR $3::boolean))`
+	l.check(nil, l.env.Pool().QueryRow(l.ctx(), l.db.SQL(text), int64(r.id), n.step, n.step == rootStep).Scan(&marked))
 	return marked
 }
 
@@ -303,7 +290,7 @@ func (r *ledgerRun) isOutdated(step string) (is, mayBe bool) {
 	return is, is || mayBe
 }
 
-// compareOutdated compares the steps that are shown as outdated in the current runs.
+// compareOutdated requires that a step whose own needs have run again is shown as outdated. Package ledger judges the steps that inherit.
 func (l *scheduleLedger) compareOutdated() {
 	if len(l.needs) == 0 {
 		return
@@ -316,9 +303,8 @@ func (l *scheduleLedger) compareOutdated() {
 				l.requiref(!isShown || !r.has(step) || r.jobs[step].Dead, "step %q of %v is outdated before it has started", step, r)
 				continue
 			}
-			is, mayBe := r.isOutdated(step)
+			is, _ := r.isOutdated(step)
 			l.requiref(isShown || !is, "step %q of %v is not shown as outdated; it used %v", step, r, r.work[step].used)
-			l.requiref(!isShown || mayBe, "step %q of %v is shown as outdated without a cause; it used %v", step, r, r.work[step].used)
 			if is {
 				l.count("step outdated")
 			}

@@ -37,7 +37,7 @@ type Schedule struct {
 
 // Request is what the params of a trigger or an insert say about its work.
 type Request struct {
-	Cause  string
+	Cause  string        // trigger or insert
 	Period period.Period // the first period with its value; zero if the params are invalid
 	Usual  bool          // the other params are those of that period's tick
 }

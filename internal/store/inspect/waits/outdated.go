@@ -47,7 +47,7 @@ type outdated struct {
 
 func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
 	o := &outdated{reader: r, runs: map[tree.ID]*outdatedRun{}, queues: map[string][]string{}}
-	return o, pgdb.Pipeline(ctx, r.DB, pgdb.TxOptions{Snapshot: true}, func(tx pgdb.Tx) (err error) {
+	err := pgdb.Pipeline(ctx, r.DB, pgdb.TxOptions{Snapshot: true}, func(tx pgdb.Tx) (err error) {
 		if o.Outdated, err = standing.ReadOutdated(ctx, r.DB, tx); err != nil || o.Steps == nil {
 			return err
 		}
@@ -62,6 +62,7 @@ func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
 		return pgdb.QueryTx(ctx, tx, r.DB.SQL(outdatedRunsSQL), []any{roots},
 			pgdb.ScanEach(append([]any{&root, &run.queues, &run.planned, &run.paused}, run.targets()...), func() { o.runs[root] = new(run) }))
 	})
+	return o, err
 }
 
 // hides reports whether a schedule has jobs in queues that the reader may not see.
