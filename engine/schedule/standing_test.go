@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -80,6 +81,19 @@ func TestTheLastRealCompletionStands(t *testing.T) {
 			}
 			r.requireNight(2, "week2 all2")
 			r.repair(r.fromLoad(), "load1 week1 all1 week2 all2")
+		},
+		"but not for the rest of a repair": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			id := r.start(r.plan(r.fromLoad(), "load1 sum1 mail1 copy1"))
+			for range 3 {
+				r.succeeds(bulk.Step(r.t.Context(), pgdb.Of(r.client.Store()), id))
+			}
+			r.cancelDay("export")
+			r.cancelDay("s")
+			r.work()
+			r.requireDone("")
+			require.Equal(r.t, "cancelled true", r.jobs.QueryText(state))
 		},
 		"but not after a repeat has failed": func(r *repairs) {
 			r.pipeline("a", "week s:load:-1d", "other s:tidy:-1d")

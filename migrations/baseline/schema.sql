@@ -1,4 +1,4 @@
--- Coppice schema version 125, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 126, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4143,8 +4143,7 @@ BEGIN
   SELECT p.root_id, p.state INTO root, outcome FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind);
   IF root IS NOT NULL AND e.step <> '' THEN
-    SELECT bool_and(CASE (s.step).state WHEN 'skipped' THEN true WHEN 'completed' THEN s.standing = 'completed'
-        WHEN 'cancelled' THEN s.standing = 'completed' AND outcome = 'cancelled' AND s.changed_in IS NOT NULL ELSE false END),
+    SELECT bool_and((s.step).state = 'skipped' OR ((s.step).state = 'completed' AND s.standing = 'completed')),
       max(greatest((s.done).ended_at, CASE WHEN (s.step).state = 'skipped' THEN (s.step).ended_at END)),
       bool_or(CASE
         WHEN s.changed_in IS NULL AND e.outdated_at IS NULL THEN false -- the change is from before the upgrade
@@ -4944,7 +4943,6 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps
   ADD COLUMN accepted_run bigint,
   ADD COLUMN unrepaired boolean NOT NULL DEFAULT false;
 CREATE INDEX period_steps_noted ON "${COPPICE_SCHEMA:-coppice}".period_steps (root_id) WHERE outdated_at IS NOT NULL OR unrepaired;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 125; oldest program version 1';
 WITH RECURSIVE left_behind AS (
   SELECT n.root_id, n.name FROM "${COPPICE_SCHEMA:-coppice}".need_edges e JOIN "${COPPICE_SCHEMA:-coppice}".need_steps n USING (job_id)
   WHERE e.outdated_at IS NOT NULL AND e.unrepaired AND n.released_at IS NOT NULL
@@ -4962,7 +4960,10 @@ $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
 BEGIN
   RETURN QUERY SELECT w.own, w.done, x.standing,
-    CASE x.standing WHEN 'pending' THEN 'infinity' WHEN 'undone' THEN 'infinity' WHEN 'doubtful' THEN (w.failed).ended_at ELSE (w.done).ended_at END,
+    CASE x.standing WHEN 'pending' THEN 'infinity' WHEN 'undone' THEN 'infinity'
+      -- The damage dates from the start of the repeat. Its end moves when an operator dismisses it.
+      WHEN 'doubtful' THEN greatest(coalesce((w.failed).started_at, (w.failed).ended_at), (w.done).ended_at + interval '1 microsecond')
+      ELSE (w.done).ended_at END,
     CASE x.standing WHEN 'completed' THEN (w.done).ran_in WHEN 'doubtful' THEN (w.failed).ran_in ELSE u.root END
   FROM unnest(roots) AS u(root) CROSS JOIN LATERAL (
     SELECT r.undone, o.* FROM period_runs r CROSS JOIN LATERAL (
@@ -5032,6 +5033,12 @@ BEGIN
   ELSIF NOT EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
       UNION ALL SELECT actor FROM audit WHERE root_id = run.root_id AND action = 'cancel') a WHERE actor <> 'coppice') THEN
     RETURN NULL;
+  ELSIF EXISTS (SELECT FROM rerun_bulks b WHERE id = (SELECT bulk_id FROM rerun_outcomes WHERE root_id = run.root_id) AND filter::jsonb ? 'downstream'
+      AND (finished_at IS NULL OR EXISTS (SELECT FROM need_edges e WHERE (e.upstream, e.starts_at) = (run.schedule, run.starts_at)
+        AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT root_id FROM jobs WHERE id = e.job_id)) = b.id)
+        OR EXISTS (SELECT FROM need_checks c WHERE c.root_id <> run.root_id -- a new run has no edges until a releaser has seen it
+          AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT id FROM jobs WHERE id = c.root_id)) = b.id))) THEN
+    RETURN NULL; -- the rest of its repair would run at once, on the work that it was to replace
   END IF;
   SELECT * INTO earlier FROM (
     SELECT * FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind)
@@ -5062,10 +5069,9 @@ BEGIN
     FROM (SELECT * FROM period_steps WHERE root_id = previous AND (num_nonnulls(accepted_at, outdated_at) > 0 OR unrepaired) IS TRUE OFFSET 0) o
     WHERE s.root_id = root AND s.name = o.name;
   END IF;
-  IF changed.state = 'cancelled' AND previous = changed.root_id THEN -- it may have been a repair; review_unrepaired finds out
-    UPDATE period_steps SET unrepaired = true WHERE root_id = root AND job_id = ANY (ARRAY(
-      SELECT (step).job_id FROM standing_steps((current_schemas(false))[2], ARRAY[root], NULL) WHERE standing = 'completed'
-        AND (step).name IN (SELECT name FROM period_steps WHERE root_id = previous AND state = 'cancelled')));
+  IF previous = changed.root_id AND previous <> root THEN -- the cancelled run may have been a repair; review_unrepaired finds out
+    UPDATE period_steps SET unrepaired = true WHERE root_id = root AND state = 'completed'
+      AND (name IN (SELECT name FROM period_steps WHERE root_id = previous AND state = 'cancelled')) IS TRUE;
   END IF;
   WITH found_inputs AS MATERIALIZED (
     SELECT coalesce(c.job, s.job_id) AS job, c.inputs FROM _changed_inputs(run) c
@@ -5094,15 +5100,12 @@ $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
 BEGIN
   WITH RECURSIVE noted AS MATERIALIZED (
-    SELECT s.root_id, s.job_id, s.name, s.state, s.outdated_at, r.schedule, r.starts_at, r.position, r.kind,
+    SELECT s.root_id, s.job_id, s.name, s.state, r.schedule, r.starts_at, r.position, r.kind,
       s.root_id = (SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)) AS is_current
     FROM period_steps s CROSS JOIN LATERAL (SELECT * FROM period_runs WHERE root_id = s.root_id OFFSET 0) r WHERE s.unrepaired
   ), outdated AS (
-    SELECT root_id, job_id, name, state FROM noted n WHERE is_current AND CASE WHEN state = 'cancelled'
-      THEN outdated_at IS NOT NULL OR (SELECT bool_or(outdated_at IS NOT NULL) FROM need_edges WHERE job_id = ANY (ARRAY(
-        SELECT (done).job_id FROM standing_steps(schema_name, ARRAY[n.root_id], n.name))))
-      ELSE (SELECT bool_or(outdated_at IS NOT NULL) FROM need_edges WHERE job_id = n.job_id)
-        AND (SELECT released_at IS NOT NULL FROM need_steps WHERE job_id = n.job_id) END
+    SELECT root_id, job_id, name, state FROM noted n WHERE is_current AND (SELECT bool_or(outdated_at IS NOT NULL) FROM need_edges WHERE job_id = n.job_id)
+      AND (SELECT released_at IS NOT NULL FROM need_steps WHERE job_id = n.job_id)
     UNION SELECT d.root_id, d.job_id, d.name, d.state FROM outdated o CROSS JOIN LATERAL (
       SELECT * FROM period_steps WHERE root_id = o.root_id AND unrepaired AND (dependencies::jsonb ? o.name OR o.name = ANY (conditions))
         AND (o.name = ANY (accepted_inputs) AND accepted_at > ended_at) IS NOT TRUE
@@ -5123,3 +5126,4 @@ DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_unrepeated;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_dependents;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 126; oldest program version 1';

@@ -34,8 +34,7 @@ BEGIN
   SELECT p.root_id, p.state INTO root, outcome FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind);
   IF root IS NOT NULL AND e.step <> '' THEN
-    SELECT bool_and(CASE (s.step).state WHEN 'skipped' THEN true WHEN 'completed' THEN s.standing = 'completed'
-        WHEN 'cancelled' THEN s.standing = 'completed' AND outcome = 'cancelled' AND s.changed_in IS NOT NULL ELSE false END),
+    SELECT bool_and((s.step).state = 'skipped' OR ((s.step).state = 'completed' AND s.standing = 'completed')),
       max(greatest((s.done).ended_at, CASE WHEN (s.step).state = 'skipped' THEN (s.step).ended_at END)),
       bool_or(CASE
         WHEN s.changed_in IS NULL AND e.outdated_at IS NULL THEN false -- the change is from before the upgrade

@@ -133,7 +133,30 @@ func (r *ledgerRun) update(jobs map[string]seenJob, retried bool) {
 	if before.has(rootStep) && r.state() == schedule.RunCompleted && p.current.wentWrong() {
 		p.current = r
 	}
+	if r.named && r == p.current && before.state() == schedule.RunRunning {
+		r.goBackIfUnstarted()
+	}
 	r.enterState()
+}
+
+func (r *ledgerRun) isCancelledUnstarted() bool {
+	hasStarted := func(step string) bool { return r.work[step].started > 0 && !r.reused[step] }
+	return r.state() == schedule.RunCancelled && !hasStarted(rootStep) && !slices.ContainsFunc(r.schedule.steps, hasStarted)
+}
+
+// goBackIfUnstarted returns a good period to its earlier run, if the operator has cancelled its repeat before that did anything.
+func (r *ledgerRun) goBackIfUnstarted() {
+	p := r.period
+	if !r.isRepair || p.failed || !r.isCancelledUnstarted() {
+		return
+	}
+	others := r.schedule.runsThat(func(other *ledgerRun) bool { return other.period == p && !other.isCancelledUnstarted() })
+	if len(others) == 0 {
+		return
+	}
+	if last := slices.MaxFunc(others, func(a, b *ledgerRun) int { return a.currentAt - b.currentAt }); !last.wentWrong() {
+		p.current = last
+	}
 }
 
 func (r *ledgerRun) becomeCurrent() {

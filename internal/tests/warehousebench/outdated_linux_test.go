@@ -56,7 +56,7 @@ func TestStatusAMonthAfterAWrongDay(t *testing.T) {
 	}
 	_, err := s.store.Pool().Exec(t.Context(), copyNightSQL, s.start.Add(day), shifts)
 	require.NoError(t, err)
-	for _, statement := range []string{`SELECT setval('coppice.job_id', 1000000000)`, `VACUUM ANALYZE`} {
+	for _, statement := range []string{`SELECT setval('coppice.job_ids', 1000000000)`, `VACUUM ANALYZE`} {
 		_, err = s.store.Pool().Exec(t.Context(), statement)
 		require.NoError(t, err)
 	}

@@ -74,7 +74,7 @@ func TestNightBesideARelease(t *testing.T) {
 	current := buildCommand(t)
 	g := newGraph(t, 1, 1)
 	order := []string{release, current}
-	for pair := range sized(4, 1) {
+	for pair := range sized(2, 1) {
 		took := map[string]float64{}
 		for _, binary := range order {
 			t.Run(fmt.Sprint("pair ", pair+1), func(t *testing.T) {

@@ -157,3 +157,18 @@ func TestOutdatedSpreadsThroughAPeriodThatWasGivenUp(t *testing.T) {
 	f.follow(problems[0].Command)
 	require.Empty(t, f.problems("outdated_steps"))
 }
+
+func TestDismissingAnOptionalStepOutdatesNothing(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, yearlyPeriodsHeader+"  extra: {optional: true, command: [sh, do, extra]}\n  last: {after: extra, command: [sh, do, last]}\n")
+	d.serveFile()
+	for _, broken := range []string{"", "extra"} {
+		d.write("broken", broken)
+		d.runWords("schedule trigger p --param day=2025-01-01").ok()
+		d.serveFile()
+		d.ran("extra last")
+	}
+	d.runWords("dlq dismiss --all --why no --yes").ok()
+	require.Empty(t, d.outdatedSteps())
+}

@@ -18,7 +18,7 @@ import (
 // Repair returns the action that brings the step up to date, together with all that was built on its source.
 func (s *OutdatedStep) Repair() tree.Remedy {
 	source := s.Source
-	if source.Start == nil || source.StaysSkipped(source.Changed[0]) { // a backfill would not select it
+	if source.Start == nil || source.StaysSkipped() { // a backfill may not select it
 		return tree.Remedy{Action: tree.RemedyRerun, Tree: source.Tree, From: source.Job.String(), Downstream: true}
 	}
 	return tree.Remedy{Action: tree.RemedyBackfill, Schedule: source.Schedule, Periods: []string{source.Period}, Downstream: true}
@@ -38,14 +38,14 @@ func (o *Outdated) RepairOf(runs []tree.ID) (all tree.Remedy, ok bool) {
 	return all, all.Action != ""
 }
 
-// StaysSkipped reports whether a repair would leave the step as it is, although this input has changed. Its condition would skip it
-// again. Or an operator skipped it in the very run that changed the input, as with a mail that must not be sent twice.
-func (s *OutdatedStep) StaysSkipped(in *Input) bool {
+// StaysSkipped reports whether the advice is to leave the step as it is. An operator has skipped it, as with a mail that must not be
+// sent twice, or its condition would skip it again.
+func (s *OutdatedStep) StaysSkipped() bool {
 	switch {
 	case s.Recorded != period.Skipped:
 		return false
 	case s.ByOperator:
-		return in.Edge == nil
+		return true
 	}
 	return !slices.ContainsFunc(s.changedInputs, func(name string) bool { return slices.Contains(s.conditions, name) })
 }

@@ -8,12 +8,13 @@
 //  2. It is outdated if an input has changed since, or is itself outdated: outdated.go, with the reads in outdated_read.go.
 //  3. It is pending from the moment that it is asked for: pending.go.
 //  4. An operator's decision belongs to it, and not to one of its jobs: decisions.go.
-//  5. Advice on it must change something: advice.go.
+//  5. One problem gets one next command, which has been checked: advice.go.
 //
 // same_work.go says which runs are a period's work at all. maybe_same.go lists those that only may be, and possibly_outdated.go
 // finds what was built on their periods.
 //
 // A need must stop being met in the very commit that starts a repeat, whichever release makes that commit. The parts of rules 1 to 3
-// that decide this are therefore SQL functions, in migrations/functions/standing.sql and pending.sql. This package calls them, and
-// does not restate them. Package gate compares an action with what this package finds.
+// that decide this are therefore SQL functions, in migrations/functions/standing.sql and pending.sql, which need_state applies to a
+// need. This package calls them, and does not restate them.
+// Package gate compares an action with what this package finds.
 package standing

@@ -101,7 +101,7 @@ func (o *outdated) originOf(source *standing.OutdatedStep, in *standing.Input) o
 		found.detail = strconv.FormatInt(run.paused, 10)
 	case source.GivenUp:
 		found.way = acceptGivenUp
-	case source.StaysSkipped(in):
+	case source.StaysSkipped():
 		found.way = acceptSkip
 	case found.upstream == "" || remedy.reason != "":
 		found.way = repairRun
