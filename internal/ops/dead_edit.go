@@ -111,7 +111,11 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 	p.Result.SetOrphanAdvice(advice)
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
+		planned := p.Result.Retry
 		p.Result = view.NewEdit(spec, got, preview.Plan)
+		if planned != nil && p.Result.Retry != nil { // the warnings take their examples from it
+			p.Result.Retry.Unselected = planned.Unselected
+		}
 		p.Result.Retry.SetLocalRuns(commands)
 		p.Result.SetOrphanAdvice(advice)
 		return err

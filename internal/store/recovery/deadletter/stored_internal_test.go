@@ -46,7 +46,7 @@ func TestEveryFilterFieldThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 func TestEveryOptionThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 	t.Parallel()
 	eachNewField(t, func(name string, o RestoreOptions) {
-		if o.AllowUndone || o.SupersededBy != "" { // package bulk reserves the operation instead
+		if o.AllowUndone || o.Strict || o.SupersededBy != "" { // package bulk reserves the operation instead
 			return
 		}
 		stored, err := EncodeOptions(o)
