@@ -27,10 +27,10 @@ func (r StepRef) String() string {
 type StepNeeds struct {
 	StepRef
 
-	Needs     []NeededStep `json:"needs,omitempty" doc:"Up to 20, in the order outdated, waiting, waived, met. Those that the step does without are all listed."`
+	Needs     []NeededStep `json:"needs,omitempty" doc:"Up to 20, in the order outdated, waiting, waived, met."`
 	MoreNeeds int          `json:"more_needs,omitempty" doc:"How many are not listed."`
 	Cause     *NeedCause   `json:"cause,omitempty" doc:"Set if it waits for a need, or for a sibling that does."`
-	Outdated  bool         `json:"outdated,omitempty" doc:"An input has changed since it began, or is outdated. That is the first of its needs."`
+	Outdated  bool         `json:"outdated,omitempty" doc:"A step that it needed has run again since. That is the first of its needs."`
 	Repair    []string     `json:"repair,omitempty" doc:"The arguments of the coppice command that repeats an outdated step."`
 	Blocks    *Blocks      `json:"blocks,omitempty" doc:"The steps that wait for it, directly or not, if some are in other runs."`
 }

@@ -138,9 +138,9 @@ export interface StepNeeds {
   job?: number;
   /** How many are not listed. */
   more_needs?: number;
-  /** Up to 20, in the order outdated, waiting, waived, met. Those that the step does without are all listed. */
+  /** Up to 20, in the order outdated, waiting, waived, met. */
   needs?: NeededStep[];
-  /** An input has changed since it began, or is outdated. That is the first of its needs. */
+  /** A step that it needed has run again since. That is the first of its needs. */
   outdated?: boolean;
   /** The value of the schedule's date or time param, or else the tick. */
   period?: string;
