@@ -31,7 +31,7 @@ func (r *repairs) repeatFirstLoad() {
 	r.nights(1)
 }
 
-func TestGoingOnWithARunPassesTheGate(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestGoingOnWithARunPassesTheGate(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	ctx := t.Context()

@@ -113,7 +113,7 @@ func afterTheFix(list commandLine) commandLine {
 }
 
 // isSwitchedOff reports whether a condition now skips a step. pipeline-file.md: "A step with `if` is skipped if the named step has
-// no result, or [...] `false`", and "A step whose dependencies are all on skipped branches is skipped too."
+// no result, or [...] `false`", and "A step whose dependencies are all on skipped branches is skipped too".
 func (s *scenario) isSwitchedOff(u unit) bool {
 	st := s.step(u.kind())
 	if st.condition != "" && !s.isTrue(unit{u.run, st.condition}) {
@@ -157,7 +157,7 @@ func (s *scenario) allowInPendingRuns(p *pipeline, name string) {
 }
 
 // afterGivingUp returns the commands that complete the operator's own decisions. The help of "schedule give-up" says: "A failed run
-// keeps its dead letters until you dismiss them, but a retry by filter leaves them out."
+// keeps its dead letters until you dismiss them, but a retry by filter leaves them out".
 func (s *scenario) afterGivingUp() (commands []commandLine) {
 	for _, j := range s.jobsWhere(func(j *job) bool { return j.isDead() && s.runRecord(j.unit.run).abandonedAt > 0 }) {
 		commands = append(commands, commandLine{"dlq", "dismiss", fmt.Sprint(j.ID), "--why=decided"})
@@ -166,7 +166,7 @@ func (s *scenario) afterGivingUp() (commands []commandLine) {
 }
 
 // afterAnUndo returns the commands that repeat the undone runs. failure-jobs.md: "An undone tree is not retried by default, because
-// a retry would not repeat the completed steps. Use `coppice tree rerun`."
+// a retry would not repeat the completed steps. Use `coppice tree rerun`".
 func (s *scenario) afterAnUndo() (commands []commandLine) {
 	for _, j := range s.jobsWhere(func(j *job) bool { return j.isTree() && j.isDead() && s.pipeline(j.Queue).undoes }) {
 		if s.isLatest(j) {

@@ -43,7 +43,7 @@ func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 	})
 }
 
-func TestNewSeeds(t *testing.T) {
+func TestNewSeeds(t *testing.T) { //nolint:tparallel // its own seeds use all processors
 	if os.Getenv("COPPICE_LEDGER_SEEDS") == "" {
 		t.Skip("make test-ledger runs this test")
 	}
