@@ -58,7 +58,7 @@ func (r *backfillRules) sumUpFindings(running []candidate) []string {
 	}
 	b.findings = gate.ListOf(gate.Merge(all))
 	b.beyondWarning = gate.ListOf(gate.Merge(beyond))
-	warnings := pgdb.Column(gate.Merge(interrupted), func(f tree.Finding) string { return f.Text })
+	var warnings []string
 	if len(stopped) > 0 {
 		remedy := "to leave a tick out, narrow the range"
 		if b.Missing {
@@ -66,7 +66,7 @@ func (r *backfillRules) sumUpFindings(running []candidate) []string {
 		}
 		warnings = append(warnings, fmt.Sprintf("work that an operator stopped runs again in %d of the ticks, as in that of %s; %s", len(stopped), stopped[0], remedy))
 	}
-	return slices.Concat(warnings,
+	return slices.Concat(warnings, pgdb.Column(gate.Merge(interrupted), func(f tree.Finding) string { return f.Text }),
 		warnOfAny("this may repeat the work of "+human.Plural(len(pgdb.SetOf(otherParams)), "run")+
 			" with other params (%s); skip the steps that must not run twice, or leave such a period out", otherParams),
 		warnOfAny("runs may continue from the old results of outdated steps (%s); the option downstream repeats those steps first", outdated))
