@@ -127,7 +127,7 @@ type backfillRequest struct {
 	Missing  bool     `json:"missing,omitempty" doc:"Only the missing periods. To confirm a dry run, also pass its periods."`
 	Skip     []string `json:"skip,omitempty" doc:"The keys of steps to leave out of every run."`
 	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
-	Strict   bool     `json:"strict,omitempty" doc:"Start nothing if there is a finding. Also fail if a period is left out, but run the others."`
+	Strict   bool     `json:"strict,omitempty" doc:"Fail and start nothing if there is a finding, or a period is left out."`
 }
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {

@@ -124,3 +124,46 @@ func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
 		},
 	})
 }
+
+func TestABackfillTakesPlainTicksFromTheRecords(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const days = "2099-03-01..2099-03-03"
+	loseSecondNightAndMove := func(b *backfills, hour string) {
+		b.redefine(func(def *schedule.Definition) {
+			def.Params = nil
+			def.Document = []byte(`{"kind": "mail", "args": {"day": "2099-03-00"}}`)
+		})
+		b.runNight(1)
+		b.runNight(3)
+		b.at(march(3, 23))
+		b.redefine(func(def *schedule.Definition) { def.Cron = "0 " + hour + " * * *" })
+	}
+	tests := map[string]func(*backfills){
+		"a night that was made up under its new time does not run twice": func(b *backfills) {
+			loseSecondNightAndMove(b, "5")
+			b.begin(schedule.BackfillOptions{Periods: "2099-03-02T05:00:00Z"})
+			b.requireWork("mail 00")
+			require.Zero(b.t, b.begin(ticksOfDays(1, 3)).Ticks)
+		},
+		"added ticks can run": func(b *backfills) {
+			loseSecondNightAndMove(b, "4,16")
+			require.EqualValues(b.t, 6, b.begin(schedule.BackfillOptions{Periods: days, Rerun: true, DryRun: true}).Ticks)
+		},
+	}
+	for _, hour := range []string{"3", "5", "5,22"} {
+		tests["from 4 to "+hour] = func(b *backfills) {
+			loseSecondNightAndMove(b, hour)
+			require.Equal(b.t, "2099-03-02T04:00:00Z", b.begin(ticksOfDays(1, 3)).Periods)
+			b.requireWork("mail 00")
+			b.begin(schedule.BackfillOptions{Periods: days, Rerun: true})
+			b.requireWork("mail 00", "mail 00", "mail 00")
+			plan, err := b.client.Store().PlanDownstream(b.t.Context(), store.DownstreamSpec{Schedule: "s", Periods: "2099-03-03", Rerun: true})
+			require.NoError(b.t, err)
+			require.Len(b.t, plan.Runs, 1)
+			require.Equal(b.t, "2099-03-03T04:00:00Z", plan.Runs[0].Period)
+			require.Equal(b.t, 3, b.jobs.QueryInt(`SELECT count(*) FROM coppice.periods`))
+		}
+	}
+	backfillScenarios(t, tests)
+}

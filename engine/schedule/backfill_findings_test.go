@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,8 +48,29 @@ func TestABackfillPassesTheGate(t *testing.T) {
 			b.runNight(2, "mail")
 			_, err := b.Backfill(b.t.Context(), "s", schedule.BackfillOptions{Missing: true, Strict: true}, ann())
 			require.ErrorIs(b.t, err, tree.ErrStrict)
-			require.ErrorContains(b.t, err, "left out: 2099-03-02")
+			require.ErrorContains(b.t, err, "left out: 2099-03-02; no changes made")
+			_, err = b.client.Store().PlanDownstream(b.t.Context(), store.DownstreamSpec{Schedule: "s", Missing: true, Strict: true})
+			require.ErrorContains(b.t, err, "left out: 2099-03-02; no changes made")
+			b.requireWork()
+		},
+		"a strict trigger that is skipped leaves no record": func(b *backfills) {
+			b.at(march(1, 4))
+			b.at(march(2, 4))
+			_, err := b.TriggerWith(b.t.Context(), "s", schedule.TriggerOptions{Strict: true}, ann())
+			require.ErrorIs(b.t, err, tree.ErrStrict)
+			require.ErrorContains(b.t, err, "skipped (overlap)")
+			require.Zero(b.t, b.jobs.QueryInt(`SELECT count(*) FROM coppice.schedule_runs WHERE cause = 'trigger'`))
+		},
+		"a completed period is not left out": func(b *backfills) {
+			b.runNight(2)
+			b.begin(schedule.BackfillOptions{Periods: strict.Periods, Strict: true})
 			b.requireWork("load 01", "mail 01")
+		},
+		"a missing period in another unit is": func(b *backfills) {
+			b.at(march(1, 9))
+			b.redefine(func(def *schedule.Definition) { def.Params = []schedule.Param{{Name: "hour", Time: "-1h"}} })
+			_, err := b.Backfill(b.t.Context(), "s", schedule.BackfillOptions{Missing: true, Strict: true}, ann())
+			require.ErrorContains(b.t, err, "left out: 1 missing period in another unit")
 		},
 		"a finding at a period's turn": func(b *backfills) {
 			b.at(march(2, 9))

@@ -65,7 +65,7 @@ type TriggerOptions struct {
 	Params map[string]string
 	// DryRun changes nothing. The run that it returns has only its findings.
 	DryRun bool
-	// Strict fails with tree.ErrStrict if there is a finding, and then changes nothing. It also fails if the run is skipped at once.
+	// Strict fails with tree.ErrStrict and changes nothing if there is a finding, or if the run would be skipped at once.
 	Strict bool
 }
 
@@ -212,8 +212,8 @@ type ListOptions = rows.ListOptions
 //	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
 //	Strict   bool      // return the plan with tree.ErrStrict if it has a finding or leaves out a period
 //
-// With a finding, a strict backfill starts nothing. If it only leaves periods out, the others run. Periods that have already run do not
-// count as left out. It also omits a period that has a finding at its turn.
+// In both cases a strict backfill starts nothing. Periods that have already run do not count as left out.
+// Once it has started, it omits a period that has a finding at its turn.
 //
 // From and To alone select the ticks that have never started. Periods and Missing also make up cancelled runs, but repeat no
 // completed work without Rerun. A period that was given up runs only if Periods names it alone.

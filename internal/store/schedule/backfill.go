@@ -20,8 +20,6 @@ type backfillState struct {
 	// Releases up to 0.4.0 go by these instead of the plan.
 	Cursor  time.Time           `json:"cursor"`            // every tick of the range up to this time has been handled
 	Earlier map[int64][]tree.ID `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks, by Unix microseconds
-
-	selected []BackfillPeriod // only while it is planned
 }
 
 // backfillPlan is what a backfill may run. It keeps the settings that its periods follow from, because the schedule's may change.
@@ -68,26 +66,21 @@ func (b *backfillState) finish(now time.Time) {
 }
 
 // StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
-// the plan with a [*tree.StrictError].
+// the plan with a [*tree.StrictError], and has then started nothing.
 func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by jobsql.By) (Backfill, error) {
-	planned, err := snapshot(ctx, r.DB, name)
+	p, err := planBackfill(ctx, r.DB, name, o, backfillRules{continueRun: r.Client.Continue})
 	if err != nil {
-		return Backfill{}, wrap(r.DB, "backfill", name, err)
+		return Backfill{}, err
 	}
-	b, warning, err := planned.planBackfill(ctx, r.Client, o)
-	if err != nil {
-		return Backfill{}, wrap(r.DB, "backfill", name, err)
+	p.state.Actor = by.Actor
+	p.state.Plan.Reason = by.Reason
+	if err := gate.StrictPlan(o.Strict, p.state.Findings(), p.LeftOut()); err != nil || o.DryRun {
+		return p.Plan(), err
 	}
-	b.Actor = by.Actor
-	b.Plan.Reason = by.Reason
-	if !o.DryRun && gate.Strict(o.Strict, b.Findings(), "") == nil {
-		err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, b, by) })
-		if err != nil {
-			return Backfill{}, err
-		}
+	if err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, p.state, by) }); err != nil {
+		return Backfill{}, err
 	}
-	b.Warning = warning
-	return b.Backfill, gate.Strict(o.Strict, b.Findings(), b.describeLeftOut())
+	return p.Plan(), nil
 }
 
 func (s *locked) checkCanBackfill() error {

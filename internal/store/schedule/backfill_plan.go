@@ -8,59 +8,82 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
+// Selection is the plan of a backfill, with each period that it has selected.
+type Selection struct {
+	backfillRules
+	Periods []*BackfillPeriod // also those that are left out, since what was built on them may be outdated
+
+	takesAllMissing bool
+	otherUnit       []period.Record // the missing periods that the definition cannot run
+	warning         string          // it is not stored with the backfill
+}
+
+// SelectBackfill plans a backfill for a caller that runs it, and that repeats outdated steps first. It takes no locks.
+func SelectBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (*Selection, error) {
+	return planBackfill(ctx, db, name, o, backfillRules{continueRun: continueRun, downstream: true})
+}
+
 // planBackfill decides which periods a backfill runs, and what it must warn of. It needs no lock, because each period is checked
 // again at its turn.
-func (s *locked) planBackfill(ctx context.Context, client Client, o BackfillOptions) (b *backfillState, warning string, err error) {
+func planBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, rules backfillRules) (s *Selection, err error) {
+	s = &Selection{backfillRules: rules}
+	if s.locked, err = snapshot(ctx, db, name); err == nil {
+		err = s.plan(ctx, o)
+	}
+	return s, wrap(db, "backfill", name, err)
+}
+
+func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	t := s.timeline()
-	b = &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: Backfill{
+	b := &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: Backfill{
 		From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun, Zone: t.cron.Location().String(),
 		Param: t.Param(), Missing: o.Missing, Skip: o.Skip,
 	}}
+	s.state = b
+	s.takesAllMissing = o.Missing && o.Periods == "" && o.From.IsZero()
 	b.Plan.ByPeriod = o.Missing || o.Periods != ""
 	b.Plan.Strict = o.Strict
 	list, err := t.parseList(o.Periods)
-	if err := cmp.Or(err, s.checkBackfill(b, o.MaxTicks), s.checkCanBackfill()); err != nil {
-		return nil, "", err
+	if err := cmp.Or(err, s.checkBackfill(b, o.MaxTicks), s.checkCanBackfill(), s.checkSkip(ctx, SplitList(b.Skip))); err != nil {
+		return err
+	}
+	if b.Skip != "" { // a condition cannot be skipped without its branch
+		if err := skipstep.CheckBranch(skipstep.WithoutCondition(s.parsed, SplitList(b.Skip))); err != nil {
+			return invalidf("%w", err)
+		}
 	}
 	if b.To.After(s.now) {
 		b.To = s.now
 	}
-	rules := &backfillRules{locked: s, client: client, state: b}
-	if err := cmp.Or(rules.checkSkip(ctx, SplitList(b.Skip)), rules.checkBranches(ctx)); err != nil {
-		return nil, "", err
-	}
 	periods, err := s.selectPeriods(ctx, b, list)
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	candidates, err := s.readCandidates(ctx, periods)
-	if err != nil {
-		return nil, "", err
+	if s.Periods, err = s.readBackfillPeriods(ctx, periods); err != nil {
+		return err
 	}
-	running, err := rules.count(ctx, candidates, list)
-	if err != nil {
-		return nil, "", err
+	for _, c := range s.Periods {
+		c.overruled = c.isGivenUp() && list.single[c.Start]
+		if err := s.decide(ctx, c); err != nil {
+			return err
+		}
 	}
+	if err := s.assess(ctx, s.Periods...); err != nil {
+		return err
+	}
+	running := s.count()
 	if o.MaxTicks > 0 && b.Ticks > o.MaxTicks {
-		return nil, "", conflictf("%d ticks would run by now, but the plan had %d; make a new plan", b.Ticks, o.MaxTicks)
+		return conflictf("%d ticks would run by now, but the plan had %d; make a new plan", b.Ticks, o.MaxTicks)
 	}
-	if len(running) > 0 {
-		b.From = cmp.Or(b.From, running[0].Tick)
-		b.To = cmp.Or(b.To, latest(b.From, running[len(running)-1].Tick))
-	}
-	b.To = cmp.Or(b.To, s.now)
-	b.From = cmp.Or(b.From, b.To)
-	if b.Outdates, err = s.countOutdated(ctx, b.selected, running); err != nil {
-		return nil, "", err
-	}
-	warning, err = rules.warnOfBackfill(ctx, running)
-	return b, warning, err
+	return s.warn(ctx, running)
 }
 
 func (s *locked) checkBackfill(b *backfillState, limit int64) error {
@@ -88,52 +111,61 @@ func (s *locked) inZone(at time.Time) string {
 }
 
 // selectPeriods returns the periods that a backfill's options select, oldest first, each with the tick that its run would have.
-func (s *locked) selectPeriods(ctx context.Context, b *backfillState, list periodList) ([]period.Period, error) {
+//
+// A period without a param is named by its tick. If the nights ran at 01:00 and the expression now says 02:00, a backfill must repeat
+// those of 01:00: a run of 02:00 would be a second period of that night, and would outdate nothing that was built on the first.
+func (s *locked) selectPeriods(ctx context.Context, b *backfillState, list periodList) (_ []period.Period, err error) {
 	t := s.timeline()
-	found := map[period.Key]period.Period{}
-	addTicks := func(from, to time.Time) error {
-		for tick := t.next(from.Add(-time.Nanosecond)); !tick.IsZero() && !tick.After(to) && !tick.After(s.now); tick = t.next(tick) {
-			if len(found) >= maxTicks {
-				return invalidf("the range has more than %d ticks; end it before %s", maxTicks, s.inZone(tick))
-			}
-			if p := t.Of(tick); list.contains(p) {
-				found[p.Key] = p
-			}
+	var past period.Timetable
+	if t.Kind() == period.ByTick {
+		if past, err = needs.ReadTimetable(ctx, s.db, s.tx, s.Name); err != nil {
+			return nil, err
 		}
-		return nil
-	}
-	sorted := func() []period.Period {
-		return slices.SortedFunc(maps.Values(found), func(a, b period.Period) int { return compareKeys(a.Key, b.Key) })
-	}
-	if !b.Plan.ByPeriod {
-		err := addTicks(b.From, b.To)
-		return sorted(), err
 	}
 	records, err := s.readRecords(ctx, period.Query{Kind: t.Kind(), Missing: b.Missing}, list)
 	if err != nil {
 		return nil, err
 	}
+	found := map[period.Key]period.Period{}
 	for _, r := range records {
-		if r.Kind == period.ByTick && !list.single[r.Start] { // or a range would have the ticks of both an old and a new expression
-			continue
+		isSelected := b.Plan.ByPeriod
+		if r.Kind == period.ByTick {
+			isSelected = list.single[r.Start] || past.IsFormerTick(r)
 		}
-		if !t.CanName(r.Period) {
-			continue
+		if isSelected && t.CanName(r.Period) {
+			r.Tick = s.tickFor(r.Period)
+			found[r.Key] = r.Period
 		}
-		r.Tick = s.tickFor(r.Period)
-		found[r.Key] = r.Period
 	}
-	if !b.Missing {
-		for _, r := range list.ranges {
-			if err := addTicks(t.Span(r.first, r.last)); err != nil {
-				return nil, err
+	for _, r := range b.tickRanges(t, list) {
+		for tick := t.next(r.first.Add(-time.Nanosecond)); !tick.IsZero() && !tick.After(r.last) && !tick.After(s.now); tick = t.next(tick) {
+			if len(found) >= maxTicks {
+				return nil, invalidf("the range has more than %d ticks; end it before %s", maxTicks, s.inZone(tick))
+			}
+			if p := t.Of(tick); list.single[p.Start] || (list.contains(p) && !past.YieldsToFormerTick(p)) {
+				found[p.Key] = p
 			}
 		}
-		if err := checkAllFound(list, found); err != nil {
-			return nil, err
-		}
 	}
-	return slices.DeleteFunc(sorted(), func(p period.Period) bool { return p.Tick.Before(b.From) || (p.Tick.After(b.To) && !b.To.IsZero()) }), nil
+	if list.ranges != nil && !b.Missing {
+		err = checkAllFound(list, found)
+	}
+	sorted := slices.SortedFunc(maps.Values(found), func(a, b period.Period) int { return compareKeys(a.Key, b.Key) })
+	return slices.DeleteFunc(sorted, func(p period.Period) bool { return p.Tick.Before(b.From) || (p.Tick.After(b.To) && !b.To.IsZero()) }), err
+}
+
+// tickRanges returns the times in which a backfill takes the ticks of the current expression.
+func (b *backfillState) tickRanges(t timeline, list periodList) []periodRange {
+	switch {
+	case b.Missing:
+		return nil
+	case !b.Plan.ByPeriod:
+		return []periodRange{{first: b.From, last: b.To}}
+	}
+	return pgdb.Column(list.ranges, func(r periodRange) periodRange {
+		r.first, r.last = t.Span(r.first, r.last)
+		return r
+	})
 }
 
 // tickFor returns the tick with which a recorded period runs. Other params count from the tick, so it prefers the one that the current
@@ -167,85 +199,81 @@ func (s *locked) isInBounds(tick time.Time) bool {
 	return !tick.Before(s.Start) && (s.End.IsZero() || !tick.After(s.End))
 }
 
-// count fills in the plan, and returns the candidates that run.
-func (r *backfillRules) count(ctx context.Context, candidates []candidate, list periodList) (running []candidate, err error) {
-	b := r.state
-	t := r.timeline()
-	decided := make([]*candidate, len(candidates))
-	for i := range candidates {
-		c := &candidates[i]
-		decided[i] = c
-		if c.verdict, err = r.decide(ctx, c, c.isGivenUp() && list.single[c.Start]); err != nil {
-			return nil, err
+// count fills in the stored plan, and returns the periods that run.
+func (s *Selection) count() (running []*BackfillPeriod) {
+	b := s.state
+	t := s.timeline()
+	for _, c := range s.Periods {
+		if b.Rerun && len(c.Trees) > 0 {
+			b.Earlier[c.Tick.UnixMicro()] = c.Trees
 		}
-	}
-	if err := r.assess(ctx, decided...); err != nil {
-		return nil, err
-	}
-	for _, c := range candidates {
-		one := stretch{First: c.Period, Last: c.Period, GivenUp: c.isGivenUp() && list.single[c.Start]}
-		b.addSelected(c, c.verdict, one.GivenUp)
-		if b.Rerun && len(c.trees) > 0 {
-			b.Earlier[c.Tick.UnixMicro()] = c.trees
+		if c.Runs() || (b.Rerun && c.verdict == leaveWithheld) {
+			b.Plan.Remaining = t.extend(b.Plan.Remaining, c.stretch())
 		}
 		switch c.verdict {
 		case runWhole, runRest, runLater:
 			b.Ticks++
-			b.Plan.Remaining = t.extend(b.Plan.Remaining, one)
 			running = append(running, c)
 		case leaveWithheld:
 			b.Withheld++
-			if b.Rerun {
-				one.Withheld = true
-				b.Plan.Remaining = t.extend(b.Plan.Remaining, one)
-			}
 		case leaveAlreadyRun:
 			b.AlreadyRun++
 		}
 	}
+	if len(running) > 0 {
+		b.From = cmp.Or(b.From, running[0].Tick)
+		b.To = cmp.Or(b.To, latest(b.From, running[len(running)-1].Tick))
+	}
+	b.To = cmp.Or(b.To, s.now)
+	b.From = cmp.Or(b.From, b.To)
 	b.namePeriods(t)
-	b.listVerdicts(t, b.selected)
-	b.unfinishedTrees = listUnfinishedTrees(running)
-	return running, nil
+	return running
 }
 
-// describeLeftOut names the selected periods that a plan does not run, or returns "". Those that have already run do not count: without
-// Rerun, nobody has asked for them.
-func (b *backfillState) describeLeftOut() string {
-	lists := slices.DeleteFunc([]string{b.Retryable, b.PartlyDone, b.WithheldPeriods, b.GivenUp, b.OutOfBounds}, func(list string) bool { return list == "" })
-	return human.OneLine(strings.Join(lists, ","), 300)
+func (c *BackfillPeriod) stretch() stretch {
+	return stretch{First: c.Period, Last: c.Period, GivenUp: c.overruled, Withheld: c.verdict == leaveWithheld}
 }
 
-// listVerdicts names the periods that continue or are left out.
-func (b *Backfill) listVerdicts(t timeline, selected []BackfillPeriod) {
-	byVerdict := map[verdict][]stretch{}
-	var retry []string
-	for _, p := range selected {
-		byVerdict[p.verdict] = t.extend(byVerdict[p.verdict], stretch{First: p.Period, Last: p.Period, GivenUp: p.overruled})
-		if p.verdict == leaveToRetry {
-			retry = append(retry, p.retry.String())
+// list names the periods that have one of the verdicts.
+func (s *Selection) list(verdicts ...verdict) string {
+	var all []stretch
+	for _, c := range s.Periods {
+		if slices.Contains(verdicts, c.verdict) {
+			all = s.timeline().extend(all, c.stretch())
 		}
 	}
-	b.Continued = t.format(byVerdict[runRest])
-	b.Retryable = t.format(byVerdict[leaveToRetry])
-	b.PartlyDone = t.format(byVerdict[leavePartlyDone])
-	b.GivenUp = t.format(byVerdict[leaveGivenUp])
-	b.WithheldPeriods = t.format(byVerdict[leaveWithheld])
-	b.OutOfBounds = t.format(byVerdict[leaveOutOfBounds])
-	b.retryTrees = strings.Join(retry, ",")
+	return s.timeline().format(all)
 }
 
-// checkBranches refuses to skip a condition without its branch. Errors: [ErrInvalid].
-func (r *backfillRules) checkBranches(ctx context.Context) error {
-	if r.state.Skip == "" {
-		return nil
+// LeftOut names the selected periods that do not run, or returns "". Those that have already run do not count: without Rerun, nobody
+// has asked for them.
+func (s *Selection) LeftOut() string {
+	list := s.list(leaveToRetry, leavePartlyDone, leaveWithheld, leaveGivenUp, leaveOutOfBounds)
+	if list == "" && s.takesAllMissing && len(s.otherUnit) > 0 {
+		return human.Plural(len(s.otherUnit), "missing period") + " in another unit"
 	}
-	definition, err := r.definition(ctx)
-	if err != nil {
-		return err
+	return human.OneLine(list, 300)
+}
+
+// Plan returns the backfill with the fields that only a plan has.
+func (s *Selection) Plan() Backfill {
+	b := s.state.Backfill
+	b.Warning = s.warning
+	b.Continued = s.list(runRest)
+	b.Retryable = s.list(leaveToRetry)
+	b.PartlyDone = s.list(leavePartlyDone)
+	b.GivenUp = s.list(leaveGivenUp)
+	b.WithheldPeriods = s.list(leaveWithheld)
+	b.OutOfBounds = s.list(leaveOutOfBounds)
+	var retry, unfinished []string
+	for _, c := range s.Periods {
+		if c.verdict == leaveToRetry {
+			retry = append(retry, c.old.retry.String())
+		} else if c.Runs() && c.record.State != period.Completed {
+			unfinished = append(unfinished, pgdb.Column(c.Trees, tree.ID.String)...)
+		}
 	}
-	if err := skipstep.CheckBranch(skipstep.WithoutCondition(definition, SplitList(r.state.Skip))); err != nil {
-		return invalidf("%w", err)
-	}
-	return nil
+	b.retryTrees = strings.Join(retry, ",")
+	b.unfinishedTrees = strings.Join(unfinished, ",")
+	return b
 }

@@ -1,19 +1,12 @@
 package schedule
 
 import (
-	"context"
-	"errors"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/skipstep"
-	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,30 +26,49 @@ const (
 	leaveForFinding                 // that a strict backfill's plan did not have
 )
 
-func (v verdict) runs() bool { return v == runWhole || v == runRest || v == runLater }
-
-// candidate is a period that a backfill may run, with what is known of it.
-type candidate struct {
+// BackfillPeriod is a period that a backfill selects, with what is known of it.
+type BackfillPeriod struct {
 	period.Period
-	record period.Record // its State is empty if there is none
-	trees  []tree.ID     // the runs that a new one supersedes
-	states endstate.Tree // of its current run
-	skip   []string      // the steps that a new run leaves out; set by [backfillRules.decide]
-	retry  tree.ID       // the run that a retry can finish; likewise
+	Trees []tree.ID // the runs that a new one supersedes
+	Skip  []string  // the steps that a new run leaves out
 
-	failed []period.Run  // those of its runs that are stalled or dead
-	roots  []tree.ID     // of all its runs
-	steps  []period.Step // of its current run
+	record    period.Record // its State is empty if there is none
+	runs      []period.Run  // oldest first
+	states    endstate.Tree // of its current run
+	steps     []period.Step // likewise
+	old       oldRun        // likewise
+	overruled bool          // the operator wants it to run although it was given up
 
 	verdict  verdict
 	assessed gate.Assessed // if it runs
-
-	otherChildren bool // see [period.Run]; of its current run
 }
 
-func (c *candidate) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
+// oldRun is what the jobs of a period's current run show. Each fact costs a statement, so it is read only where it can matter.
+type oldRun struct {
+	retry     tree.ID   // the run that a retry can finish
+	rest      Continued // whether a new tree can finish it
+	losesSkip bool      // the definition no longer lets a run skip what it skipped, as after a step was renamed
+	mayUndo   bool      // it is live, and has an undo job
 
-func (c *candidate) stepsThat(match func(period.Step) bool) (names []string) {
+	// Skips can avoid these decisions only in a pipeline file, because any other root may do work of its own. No skip makes an
+	// incomplete undo safe.
+	decisions    []standing.Decision
+	areAvoidable bool
+}
+
+// Runs reports whether the period gets a new tree.
+func (c *BackfillPeriod) Runs() bool { return c.verdict <= runLater }
+
+// Continues reports whether that tree finishes a cancelled run, instead of starting from the current definition.
+func (c *BackfillPeriod) Continues() bool { return c.verdict == runRest }
+
+func (c *BackfillPeriod) hasRun(root tree.ID) bool {
+	return slices.ContainsFunc(c.runs, func(r period.Run) bool { return r.Root == root })
+}
+
+func (c *BackfillPeriod) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
+
+func (c *BackfillPeriod) stepsThat(match func(period.Step) bool) (names []string) {
 	for _, s := range c.steps {
 		if match(s) {
 			names = append(names, s.Name)
@@ -66,276 +78,72 @@ func (c *candidate) stepsThat(match func(period.Step) bool) (names []string) {
 }
 
 // skipped returns the steps that an operator left out of its current run.
-func (c *candidate) skipped() []string {
+func (c *BackfillPeriod) skipped() []string {
 	return c.stepsThat(func(s period.Step) bool { return s.State == period.Skipped && s.ByOperator })
 }
 
-// readCandidates reads the records of some ascending periods, without locks.
-func (s *locked) readCandidates(ctx context.Context, periods []period.Period) ([]candidate, error) {
-	if len(periods) == 0 {
-		return nil, nil
+// isWanted reports whether a backfill's options ask for the period, given how its last run ended. A range of ticks asks only for those
+// that never started. ranUnrecorded is for a period without a record.
+func (c *BackfillPeriod) isWanted(b *backfillState, ranUnrecorded bool) bool {
+	switch state := c.record.State; {
+	case b.repeatsAll(), state == period.Skipped && c.record.Root == 0:
+		return true
+	case state == "":
+		return !ranUnrecorded
+	case state.Failed(), state == period.Cancelled, c.record.Missing && !state.Live():
+		return b.Plan.ByPeriod
 	}
-	first := periods[0]
-	last := periods[len(periods)-1]
-	records, err := period.List(ctx, s.db, s.tx, period.Query{Schedule: s.Name, Kind: first.Kind, From: first.Start, To: last.Start})
-	if err != nil {
-		return nil, err
-	}
-	runs, err := s.readRuns(ctx, first.Kind, first.Start, last.Start)
-	if err != nil {
-		return nil, err
-	}
-	var beforeParam map[period.Key][]period.Run // the runs from before the schedule had its param are recorded by their ticks
-	if first.Kind != period.ByTick {
-		if beforeParam, err = s.readRuns(ctx, period.ByTick, first.Tick, last.Tick); err != nil {
-			return nil, err
-		}
-	}
-	candidates := make([]candidate, len(periods))
-	byRoot := map[tree.ID]*candidate{}
-	for i, p := range periods {
-		c := &candidates[i]
-		c.Period = p
-		if n, ok := slices.BinarySearchFunc(records, p.Key, func(r period.Record, k period.Key) int { return compareKeys(r.Key, k) }); ok {
-			c.record = records[n]
-			c.Value = c.record.Value // a time has another text after a change of zone
-		}
-		c.addRuns(slices.Concat(beforeParam[period.Key{Kind: period.ByTick, Start: p.Tick}], runs[p.Key]))
-		if c.record.Root != 0 {
-			byRoot[c.record.Root] = c
-		}
-	}
-	roots := slices.Sorted(maps.Keys(byRoot))
-	steps, err := period.Steps(ctx, s.db, s.tx, roots)
-	if err != nil {
-		return nil, err
-	}
-	for _, step := range steps {
-		byRoot[step.Root].steps = append(byRoot[step.Root].steps, step)
-	}
-	states, err := endstate.OfTrees(ctx, s.db, s.tx, pgdb.Bigints(roots))
-	for i := range candidates {
-		candidates[i].states = states[int64(candidates[i].record.Root)]
-	}
-	return candidates, err
+	return false
 }
 
-func (s *locked) readRuns(ctx context.Context, kind period.Kind, from, to time.Time) (map[period.Key][]period.Run, error) {
-	runs, err := period.Runs(ctx, s.db, s.tx, s.Name, from, to)
-	byPeriod := map[period.Key][]period.Run{}
-	for _, r := range runs {
-		if r.Kind == kind {
-			byPeriod[r.Key] = append(byPeriod[r.Key], r)
-		}
-	}
-	return byPeriod, err
-}
+func (b *backfillState) repeatsAll() bool { return b.Rerun && !b.Missing }
 
-// addRuns adds the trees of the period, given oldest first. If the period's own record has expired, the last tree stands in for it.
-func (c *candidate) addRuns(runs []period.Run) {
-	for _, r := range runs {
-		if r.State.Failed() {
-			c.failed = append(c.failed, r)
-		}
-		c.roots = append(c.roots, r.Root)
-		if r.Root == c.record.Root {
-			c.otherChildren = r.OtherChildren
-		}
-		isReplaced := slices.ContainsFunc(runs, func(later period.Run) bool { return later.RerunOf == r.Root })
-		if !isReplaced || r.Root == c.record.Root {
-			c.trees = append(c.trees, r.Root)
-		}
-	}
-	if c.record.State == "" && len(runs) > 0 {
-		last := runs[len(runs)-1]
-		c.record = period.Record{State: last.State, Root: last.Root, Withheld: last.Withheld}
-	}
-}
-
-// Continuation asks for a tree that finishes a cancelled run, and reuses its completed jobs.
-type Continuation struct {
-	Old        tree.ID
-	Definition *treedoc.Job // the schedule's current one
-	Skip       []string
-	DryRun     bool
-	By         jobsql.By
-}
-
-// Continued is the answer to a [Continuation].
-type Continued struct {
-	IsStored bool    // all jobs of the old run are still stored
-	DidWork  bool    // a stored job of the old run has completed, or has begun a once-only effect
-	Possible bool    // there is such work, and none of it has to be repeated
-	Tree     tree.ID // 0 in a dry run, or if it is not possible
-}
-
-// backfillRules decides about the periods of a backfill, first for its plan and again at their turns.
-type backfillRules struct {
-	*locked
-	client Client
-	state  *backfillState
-	parsed *treedoc.Job
-}
-
-func (r *backfillRules) definition(ctx context.Context) (_ *treedoc.Job, err error) {
-	if r.job == nil {
-		r.job, err = r.document(ctx)
-	}
-	if err == nil && r.parsed == nil {
-		r.parsed, err = treedoc.Parse(r.job)
-	}
-	return r.parsed, err
-}
-
-// checkSkip checks that a run of the current definition can leave some steps out. Errors: [ErrInvalid].
-func (r *backfillRules) checkSkip(ctx context.Context, steps []string) error {
-	if len(steps) == 0 {
-		return nil
-	}
-	root, err := r.definition(ctx)
-	if err != nil {
-		return err
-	}
-	if err := skipstep.Check(root, steps); err != nil {
-		return invalidf("%w", err)
-	}
-	return nil
-}
-
-// decide returns the verdict on a period. overrule means that the operator wants it to run although it was given up.
-func (r *backfillRules) decide(ctx context.Context, c *candidate, overrule bool) (verdict, error) {
-	b := r.state
-	state := c.record.State
-	c.skip = SplitList(b.Skip)
-	hasRun := c.record.Root != 0 || (state != period.Skipped && state != "") || (state == "" && r.ranUnrecorded(c.Period))
-	isUnfinished := state.Failed() || state == period.Cancelled || (c.record.Missing && !state.Live())
+// verdictOnRepeat decides about a period whose run would be repeated from the start.
+func (c *BackfillPeriod) verdictOnRepeat() verdict {
 	switch {
-	case c.isGivenUp() && !overrule:
-		return leaveGivenUp, nil
-	case b.Rerun && !b.Missing:
-	case r.startedNow(c.Key), hasRun && (!isUnfinished || !b.Plan.ByPeriod):
-		return leaveAlreadyRun, nil
+	case c.record.Withheld && !c.avoidsDecisions():
+		return leaveWithheld
+	case c.old.mayUndo:
+		return runLater
 	}
-	if !r.isInBounds(c.Tick) {
-		return leaveOutOfBounds, nil
-	}
-	if c.record.Root == 0 {
-		return runWhole, nil
-	}
-	if f := c.states.Obstacle(endstate.Backfill, overrule); f != nil {
-		// Only an operator ends the wait for a dead letter, which would hold up all later periods.
-		dead, err := r.isDeadLetter(ctx, f.Job)
-		if dead || endstate.Decide(f.State, endstate.Backfill) != endstate.Wait {
-			return leaveWithheld, err
-		}
-		return runLater, err
-	}
-	if !b.Rerun && c.states.Find(endstate.Undone) == nil {
-		return r.decideUnfinished(ctx, c)
-	}
-	if b.Missing || !b.Rerun {
-		if err := r.keepSkips(ctx, c); err != nil {
-			return 0, err
-		}
-	}
-	return r.decideRepeat(ctx, c)
+	return runWhole
 }
 
-func (r *backfillRules) isDeadLetter(ctx context.Context, id tree.ID) (bool, error) {
-	state, err := endstate.OfJob(ctx, r.db, r.tx, id)
-	return state == endstate.Dead || state == endstate.Kept, err
-}
-
-// liveSagaSQL uses jobs_pkey, without locks.
-const liveSagaSQL = `SELECT (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = $1::bigint) IS TRUE`
-
-// decideRepeat decides about a period whose run would be repeated from the start.
-func (r *backfillRules) decideRepeat(ctx context.Context, c *candidate) (_ verdict, err error) {
-	if c.record.Withheld {
-		if avoids, err := r.avoidsDecisions(ctx, c); err != nil || !avoids {
-			return leaveWithheld, err
+// avoidsDecisions reports whether a new run certainly leaves out all that an operator has settled in the current one. That takes more
+// than the absence of a finding, since the step may have been renamed. Rows have no lasting records, so every step with rows must be
+// skipped too.
+func (c *BackfillPeriod) avoidsDecisions() bool {
+	toSkip := c.stepsThat(func(s period.Step) bool { return s.Children > 0 })
+	lostRows := slices.ContainsFunc(c.steps, func(s period.Step) bool { return s.Children > 0 && s.State == period.Cancelled })
+	for _, d := range c.old.decisions {
+		isExpiredRow := d.Name == "" && lostRows
+		if d.Withholds() && !isExpiredRow {
+			toSkip = append(toSkip, d.Step)
 		}
 	}
-	var mayUndo bool
-	if c.record.State == period.Running || c.record.State == period.Stalled {
-		err = pgdb.QueryTx(ctx, r.tx, r.db.SQL(liveSagaSQL), []any{int64(c.record.Root)}, pgdb.ScanTxRow(&mayUndo))
-	}
-	if mayUndo {
-		return runLater, err
-	}
-	return runWhole, err
+	return c.old.areAvoidable && !slices.ContainsFunc(toSkip, func(step string) bool { return !slices.Contains(c.Skip, step) })
 }
 
-// keepSkips makes a run that starts over skip what the unfinished run skipped. If the definition no longer allows that, the plan warns.
-func (r *backfillRules) keepSkips(ctx context.Context, c *candidate) error {
-	steps := pgdb.Union(c.skip, c.skipped())
-	err := r.checkSkip(ctx, steps)
-	if errors.Is(err, ErrInvalid) {
-		return nil
-	}
-	c.skip = steps
-	return err
-}
-
-// findRetryable returns the run of a period that a retry by filter would finish, or zero. If a trigger of the period was cancelled,
-// that may be an earlier run than the current one.
-func (r *backfillRules) findRetryable(ctx context.Context, c *candidate) (tree.ID, error) {
-	current := period.Run{Root: c.record.Root, State: c.record.State}
-	for _, run := range append([]period.Run{current}, c.failed...) {
-		if run.Root != c.record.Root {
-			states, err := endstate.OfTree(ctx, r.db, r.tx, run.Root)
-			if err != nil {
-				return 0, err
-			}
-			if states.Obstacle(endstate.RetryByFilter, false) != nil {
-				continue
-			}
-		}
-		if dead, err := r.isDeadLetter(ctx, run.Root); err != nil || dead || run.State == period.Stalled {
-			return run.Root, err
-		}
-	}
-	return 0, nil
-}
-
-// decideUnfinished decides about a period whose run failed or was cancelled, when nobody has asked to repeat completed work.
-func (r *backfillRules) decideUnfinished(ctx context.Context, c *candidate) (verdict, error) {
-	var err error
-	if c.retry, err = r.findRetryable(ctx, c); err != nil || c.retry != 0 {
-		if c.isGivenUp() { // a retry by filter would leave it out too
-			return leaveGivenUp, err
-		}
-		return leaveToRetry, err
-	}
-	c.skip = append(c.skip, c.skipped()...)
-	didWork := c.otherChildren || slices.ContainsFunc(c.steps, func(s period.Step) bool {
+// verdictOnUnfinished decides about a period whose run failed or was cancelled, when nobody has asked to repeat completed work.
+func (c *BackfillPeriod) verdictOnUnfinished() verdict {
+	hadOtherChildren := func(r period.Run) bool { return r.Root == c.record.Root && r.OtherChildren }
+	didWork := func(s period.Step) bool {
 		return s.State == period.Completed || (s.Children > s.FailedChildren && !s.ByOperator)
-	})
-	if err := r.checkSkip(ctx, c.skip); errors.Is(err, ErrInvalid) { // the skipped step may have been renamed
-		return leavePartlyDone, nil
-	} else if err != nil {
-		return 0, err
 	}
-	rest, err := r.continueRun(ctx, c, true)
-	switch {
-	case rest.Possible:
-		return runRest, err
+	recordsWork := slices.ContainsFunc(c.runs, hadOtherChildren) || slices.ContainsFunc(c.steps, didWork)
+	switch old := c.old; {
+	case old.retry != 0 && c.isGivenUp(): // a retry by filter would leave it out too
+		return leaveGivenUp
+	case old.retry != 0:
+		return leaveToRetry
+	case old.losesSkip:
+		return leavePartlyDone
+	case old.rest.Possible:
+		return runRest
 	case c.record.Withheld:
-		return leaveWithheld, err
-	case rest.DidWork || (didWork && !rest.IsStored):
-		return leavePartlyDone, err
+		return leaveWithheld
+	case old.rest.DidWork, recordsWork && !old.rest.IsStored:
+		return leavePartlyDone
 	}
-	return runWhole, err
-}
-
-func (r *backfillRules) continueRun(ctx context.Context, c *candidate, dryRun bool) (Continued, error) {
-	definition, err := r.definition(ctx)
-	if err != nil {
-		return Continued{}, err
-	}
-	return r.client.Continue(ctx, r.tx, Continuation{Old: c.record.Root, Definition: definition, Skip: c.skip, DryRun: dryRun, By: r.operator()})
-}
-
-func (r *backfillRules) operator() jobsql.By {
-	return jobsql.By{Actor: r.state.Actor, Reason: r.state.Plan.Reason}
+	return runWhole
 }

@@ -70,7 +70,7 @@ func (s *step) startBackfill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rules := &backfillRules{locked: s.locked, client: s.client, state: b}
+	rules := &backfillRules{locked: s.locked, continueRun: s.client.Continue, state: b}
 	isFinished := func() bool { return len(b.Plan.Remaining) == 0 || (b.Plan.Unchecked && b.Done >= b.Ticks) }
 	omitted := b.Omitted
 	for !isFinished() && s.isBackfillsTurn() {
@@ -122,14 +122,15 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 	if p.Kind != s.calendar().Kind() { // the tick was planned when the schedule had another param
 		p = s.calendar().Of(p.Tick)
 	}
-	found, err := s.readCandidates(ctx, []period.Period{p})
+	found, err := s.readBackfillPeriods(ctx, []period.Period{p})
 	if err != nil {
 		return err
 	}
-	c := &found[0]
+	c := found[0]
+	c.overruled = next.GivenUp
 	c.verdict = leaveWithheld
 	if !next.Withheld {
-		if c.verdict, err = rules.decide(ctx, c, next.GivenUp); err != nil {
+		if err := rules.decide(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -160,9 +161,9 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 }
 
 // startPeriod starts the run of a period, which supersedes the period's earlier trees.
-func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candidate, r *run) error {
-	if c.verdict == runRest {
-		rest, err := rules.continueRun(ctx, c, false)
+func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *BackfillPeriod, r *run) error {
+	if c.Continues() {
+		rest, err := rules.finish(ctx, c, false)
 		if err != nil {
 			return err
 		}
@@ -176,14 +177,14 @@ func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candida
 		if err := s.start(ctx, r); err != nil || r.State == RunSkipped {
 			return err
 		}
-		if err := skipstep.Apply(ctx, s.db, s.tx, r.JobID, c.skip, rules.operator()); err != nil {
+		if err := skipstep.Apply(ctx, s.db, s.tx, r.JobID, c.Skip, rules.operator()); err != nil {
 			return err
 		}
 	}
 	by := jobsql.By{Actor: s.backfill.Actor, Reason: fmt.Sprintf("a backfill of schedule %s repeats the tick", s.Name)}
-	for _, old := range c.trees {
+	for _, old := range c.Trees {
 		s.superseded = true
-		if c.verdict == runRest && old == c.record.Root { // it was superseded when it was continued
+		if c.Continues() && old == c.record.Root { // it was superseded when it was continued
 			continue
 		}
 		if err := endstate.Supersede(ctx, s.db, s.tx, endstate.Replacement{Old: old, New: r.JobID, Queue: s.Queues[0]}, by); err != nil {

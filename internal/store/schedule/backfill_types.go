@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/gate"
-	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +20,7 @@ type BackfillOptions struct {
 	Missing  bool   // only missing periods
 	Skip     string // the keys of steps, with commas
 	MaxTicks int64  // refuse to run more; zero: no limit
-	Strict   bool   // refuse if there is a finding, and fail if a period is left out
+	Strict   bool   // refuse if there is a finding, or a period is left out
 }
 
 // Backfill is the plan and the progress of a backfill. It is stored as JSON.
@@ -75,20 +73,10 @@ func FindingsBeyondWarning(b Backfill) []tree.Finding { return b.beyondWarning.F
 // UnfinishedTrees returns the earlier trees of the uncompleted periods that a plan runs. The backfill continues or supersedes them.
 func UnfinishedTrees(b Backfill) (roots []tree.ID) {
 	for _, text := range SplitList(b.unfinishedTrees) {
-		root, _ := strconv.ParseInt(text, 10, 64) // listUnfinishedTrees wrote it
+		root, _ := strconv.ParseInt(text, 10, 64) // Selection.Plan wrote it
 		roots = append(roots, tree.ID(root))
 	}
 	return roots
-}
-
-func listUnfinishedTrees(running []candidate) string {
-	var roots []string
-	for _, c := range running {
-		if c.record.State != period.Completed {
-			roots = append(roots, pgdb.Column(c.trees, tree.ID.String)...)
-		}
-	}
-	return strings.Join(roots, ",")
 }
 
 // RetryTrees returns the ids of the runs that a plan leaves to a retry.

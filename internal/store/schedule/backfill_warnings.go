@@ -14,26 +14,35 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// warnOfBackfill returns all warnings of a plan as one text.
-func (r *backfillRules) warnOfBackfill(ctx context.Context, running []candidate) (string, error) {
-	b := r.state
-	otherUnit, err := r.warnOfOtherUnit(ctx, b)
+// warn sets the warning of a plan, and the counts and findings that go with it.
+func (s *Selection) warn(ctx context.Context, running []*BackfillPeriod) error {
+	otherUnit, err := s.warnOfOtherUnit(ctx)
 	if err != nil || len(running) == 0 {
-		return strings.Join(otherUnit, ""), err
+		s.warning = strings.Join(otherUnit, "")
+		return err
 	}
-	older, err := r.checkOlderWorkers(ctx, b)
+	repeated := map[tree.ID][]string{}
+	for _, c := range running {
+		if c.record.Root != 0 && !c.Continues() {
+			repeated[c.record.Root] = c.stepsThat(func(step period.Step) bool { return !slices.Contains(c.Skip, step.Name) })
+		}
+	}
+	if s.state.Outdates, err = standing.Outdates(ctx, s.db, s.tx, repeated); err != nil {
+		return err
+	}
+	older, err := s.checkOlderWorkers(ctx, s.state)
 	if err != nil {
-		return "", err
+		return err
 	}
-	stalled, err := r.warnOfStalled(ctx, running)
-	return strings.Join(slices.Concat(older, stalled, r.sumUpFindings(running), r.warnOfSkips(running), otherUnit), ". Also, "), err
+	stalled, err := s.warnOfStalled(ctx, running)
+	s.warning = strings.Join(slices.Concat(older, stalled, s.sumUpFindings(running), s.warnOfSkips(running), otherUnit), ". Also, ")
+	return err
 }
 
 // sumUpFindings sets the findings of the plan, and returns the sentences that its warning has for some kinds of them.
-func (r *backfillRules) sumUpFindings(running []candidate) []string {
+func (r *backfillRules) sumUpFindings(running []*BackfillPeriod) []string {
 	b := r.state
 	t := r.timeline()
-	_, repeatsOutdated := r.client.(planningClient)
 	var all, interrupted, beyond []tree.Finding
 	var stopped, otherParams, outdated []string
 	for _, c := range running {
@@ -49,7 +58,7 @@ func (r *backfillRules) sumUpFindings(running []candidate) []string {
 				interrupted = append(interrupted, f)
 			case c.isAboutOtherParams(f):
 				otherParams = append(otherParams, fmt.Sprintf("%s in tree %d", c.Value, f.Steps[0].Tree))
-			case f.Code == tree.FindingOutdatedInput && c.verdict == runRest && !repeatsOutdated:
+			case f.Code == tree.FindingOutdatedInput && c.Continues() && !r.downstream:
 				outdated = append(outdated, t.name(c.Period))
 			default:
 				beyond = append(beyond, f)
@@ -73,9 +82,9 @@ func (r *backfillRules) sumUpFindings(running []candidate) []string {
 }
 
 // isAboutOtherParams reports whether a finding names a run that only may be the period's work.
-func (c *candidate) isAboutOtherParams(f tree.Finding) bool {
+func (c *BackfillPeriod) isAboutOtherParams(f tree.Finding) bool {
 	namesRun := f.Code == tree.FindingDoneElsewhere || f.Code == tree.FindingPending
-	return namesRun && slices.ContainsFunc(f.Steps, func(s tree.StepRef) bool { return s.Tree != 0 && !slices.Contains(c.roots, s.Tree) })
+	return namesRun && slices.ContainsFunc(f.Steps, func(s tree.StepRef) bool { return s.Tree != 0 && !c.hasRun(s.Tree) })
 }
 
 // warnOfAny returns a warning that lists some items, if there are any.
@@ -88,12 +97,12 @@ func warnOfAny(format string, items []string) []string {
 
 // warnOfSkips names the steps that the periods' latest runs skipped, unless the backfill names them too, and the unfinished
 // steps that it skips.
-func (r *backfillRules) warnOfSkips(running []candidate) []string {
+func (r *backfillRules) warnOfSkips(running []*BackfillPeriod) []string {
 	var ended, kept, unfinished []string
 	named := pgdb.SetOf(SplitList(r.state.Skip))
 	for _, c := range running {
 		for _, step := range c.skipped() {
-			if !slices.Contains(c.skip, step) {
+			if !slices.Contains(c.Skip, step) {
 				ended = append(ended, step)
 			} else if !named[step] {
 				kept = append(kept, step)
@@ -116,9 +125,9 @@ const stalledRunSQL = `SELECT job_id FROM {s}.schedule_runs r WHERE schedule = $
 	AND (SELECT state FROM {s}.period_runs WHERE root_id = r.job_id) = 'stalled' LIMIT 1`
 
 // warnOfStalled sets CancelsJobs. It describes the stalled runs that the backfill cancels, or that hold it up until an operator acts.
-func (r *backfillRules) warnOfStalled(ctx context.Context, running []candidate) (warnings []string, err error) {
+func (r *backfillRules) warnOfStalled(ctx context.Context, running []*BackfillPeriod) (warnings []string, err error) {
 	b := r.state
-	replaced := slices.Concat(pgdb.Column(running, func(c candidate) []tree.ID { return c.trees })...)
+	replaced := slices.Concat(pgdb.Column(running, func(c *BackfillPeriod) []tree.ID { return c.Trees })...)
 	b.CancelsJobs, err = countStalledJobs(ctx, r.db, replaced)
 	if b.CancelsJobs > 0 {
 		warnings = append(warnings, "the stalled runs of these ticks are cancelled, with "+human.Plural(b.CancelsJobs, "waiting job")+

@@ -7,8 +7,8 @@
 // at a reload.
 // manage.go, backfill.go, give_up.go, periods.go and read.go have the operator's calls.
 //
-// backfill_plan.go selects the periods of a backfill, backfill_rules.go decides about each, and backfill_run.go starts them.
-// backfill_gate.go takes them through the gate, and backfill_warnings.go words the result.
+// backfill_plan.go selects the periods of a backfill, backfill_read.go reads their facts, and backfill_rules.go decides about each.
+// backfill_gate.go takes them through the gate, backfill_warnings.go words the result, and backfill_run.go starts them.
 // period_list.go parses and formats lists of periods.
 //
 // The restored runs of a schedule that allows no overlap take turns. overlap_restore.go finds them among the trees of a restore and

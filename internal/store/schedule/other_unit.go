@@ -20,11 +20,12 @@ func (s *locked) missingInOtherUnit(ctx context.Context) ([]period.Record, error
 }
 
 // warnOfOtherUnit describes such periods, if a backfill selects the missing ones.
-func (s *locked) warnOfOtherUnit(ctx context.Context, b *backfillState) ([]string, error) {
-	if !b.Missing {
+func (s *Selection) warnOfOtherUnit(ctx context.Context) ([]string, error) {
+	if !s.state.Missing {
 		return nil, nil
 	}
 	left, err := s.missingInOtherUnit(ctx)
+	s.otherUnit = left
 	if err != nil || len(left) == 0 {
 		return nil, err
 	}

@@ -39,9 +39,9 @@ func (s *locked) readIdleRuns(ctx context.Context) error {
 	}))
 }
 
-// heedsIdleRuns reports whether the overlap policy of r applies to the idle runs of its period. A regular tick is skipped for such a run,
+// countsIdleRuns reports whether the overlap policy of r applies to the idle runs of its period. A regular tick is skipped for such a run,
 // but never waits for it.
-func (r *run) heedsIdleRuns() bool {
+func (r *run) countsIdleRuns() bool {
 	if r.Cause == CauseTick {
 		return r.overlap == OverlapSkip
 	}
@@ -51,7 +51,7 @@ func (r *run) heedsIdleRuns() bool {
 // findIdlePeers sets r.idlePeers.
 func (s *step) findIdlePeers(ctx context.Context, r *run) error {
 	r.idlePeers = nil
-	if !r.heedsIdleRuns() || s.timing == nil {
+	if !r.countsIdleRuns() || s.timing == nil {
 		return nil
 	}
 	if err := s.readIdleRuns(ctx); err != nil || len(s.idleRuns) == 0 {

@@ -60,6 +60,7 @@ func (s *locked) obstacles(r *run) []*run {
 // adaptBacklog applies a new definition to the queued ticks. It skips those for which that definition would not wait. If the
 // old policy queues no ticks by itself, they are behind runs that waited for needs, and stay.
 func (s *locked) adaptBacklog(old OverlapPolicy) {
+	keepsTicks := func(p OverlapPolicy) bool { return p == OverlapWait || p == OverlapAllow }
 	for _, r := range s.runs {
 		if r.State != RunQueued || r.Cause != CauseTick {
 			continue
@@ -68,8 +69,7 @@ func (s *locked) adaptBacklog(old OverlapPolicy) {
 			r.overlap = OverlapWait
 			r.changed = true
 		}
-		inBounds := !r.ScheduledAt.Before(s.Start) && (s.End.IsZero() || !r.ScheduledAt.After(s.End))
-		stays := inBounds && (s.Overlap == OverlapWait || s.Overlap == OverlapAllow || (old != OverlapWait && old != OverlapAllow))
+		stays := s.isInBounds(r.ScheduledAt) && (keepsTicks(s.Overlap) || !keepsTicks(old))
 		if r.waitsInOrder() && !stays {
 			s.skip(r, SkipOverlap, 0)
 		}

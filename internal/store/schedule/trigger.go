@@ -22,7 +22,7 @@ type TriggerOptions struct {
 	Overlap OverlapPolicy     // "": that of the schedule
 	Params  map[string]string // the values that differ from the defaults
 	DryRun  bool              // only assess the run
-	Strict  bool              // refuse if there is a finding
+	Strict  bool              // refuse if there is a finding, or the run is skipped
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.
@@ -60,14 +60,17 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 		if err := s.observe(ctx); err != nil {
 			return err
 		}
-		return s.startWaiting(ctx)
+		if err := s.startWaiting(ctx); err != nil {
+			return err
+		}
+		return CheckNotSkipped(triggered.Run, o.Strict) // the error rolls the trigger back
 	})
 	if err != nil || o.DryRun {
 		return Run{findings: gate.ListOf(findings)}, err
 	}
 	out := triggered.public()
 	out.findings = gate.ListOf(findings)
-	return out, cmp.Or(wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx)), CheckNotSkipped(out, o.Strict))
+	return out, wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx))
 }
 
 // assessTrigger returns the findings of a trigger that is not yet saved. The schedule is locked, so the later of two finds the other.

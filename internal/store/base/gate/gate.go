@@ -172,6 +172,14 @@ func Strict(strict bool, findings []tree.Finding, leftOut string) error {
 	return &tree.StrictError{Findings: findings, LeftOut: leftOut}
 }
 
+// StrictPlan is [Strict] for work that a plan already leaves out, so that the action does not start.
+func StrictPlan(strict bool, findings []tree.Finding, leftOut string) error {
+	if leftOut != "" {
+		leftOut += "; no changes made; a dry run without strict has the details"
+	}
+	return Strict(strict, findings, leftOut)
+}
+
 // List holds findings in a struct that must stay comparable. Lists without findings are equal.
 type List struct{ findings *[]tree.Finding }
 

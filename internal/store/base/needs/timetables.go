@@ -58,6 +58,15 @@ func readTimetables(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []step) 
 	return found, found.readNeededPasts(ctx, db, tx, steps)
 }
 
+// ReadTimetable returns the timetable of a schedule, with its records if its definition has changed. It takes no locks.
+func ReadTimetable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) (period.Timetable, error) {
+	all, err := readTimetables(ctx, db, tx, []step{{schedule: name}})
+	if err == nil {
+		err = all.readPast(ctx, db, tx, name)
+	}
+	return all[name], err
+}
+
 // readNeededPasts reads the records of the schedules whose last change lies after a needed period. An ordinary night has none.
 func (all timetables) readNeededPasts(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []step) error {
 	for _, s := range steps {

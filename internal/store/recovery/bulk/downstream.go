@@ -75,7 +75,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
 	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}, spec: spec}
 	request := downstream.Request{Options: spec.Options, Queues: spec.Queues, Schedule: spec.Schedule}
-	var selection schedule.Selection
+	var selection *schedule.Selection
 	switch {
 	case spec.Tree != 0:
 		request.Trees = []tree.ID{spec.Tree}
@@ -99,14 +99,10 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	if spec.PlanDigest != "" && spec.PlanDigest != out.Digest() {
 		return nil, ErrPlanChanged
 	}
-	repeated := out.PeriodsOf(spec.Schedule)
-	out.Backfill = selection.Plan(repeated)
-	if out.Backfill.Warning != "" {
-		p.Warnings = append(p.Warnings, out.Backfill.Warning)
-		out.Findings.Untold = pgdb.Without(out.Findings.Untold, func(f tree.Finding) bool {
-			isSame := func(other tree.Finding) bool { return other.Text == f.Text }
-			return slices.ContainsFunc(out.Backfill.Findings(), isSame) && !slices.ContainsFunc(schedule.FindingsBeyondWarning(out.Backfill), isSame)
-		})
+	leftOut := out.PassedOver
+	if selection != nil {
+		out.addBackfill(selection)
+		leftOut = selection.LeftOut()
 	}
 	out.Warnings = append(p.Warnings, out.Warnings...)
 	p.downstream = out.Plan
@@ -122,13 +118,21 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 		p.refuse(l.Tree, refusal)
 	}
 	p.Findings = out.Findings
-	isLeftOut := func(b schedule.BackfillPeriod) bool {
-		return !repeated[b.Key] && (b.LeftUndone() || spec.Backfill.Rerun)
+	return out, p.checkStrict(leftOut)
+}
+
+// addBackfill adds the notes and the warning of a backfill. A period that the plan repeats for its outdated steps is no longer left out.
+func (p *DownstreamPlan) addBackfill(s *schedule.Selection) {
+	repeated := p.PeriodsOf(p.spec.Schedule)
+	s.Periods = pgdb.Without(s.Periods, func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] && !b.Runs() })
+	if p.Backfill = s.Plan(); p.Backfill.Warning == "" {
+		return
 	}
-	if i := slices.IndexFunc(selection.Periods, isLeftOut); i >= 0 {
-		return out, p.checkStrict("the period " + selection.Periods[i].Value)
-	}
-	return out, p.checkStrict(out.PassedOver)
+	p.Warnings = slices.Insert(p.Warnings, 0, p.Backfill.Warning)
+	p.Findings.Untold = pgdb.Without(p.Findings.Untold, func(f tree.Finding) bool {
+		isSame := func(other tree.Finding) bool { return other.Text == f.Text }
+		return slices.ContainsFunc(p.Backfill.Findings(), isSame) && !slices.ContainsFunc(schedule.FindingsBeyondWarning(p.Backfill), isSame)
+	})
 }
 
 // Recheck is for a caller that has kept the plan for a while, as during a prompt. Any plan repeats at most the steps that it lists. If it

@@ -114,10 +114,7 @@ func (p *RerunPlan) checkStrict(leftOut string) error {
 	} else if p.Unevaluated > 0 {
 		leftOut = human.Plural(p.Unevaluated, "job") + " that could not be evaluated"
 	}
-	if leftOut != "" {
-		leftOut += "; no changes made; a dry run without strict has the details"
-	}
-	return gate.Strict(p.Spec.Strict, p.Findings.All, leftOut)
+	return gate.StrictPlan(p.Spec.Strict, p.Findings.All, leftOut)
 }
 
 // rootsSQL returns the trees of the jobs $1, whether the root is one of them, whether one of them is not a reused copy, and whether

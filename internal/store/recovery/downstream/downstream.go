@@ -36,8 +36,8 @@ type Request struct {
 	Trees    []tree.ID // to rerun
 	Examined []tree.ID // of these and of what was built on them, only the outdated steps are repeated
 
-	Schedule string                    // of a backfill
-	Periods  []schedule.BackfillPeriod // that it selects
+	Schedule string                     // of a backfill
+	Periods  []*schedule.BackfillPeriod // that it selects
 }
 
 // Plan lists the runs that get a new tree.

@@ -18,7 +18,7 @@ import (
 // selectPeriods adds the periods of a backfill.
 func (p *planner) selectPeriods(ctx context.Context) error {
 	name := p.request.Schedule
-	keys := pgdb.Column(p.request.Periods, func(b schedule.BackfillPeriod) key { return key{name, b.Key} })
+	keys := pgdb.Column(p.request.Periods, func(b *schedule.BackfillPeriod) key { return key{name, b.Key} })
 	if err := p.read(ctx, keys); err != nil {
 		return err
 	}
@@ -27,14 +27,15 @@ func (p *planner) selectPeriods(ctx context.Context) error {
 		if r.hidden {
 			continue
 		}
-		r.isSource = b.Runs || b.Continues || !r.givenUp
-		r.skip = b.Skip
+		r.isSource = b.Runs() || !r.givenUp
 		switch {
-		case b.Continues:
+		case b.Continues():
+			r.skip = b.Skip
 			r.scope = restOfRun
 			p.selected = append(p.selected, pgdb.Without(r.steps, (*step).IsDone)...)
 			p.examined = append(p.examined, r.steps...)
-		case b.Runs:
+		case b.Runs():
+			r.skip = b.Skip
 			r.scope = newRun
 			r.value = b.Value
 			r.tick = b.Tick

@@ -2,7 +2,6 @@ package schedulecmd
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillFlags are the flags of "schedule backfill".
@@ -127,16 +125,16 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	}
 	options.DryRun = true
 	options.Strict = a.Flags.Strict
-	b, strictErr := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
-	if preventsBackfill(b, strictErr) {
-		return strictErr
+	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
+	if err != nil {
+		return err
 	}
 	plan := view.NewBackfillPlan(target.Name, b)
 	writeBackfillNotes(a, plan)
 	a.WarnOfFindings(schedule.FindingsBeyondWarning(b))
 	count := describePlan(plan, form.From != "")
 	if f.dryRun || b.Ticks == 0 {
-		return cmp.Or(a.WriteResult(plan, "would run %s; no changes made", count), strictErr)
+		return a.WriteResult(plan, "would run %s; no changes made", count)
 	}
 	if err := a.Confirm(cmd, "This runs "+count+"."); err != nil {
 		return err
@@ -146,7 +144,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	if options.Missing { // others may have gone missing since the plan
 		options.Periods = b.Periods
 	}
-	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); preventsBackfill(b, err) {
+	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); err != nil {
 		return err
 	}
 	started := view.NewScheduleBackfill(b)
@@ -156,13 +154,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	started.Withheld = max(started.Withheld, plan.Withheld)
 	defer hintScheduler(a, view.NewSchedule(target.Schedule))
 	defer a.Hint("for its progress, run coppice schedule show %s", target.Name)
-	written := a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
-	return cmp.Or(written, strictErr, err)
-}
-
-// preventsBackfill reports whether an error means that nothing starts. A strict backfill that only leaves periods out runs the others.
-func preventsBackfill(b schedule.Backfill, err error) bool {
-	return err != nil && (!errors.Is(err, tree.ErrStrict) || len(b.Findings()) > 0)
+	return a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
 }
 
 func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
