@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -75,6 +76,7 @@ func readLinks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (lin
 type run struct {
 	root, work            tree.ID
 	live, active, hasUndo bool
+	reverted              bool // see period.Reverted
 
 	// These describe its latest failure.
 	failed                        bool // it has not recovered since
@@ -128,7 +130,8 @@ var runsSQL = `SELECT u.original, r.root, r.work, ` + isLive("r.root") + `, ` + 
 		coalesce(nullif(coalesce(f.repaired_by, (SELECT id FROM {s}.history WHERE id = f.root_id AND state = 'completed' LIMIT 1)), o.unrepaired), 0),
 		CASE WHEN f.retried OR f.recovery = 'completed' THEN o.unrepaired IS NULL AND NOT ` + hasStall("r.root") + ` ELSE false END,
 		(f.reason = 'cancelled') IS TRUE,
-		coalesce(j.live_undo, 0), coalesce(j.active, 0), coalesce(j.retried, 0)` + eachRun + `
+		coalesce(j.live_undo, 0), coalesce(j.active, 0), coalesce(j.retried, 0),
+		(SELECT ` + period.Reverted + ` FROM (SELECT * FROM {s}.period_runs WHERE root_id = r.root) r) IS TRUE` + eachRun + `
 	LEFT JOIN LATERAL (SELECT * FROM {s}.failures WHERE root_id = r.root OFFSET 0) f ON true
 	LEFT JOIN LATERAL (SELECT f.root_id AS unrepaired WHERE ` + jobsql.HasDeadOptionalStep("f.root_id") + ` OFFSET 0) o ON true
 	CROSS JOIN LATERAL (
@@ -165,7 +168,7 @@ func readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, links []link, lock b
 	var r run
 	targets := []any{
 		&original, &r.root, &r.work, &r.live, &r.active, &r.hasUndo, &r.failed, &r.job, &r.undoes, &r.jobDead, &r.jobCompleted,
-		&r.jobOriginal, &r.repairedBy, &r.resumed, &r.cancelled, &r.liveUndo, &r.activeJob, &r.retriedJob,
+		&r.jobOriginal, &r.repairedBy, &r.resumed, &r.cancelled, &r.liveUndo, &r.activeJob, &r.retriedJob, &r.reverted,
 	}
 	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runsSQL), args, pgdb.ScanEach(targets, func() { runs[original] = append(runs[original], r) }))
 }

@@ -25,9 +25,9 @@ func (f Fact) String() string {
 		return fmt.Sprintf("failure job %d has not finished undoing the work of tree %d", f.Job, f.Tree)
 	case Superseded:
 		if f.Job != 0 {
-			return fmt.Sprintf("failure job %d belongs to an earlier failure, and is superseded by tree %d, which has run since", f.Job, f.Tree)
+			return fmt.Sprintf("failure job %d belongs to an earlier failure, and is superseded by tree %d", f.Job, f.Tree)
 		}
-		return fmt.Sprintf("it is superseded by tree %d, which has run since", f.Tree)
+		return fmt.Sprintf("it is superseded by tree %d, which has taken its place", f.Tree)
 	case GivenUp:
 		return f.text
 	case RelatedRunLive:
@@ -159,7 +159,7 @@ func (t *Tree) set(state State, holds bool, run, job tree.ID) {
 // addRun records what follows for the tree l from one of its runs, which may be the tree itself.
 func (t *Tree) addRun(l link, r run) {
 	t.Runs, t.HasUndo = append(t.Runs, r.root), t.HasUndo || r.hasUndo
-	t.set(Superseded, r.root > l.root, r.root, 0)
+	t.set(Superseded, r.root > l.root && !r.reverted, r.root, 0)
 	t.set(RelatedRunLive, r.root != l.root && r.live && r.hasUndo, r.root, 0)
 	t.set(FailureJobLive, r.activeJob != 0, r.root, r.activeJob)
 	t.set(FailureJobRetried, r.retriedJob != 0, r.root, r.retriedJob)

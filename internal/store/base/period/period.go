@@ -118,4 +118,6 @@ type Step struct {
 	Reused                   bool // the times are those of the job that did the work
 	StartedAt, EndedAt       time.Time
 	Children, FailedChildren int
+
+	after string // its inputs, as JSON
 }

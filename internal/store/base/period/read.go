@@ -3,6 +3,7 @@ package period
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -46,6 +47,17 @@ const (
 // MaybeSame is [Run.MaybeSame] for row r of period_runs. Releases up to 0.5.0 do not store it, so for their runs it follows from the
 // current definition (schedules_pkey).
 const MaybeSame = `coalesce(r.maybe_same, r.kind IS NULL OR (r.cause = 'insert' AND (SELECT cron = '@manual' FROM {s}.schedules WHERE name = r.schedule)), false)`
+
+// Withdrawn is true if row r of period_runs was to repeat earlier work, and was cancelled before any of its steps had started. Without
+// steps, only the history can tell. It uses the primary keys, period_runs_period and history_id.
+const Withdrawn = `CASE WHEN r.state <> 'cancelled' OR r.other_children THEN false
+	WHEN coalesce((SELECT bool_or(num_nonnulls(s.ran_in, s.started_at) > 0) FROM {s}.period_steps s WHERE s.root_id = r.root_id AND NOT s.reused),
+		(SELECT h.started_at IS NOT NULL FROM {s}.history h WHERE h.id = r.root_id LIMIT 1), true) THEN false
+	ELSE r.rerun_of IS NOT NULL OR (r.cause <> 'tick' AND EXISTS (
+		SELECT FROM {s}.period_runs p WHERE ` + periodOfRun + ` AND p.state = 'completed' AND p.ended_at < r.ended_at OFFSET 0)) END`
+
+// Reverted is true if the period of such a run has gone back to an earlier one. It also uses periods_pkey.
+const Reverted = `(` + Withdrawn + ` AND r.root_id > (SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `))`
 
 // targets returns the destinations of a schedule's name and recordColumns.
 func (r *Record) targets() []any {
@@ -109,7 +121,7 @@ const (
 	runsSQL    = selectRuns + `WHERE r.schedule = $1::text
 		AND r.starts_at BETWEEN coalesce($2::timestamptz, '-infinity') AND coalesce($3::timestamptz, 'infinity')
 		ORDER BY r.starts_at, r.position, r.root_id`
-	stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, started_at, ended_at, children, failed_children
+	stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, started_at, ended_at, children, failed_children, coalesce(dependencies, '[]')
 		FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) ORDER BY root_id, job_id`
 )
 
@@ -142,7 +154,13 @@ func Runs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, from, t
 }
 
 func (s *Step) targets() []any {
-	return []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, utc{&s.StartedAt}, utc{&s.EndedAt}, &s.Children, &s.FailedChildren}
+	return []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, utc{&s.StartedAt}, utc{&s.EndedAt}, &s.Children, &s.FailedChildren, &s.after}
+}
+
+// Inputs returns the steps of its own run that the step comes after.
+func (s Step) Inputs() (names []string) {
+	_ = json.Unmarshal([]byte(s.after), &names) // the insert has checked them
+	return names
 }
 
 // Steps returns the steps of runs, by root and ID.

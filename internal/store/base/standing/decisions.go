@@ -22,7 +22,7 @@ import (
 type DecisionKind string
 
 // The kinds of decisions. A skip is none, because it applies to one run. Nor is a cancellation by a deadline, an overlap policy or the
-// rerun that replaces a tree.
+// rerun that replaces a tree. And whoever cancels a repeat before it has started only takes back the request.
 const (
 	Dismissal        DecisionKind = "dismissed"
 	CompletionByHand DecisionKind = "completed_by_operator"
@@ -137,7 +137,8 @@ var decisionsSQL = `SELECT d.kind, u.root, d.id, coalesce(d.name, (SELECT name F
 			(SELECT dismissed OR operator_completed FROM {s}.period_runs WHERE root_id = r.rerun_of) IS TRUE
 		FROM {s}.period_runs r CROSS JOIN LATERAL (VALUES ('dismissed', r.dismissed), ('completed_by_operator', r.operator_completed)) AS f(kind, made)
 		WHERE r.root_id = u.root AND f.made AND f.kind NOT IN (SELECT kind FROM known)
-	) d ORDER BY u.root, d.kind <> 'rejected', d.id`
+	) d WHERE d.kind <> 'cancelled' OR (SELECT ` + period.Withdrawn + ` FROM {s}.period_runs r WHERE r.root_id = u.root) IS NOT TRUE
+	ORDER BY u.root, d.kind <> 'rejected', d.id`
 
 // ReadDecisions returns what operators have decided in some trees, which need not be runs of schedules. They are ordered by tree and
 // job, except that a tree's rejections come first: they are why it was cancelled.
