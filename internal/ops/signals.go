@@ -74,8 +74,8 @@ func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store
 	if err := cmp.Or(err, assessed.Admit(d.Strict)); err != nil {
 		return nil, nil, err
 	}
-	p.Result.Findings = gate.Merge(assessed.Outlook().Findings)
-	p.Result.Releases = assessed.Outlook().Releases
+	p.Result.Findings = gate.Merge(assessed.Findings)
+	p.Result.Releases = assessed.Releases
 	if p.Result.Unevaluated, err = s.Store.UnevaluatedSignals(ctx, f); err == nil && d.Reject {
 		p.Result.Failing, p.Result.FailureJobs, err = effectsOfRejection(ctx, s.db(), ids...)
 	}

@@ -21,12 +21,18 @@ type runCase struct {
 	runs     []*run                 // oldest first; they include the selected one
 	requests []standing.PendingWork // for runs of the period that have no tree yet
 
-	outdated      map[string]bool              // the steps of the period that are outdated
-	outdatedNeeds map[string][]tree.StepRef    // by step: what it needs that is outdated, and that the action does not repeat
-	repairs       map[tree.StepRef]tree.Remedy // of both; a step of the period has only its name
+	outdated      map[string]tree.Remedy    // the steps of the period that are outdated, with their repairs
+	outdatedNeeds map[string][]outdatedNeed // by the step that has the need
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided
+}
+
+// outdatedNeed is an outdated step that another one needs, and that the action does not repeat.
+type outdatedNeed struct {
+	tree.StepRef
+	repair tree.Remedy
+	unmet  bool // its repair did not finish, so it meets no need
 }
 
 // schedule is what the gate uses of a schedule.
@@ -155,32 +161,6 @@ func (c *runCase) completeSteps() {
 	c.actions = map[string]Action{}
 	for _, s := range all {
 		c.actions[s.Name] = s.Action
-	}
-	if c.Path.isInPlace() {
-		c.releaseWaiting()
-	}
-}
-
-// releaseWaiting runs the waiting steps that follow one which runs or is settled. A retry of one job can release a whole pipeline.
-func (c *runCase) releaseWaiting() {
-	followers := map[string][]string{}
-	var ending []string
-	for _, s := range c.Steps {
-		for _, input := range s.Inputs {
-			followers[input] = append(followers[input], s.Name)
-		}
-		if s.Action == Run || s.Action == Settle {
-			ending = append(ending, s.Name)
-		}
-	}
-	own := c.selected()
-	for i := 0; i < len(ending); i++ {
-		for _, name := range followers[ending[i]] {
-			if c.actions[name] == Reuse && own.step(name).State == period.Pending {
-				c.actions[name] = Run
-				ending = append(ending, name)
-			}
-		}
 	}
 }
 

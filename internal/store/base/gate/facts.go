@@ -224,19 +224,11 @@ func (r *reader) readRuns(ctx context.Context) error {
 	})
 }
 
-// stepsSQL uses period_steps_pkey.
-var stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, ` + orZero("started_at") + `, ` + orZero("ended_at") + `,
-	coalesce(dependencies, '[]') FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) ORDER BY root_id, job_id`
-
 func (r *reader) readSteps(ctx context.Context) error {
-	var s period.Step
-	var inputs string
-	targets := []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, &s.StartedAt, &s.EndedAt, &inputs}
-	err := r.query(ctx, stepsSQL, []any{pgdb.Bigints(slices.Sorted(maps.Keys(r.runs)))}, targets, func() {
-		step := recordedStep{Step: s}
-		_ = json.Unmarshal([]byte(inputs), &step.inputs) // the insert has checked them
-		r.runs[s.Root].add(step)
-	})
+	steps, err := period.Steps(ctx, r.db, r.tx, slices.Sorted(maps.Keys(r.runs)))
+	for _, s := range steps {
+		r.runs[s.Root].add(recordedStep{s, s.Inputs()})
+	}
 	for _, run := range r.runs {
 		if len(run.steps) == 0 {
 			run.add(recordedStep{Step: period.Step{Job: run.root, State: run.state, StartedAt: run.startedAt, EndedAt: run.endedAt}})

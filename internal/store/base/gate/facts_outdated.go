@@ -36,22 +36,25 @@ func (r *reader) readOutdated(ctx context.Context) error {
 		if c.Period.Kind == "" {
 			current = c.Tree
 		}
-		c.outdated = map[string]bool{}
-		c.outdatedNeeds = map[string][]tree.StepRef{}
-		c.repairs = map[tree.StepRef]tree.Remedy{}
+		c.outdated = map[string]tree.Remedy{}
+		c.outdatedNeeds = map[string][]outdatedNeed{}
 		for _, s := range byTree[current] {
-			c.outdated[s.Step] = true
-			c.repairs[tree.StepRef{Step: s.Step}] = s.Repair()
+			c.outdated[s.Step] = s.Repair()
 		}
 	}
 	return r.readOutdatedNeeds(ctx, byTree)
 }
 
-// neededPeriod is a period with outdated steps that meet needs, and that the action does not repeat.
+// neededPeriod is a period with outdated steps that have completed, and that the action does not repeat.
 type neededPeriod struct {
 	steps     []*standing.OutdatedStep
 	requested bool // an earlier request is going to run it again
 }
+
+// unrepairedSQL lists the steps of the runs $1 that meet no need, as need_state decides, although earlier work of theirs may stand. It uses
+// period_steps_pkey.
+const unrepairedSQL = `SELECT job_id FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[])
+	AND state <> 'skipped' AND (unrepaired OR state <> 'completed')`
 
 func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*standing.OutdatedStep) error {
 	byPlace := map[place][]*runCase{}
@@ -75,6 +78,11 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	if err != nil {
 		return err
 	}
+	ids, err := r.db.QueryIDsTx(ctx, r.tx, unrepairedSQL, pgdb.Column(runs, func(run period.Run) int64 { return int64(run.Root) }))
+	if err != nil {
+		return err
+	}
+	unrepaired := pgdb.SetOf(ids)
 	needed := map[place]neededPeriod{}
 	for i, run := range runs {
 		at := place{run.Schedule, run.Key}
@@ -88,21 +96,20 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, key period.Key) {
 		for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
 			if c.Period.Value == d.Period.Value { // the runs with other params share the empty key
-				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}])
+				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}], unrepaired)
 			}
 		}
 	})
 }
 
-// addOutdatedNeed notes the outdated steps that would meet a need. A repair waits for an earlier request instead (rule 3).
-func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod) {
+// addOutdatedNeed notes the outdated steps that a need names. A repair waits for an earlier request instead (rule 3).
+func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod, unrepaired map[int64]bool) {
 	if p.requested && slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
 		return
 	}
 	for _, s := range p.steps {
 		if d.Need.Step == "" || d.Need.Step == s.Step {
-			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], s.StepRef)
-			c.repairs[s.StepRef] = s.Repair()
+			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], outdatedNeed{s.StepRef, s.Repair(), unrepaired[int64(s.Job)]})
 		}
 	}
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// findings compares the intent with the facts. Each code has one function.
+// findings compares the intent with the facts.
 func (c *runCase) findings() []tree.Finding {
 	if c.Path.isInPlace() && len(c.running()) == 0 {
 		return nil
 	}
 	c.dropOtherUploads()
-	return slices.Concat(c.decided(), c.interrupted(), c.outdatedInputs(), c.absentInputs(), c.doneElsewhere(), c.pending(), c.paused(),
-		c.changedDefinition(), c.mixedDates())
+	return slices.Concat(c.decided(), c.interrupted(), c.outdatedInputs(), c.unmetNeeds(), c.absentInputs(), c.doneElsewhere(), c.pending(),
+		c.paused(), c.changedDefinition(), c.mixedDates())
 }
 
 // decided applies rule 4. A step is named once, with its latest decision. A dismissal comes before the cancellation that followed it.
@@ -103,8 +103,8 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	const usesOutdated = "%s would run on outdated work: %s"
 	own := c.selected()
 	isKept := func(input string) bool { return c.actions[input] == Reuse && own.step(input).State == period.Completed }
-	if steps, inputs := c.inputsThat(func(input string) bool { return isKept(input) && c.outdated[input] }); len(steps) > 0 {
-		remedy := c.repairs[tree.StepRef{Step: inputs[0]}]
+	if steps, inputs := c.inputsThat(func(input string) bool { return isKept(input) && c.isOutdated(input) }); len(steps) > 0 {
+		remedy := c.outdated[inputs[0]]
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))
 	}
 	for _, r := range slices.Backward(c.runs) {
@@ -118,14 +118,47 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 		}
 	}
 	for _, s := range c.running() {
-		if needed := c.outdatedNeeds[s.Name]; len(needed) > 0 {
-			f := c.finding(tree.FindingOutdatedInput, own, []string{s.Name}, c.repairs[needed[0]],
-				usesOutdated, c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
-			f.Steps = append(f.Steps, needed...)
-			found = append(found, f)
+		if needed := c.outdatedNeeds[s.Name]; len(needed) > 0 && len(c.awaited(s.Name)) == 0 {
+			found = append(found, c.findingOfNeeds(usesOutdated, s.Name, needed))
 		}
 	}
 	return found
+}
+
+func (c *runCase) isOutdated(step string) bool {
+	_, ok := c.outdated[step]
+	return ok
+}
+
+// unmetNeeds finds the steps that would not run on outdated work, but wait until somebody attends to it.
+func (c *runCase) unmetNeeds() (found []tree.Finding) {
+	for _, s := range c.running() {
+		if needed := c.awaited(s.Name); len(needed) > 0 {
+			found = append(found, c.findingOfNeeds("%s would wait, because it needs outdated work whose repair did not finish: %s", s.Name, needed))
+		}
+	}
+	return found
+}
+
+// awaited returns the outdated work for which a step would wait. A waiver may lift just that need. And a step that goes on after some
+// of its rows have completed is not blocked again. The record of a stalled step does not tell whether any have.
+func (c *runCase) awaited(step string) []outdatedNeed {
+	was := c.selected().step(step)
+	isWaived := c.Path == Waive && !c.leavesJob(c.selected(), was.Job)
+	hasBegun := c.Path.isInPlace() && (was.State == period.Stalled || was.Children > was.FailedChildren)
+	if isWaived || hasBegun {
+		return nil
+	}
+	return pgdb.Without(c.outdatedNeeds[step], func(n outdatedNeed) bool { return !n.unmet })
+}
+
+// findingOfNeeds returns a finding whose format takes a step, and then what it needs.
+func (c *runCase) findingOfNeeds(format, step string, needed []outdatedNeed) tree.Finding {
+	refs := pgdb.Column(needed, func(n outdatedNeed) tree.StepRef { return n.StepRef })
+	f := c.finding(tree.FindingOutdatedInput, c.selected(), []string{step}, needed[0].repair,
+		format, c.name(step), list(pgdb.Column(refs, tree.StepRef.String)))
+	f.Steps = append(f.Steps, refs...)
+	return f
 }
 
 // absentInputs finds the steps that would get no result from an input. The file itself allows that after a false condition or the

@@ -87,6 +87,59 @@ func intends(path Path, root tree.ID, steps ...string) Intent {
 	return in
 }
 
+// releaseWaiting adds the steps that Resume would add to an intent, and returns the waits of its run.
+func releaseWaiting(c *runCase) waits {
+	w := waits{}
+	if !c.Path.isInPlace() {
+		return w
+	}
+	for _, s := range c.selected().steps {
+		for _, input := range s.inputs {
+			if awaited := (stepKey{c.Tree, input}); s.State == period.Pending {
+				w[awaited] = append(w[awaited], stepKey{c.Tree, s.Name})
+			}
+		}
+	}
+	c.Steps = w.intents(c.Path, nil, []stepKey{{c.Tree, c.Steps[0].Name}})[0].Steps
+	return w
+}
+
+func TestAStepOnOutdatedWorkIsNamedOnce(t *testing.T) {
+	t.Parallel()
+	oldLoad := func(c *runCase) { c.outdated = map[string]tree.Remedy{"load": {}} }
+	alsoUsesLoad := func(c *runCase) { c.runs[0].steps[2].inputs = []string{"load", "sum"} }
+	hasRows := func(c *runCase) { c.runs[0].steps[1].Children = 2 }
+	needs := func(step string, unmet bool) fact {
+		return func(c *runCase) { c.outdatedNeeds = map[string][]outdatedNeed{step: {{unmet: unmet}}} }
+	}
+	for name, test := range map[string]struct {
+		path  Path
+		facts []fact
+		want  string
+	}{
+		"it inherits":                 {Signal, []fact{oldLoad}, "this releases report:mail"},
+		"it also has the input":       {Signal, []fact{oldLoad, alsoUsesLoad}, "mail for Monday would run on"},
+		"it also has a need":          {Complete, []fact{oldLoad, needs("mail", false)}, "mail for Monday would run on"},
+		"it inherits, but would wait": {Signal, []fact{oldLoad, needs("mail", true)}, "mail for Monday would wait"},
+		"a retried step waits again":  {Retry, []fact{needs("sum", true)}, "sum for Monday would wait"},
+		"unless it has begun":         {Retry, []fact{needs("sum", true), hasRows}, "sum for Monday would run on"},
+		"a waived step does not wait": {Waive, []fact{needs("sum", true)}, "sum for Monday would run on"},
+	} {
+		c := &runCase{Intent: intends(test.path, 10, "sum")}
+		c.Schedule = "report"
+		c.Period.Value = "Monday"
+		ran(10, "stalled ok dead pending")(c)
+		for _, add := range test.facts {
+			add(c)
+		}
+		w := releaseWaiting(c)
+		c.completeSteps()
+		if got := w.outlook([]*runCase{c}, map[tree.ID]bool{10: true}).Findings; assert.Len(t, got, 1, name) {
+			assert.Contains(t, got[0].Text, test.want, name)
+		}
+	}
+}
+
 func TestFindings(t *testing.T) {
 	t.Parallel()
 	daily, err := cron.Parse("@daily", "")
@@ -109,9 +162,9 @@ func TestFindings(t *testing.T) {
 	given := func(since string) fact {
 		return func(c *runCase) { c.Params = map[string]string{"day": c.Period.Value, "since": since} }
 	}
-	outdated := func(step string) fact { return func(c *runCase) { c.outdated = map[string]bool{step: true} } }
+	outdated := func(step string) fact { return func(c *runCase) { c.outdated = map[string]tree.Remedy{step: {}} } }
 	needsOutdated := func(c *runCase) {
-		c.outdatedNeeds = map[string][]tree.StepRef{"mail": {{Schedule: "orders", Step: "copy"}}}
+		c.outdatedNeeds = map[string][]outdatedNeed{"mail": {{StepRef: tree.StepRef{Schedule: "orders", Step: "copy"}}}}
 	}
 	asked := func(source standing.PendingSource, bulk int64) fact {
 		return func(c *runCase) { c.requests = []standing.PendingWork{{Source: source, Bulk: bulk}} }
@@ -212,6 +265,7 @@ func TestFindings(t *testing.T) {
 		for _, add := range test.facts {
 			add(c)
 		}
+		releaseWaiting(c)
 		c.completeSteps()
 		var got []string
 		for _, f := range c.findings() {

@@ -24,7 +24,7 @@ import (
 // Path is a way to start work. A bulk operation has the path of its single form.
 type Path string
 
-// The first four paths go on in the selected tree. The others insert a new one.
+// The first four paths go on in the selected tree, and pass the gate with [Resume]. The others insert a new one.
 const (
 	Retry      Path = "retry"
 	Complete   Path = "complete"
@@ -72,8 +72,7 @@ type Intent struct {
 	Params    map[string]string // those that it was given
 	MaybeSame bool              // see [period.Run]
 
-	// Steps need not list all. With FromDefinition the others run. Otherwise they are reused, except that a path which goes on in the
-	// selected tree also runs the waiting steps that follow those listed.
+	// Steps need not list all. With FromDefinition the others run. Otherwise they are reused.
 	Steps          []Step
 	FromDefinition bool  // the new tree has the steps of the schedule's definition, and not those of Tree
 	Replaces       bool  // the action cancels what is left of Tree, or without one the runs in progress
@@ -164,7 +163,8 @@ func Merge(lists ...[]tree.Finding) (merged []tree.Finding) {
 }
 
 // Strict returns a [*tree.StrictError] if the caller is strict, and there is a finding or work is left out. leftOut names that work, as in
-// "2 periods", or is empty.
+// "2 periods", or is empty. A path calls it with its plan before any change, so that it changes nothing in either case. It calls it
+// again afterwards for the work that was left out only at its turn.
 func Strict(strict bool, findings []tree.Finding, leftOut string) error {
 	if !strict || (len(findings) == 0 && leftOut == "") {
 		return nil

@@ -13,10 +13,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// A retry, a completion by hand and a signal name jobs, and let an existing run go on. They start more than they name: the retry of one
-// row finishes orders:load, which releases payouts:pay in another run. So their intents cover every step that waits for those jobs.
+// A retry, a completion by hand, a signal and a waiver name jobs, and let an existing run go on. They start more than they name: the retry
+// of one row finishes orders:load, which releases payouts:pay in another run. So their intents cover every step that waits for those jobs.
 
-// Job is a job that an action restores or ends.
+// Job is a job that an action restores, releases or ends.
 type Job struct{ ID, Parent, Tree tree.ID }
 
 // MaxReleases bounds the steps that an [Outlook] names.
@@ -37,39 +37,26 @@ func (o Outlook) Plus(more Outlook) Outlook {
 	return Outlook{slices.Concat(o.Findings, more.Findings), releases[:min(len(releases), MaxReleases)], slices.Concat(o.Outdated, more.Outdated)}
 }
 
-// Resumed is [Assessed] for an action on jobs.
-type Resumed struct{ outlook Outlook }
-
-// Outlook returns what follows from the action.
-func (r Resumed) Outlook() Outlook { return r.outlook }
-
 // Admit returns a [*tree.StrictError] if the action must not go ahead.
-func (r Resumed) Admit(strict bool) error { return Strict(strict, Merge(r.outlook.Findings), "") }
+func (o Outlook) Admit(strict bool) error { return Strict(strict, Merge(o.Findings), "") }
 
-// Resume is [Assess] for a path that restores or ends jobs. Without jobs, it runs no statement.
-func Resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, jobs ...Job) (Resumed, error) {
+// Resume is [Assess] for a path that names jobs. Without jobs, it runs no statement.
+func Resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, jobs ...Job) (Outlook, error) {
 	if len(jobs) == 0 {
-		return Resumed{}, nil
+		return Outlook{}, nil
 	}
-	outlook, err := readOutlook(ctx, &reader{db: db, tx: tx}, path, jobs)
-	if err != nil {
-		return Resumed{}, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
-	}
-	return Resumed{outlook}, nil
-}
-
-func readOutlook(ctx context.Context, r *reader, path Path, jobs []Job) (Outlook, error) {
+	r := &reader{db: db, tx: tx}
+	var w waits
+	var cases []*runCase
 	named, err := r.stepsOfJobs(ctx, jobs)
-	if err != nil || len(named) == 0 {
-		return Outlook{}, err
+	if err == nil && len(named) > 0 {
+		w, err = r.readWaits(ctx, pgdb.SortedUnique(pgdb.Column(named, func(s stepKey) tree.ID { return s.tree })))
 	}
-	w, err := r.readWaits(ctx, pgdb.SortedUnique(pgdb.Column(named, func(s stepKey) tree.ID { return s.tree })))
-	if err != nil {
-		return Outlook{}, err
+	if err == nil {
+		cases, err = readCases(ctx, db, tx, w.intents(path, jobs, named))
 	}
-	cases, err := readCases(ctx, r.db, r.tx, resumeIntents(path, jobs, named, w.behind(named, pgdb.SetOf(named))))
 	if err != nil {
-		return Outlook{}, err
+		return Outlook{}, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
 	}
 	return w.outlook(cases, pgdb.SetOf(pgdb.Column(jobs, func(j Job) tree.ID { return j.Tree }))), nil
 }
@@ -99,23 +86,23 @@ func (r *reader) stepsOfJobs(ctx context.Context, jobs []Job) (steps []stepKey, 
 	return steps, err
 }
 
-// resumeIntents returns an intent for each run in which a step is named or waits for one that is.
-func resumeIntents(path Path, jobs []Job, named, waiting []stepKey) []Intent {
+// intents returns an intent for each run in which a step is named or waits for one that is.
+func (w waits) intents(path Path, jobs []Job, named []stepKey) []Intent {
 	action := Settle
-	restored := map[tree.ID]bool{}
-	if path == Retry {
+	runs := map[tree.ID]bool{}
+	if path == Retry || path == Waive {
 		action = Run
-		restored = pgdb.SetOf(pgdb.Column(jobs, func(j Job) tree.ID { return j.ID }))
+		runs = pgdb.SetOf(pgdb.Column(jobs, func(j Job) tree.ID { return j.ID }))
 	}
 	steps := map[tree.ID][]Step{}
 	for _, s := range named {
 		steps[s.tree] = append(steps[s.tree], Step{Name: s.name, Action: action})
 	}
-	for _, s := range waiting {
+	for _, s := range w.behind(named, pgdb.SetOf(named)) {
 		steps[s.tree] = append(steps[s.tree], Step{Name: s.name, Action: Run})
 	}
 	return pgdb.Column(slices.Sorted(maps.Keys(steps)), func(root tree.ID) Intent {
-		return Intent{Path: path, Tree: root, Steps: steps[root], Repeats: func(job tree.ID) bool { return restored[job] }}
+		return Intent{Path: path, Tree: root, Steps: steps[root], Repeats: func(job tree.ID) bool { return runs[job] }}
 	})
 }
 
@@ -125,16 +112,21 @@ func (w waits) outlook(cases []*runCase, selected map[tree.ID]bool) Outlook {
 	byTree := map[tree.ID]*runCase{}
 	for _, c := range cases {
 		byTree[c.Tree] = c
-	}
-	reported := map[stepKey]bool{}
-	for _, c := range cases {
 		if selected[c.Tree] {
 			o.Findings = append(o.Findings, c.findings()...)
 			o.Outdated = append(o.Outdated, c.keptOutdated()...)
 		} else {
-			o.Findings = append(o.Findings, c.outdatedInputs()...)
+			o.Findings = append(append(o.Findings, c.outdatedInputs()...), c.unmetNeeds()...)
 			o.Releases = append(o.Releases, pgdb.Column(c.running(), func(s Step) tree.StepRef { return c.ownStep(s.Name) })...)
 		}
+	}
+	reported := map[stepKey]bool{} // a step with an outdated input of its own is not named again for inheriting one
+	for _, f := range pgdb.Without(o.Findings, func(f tree.Finding) bool { return f.Code != tree.FindingOutdatedInput }) {
+		for _, s := range f.Steps {
+			reported[stepKey{s.Tree, s.Step}] = true
+		}
+	}
+	for _, c := range cases {
 		o.Findings = append(o.Findings, w.inheritedInputs(c, byTree, reported)...)
 	}
 	return Outlook{}.Plus(o)
@@ -180,7 +172,7 @@ func (c *runCase) keptOutdated() (steps []tree.StepRef) {
 		return nil
 	}
 	for _, s := range c.selected().steps {
-		if c.outdated[s.Name] && s.State == period.Completed {
+		if c.isOutdated(s.Name) && s.State == period.Completed {
 			steps = append(steps, c.ownStep(s.Name))
 		}
 	}

@@ -137,20 +137,14 @@ func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*
 
 // assess passes the steps that the waiver releases through the gate. An acceptance runs nothing, and a dead step waits for its retry.
 func (w *Waiver) assess(ctx context.Context) error {
-	var intents []gate.Intent
+	var jobs []gate.Job
 	for _, edges := range w.steps {
-		step := edges[0]
-		if w.options.Outdated || step.Dead {
-			continue
+		if step := edges[0]; !w.options.Outdated && !step.Dead {
+			jobs = append(jobs, gate.Job{ID: step.Job, Tree: step.Tree})
 		}
-		if len(intents) == 0 || intents[len(intents)-1].Tree != step.Tree {
-			intents = append(intents, gate.Intent{Path: gate.Waive, Tree: step.Tree})
-		}
-		last := &intents[len(intents)-1]
-		last.Steps = append(last.Steps, gate.Step{Name: step.Step, Action: gate.Run})
 	}
-	assessed, err := gate.Assess(ctx, w.db, w.db.Autocommit(), intents...)
-	w.findings = assessed.Findings()
+	outlook, err := gate.Resume(ctx, w.db, w.db.Autocommit(), gate.Waive, jobs...)
+	w.findings = gate.Merge(outlook.Findings)
 	return err
 }
 

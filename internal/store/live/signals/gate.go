@@ -27,7 +27,7 @@ func (s session) assess(ctx context.Context, step job, m message, r *Receipt) er
 		return nil
 	}
 	assessed, err := gate.Resume(ctx, s.db, s.tx, gate.Signal, gate.Job{ID: step.id, Parent: step.parent, Tree: step.root})
-	r.outlook = assessed.Outlook()
+	r.outlook = assessed
 	return cmp.Or(err, assessed.Admit(m.strict))
 }
 
@@ -36,13 +36,13 @@ const scheduledSQL = `SELECT j.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN L
 	SELECT id, coalesce(parent_id, 0), root_id FROM {s}.jobs WHERE id = u.id AND ` + jobsql.MayHaveSchedule + ` OFFSET 0) j`
 
 // AssessMany passes one signal for many waiting steps through the gate. A rejection releases nothing.
-func AssessMany(ctx context.Context, db *pgdb.DB, steps []tree.ID, d Delivery) (gate.Resumed, error) {
+func AssessMany(ctx context.Context, db *pgdb.DB, steps []tree.ID, d Delivery) (gate.Outlook, error) {
 	if d.Reject {
-		return gate.Resumed{}, nil
+		return gate.Outlook{}, nil
 	}
 	jobs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[gate.Job], scheduledSQL, pgdb.Bigints(steps))
 	if err != nil {
-		return gate.Resumed{}, err
+		return gate.Outlook{}, err
 	}
 	return gate.Resume(ctx, db, db.Autocommit(), gate.Signal, jobs...)
 }

@@ -105,7 +105,7 @@ func (p *planner) addPeriods(ctx context.Context, rs *readSet) error {
 		return err
 	}
 	assessed, err := p.states.assess(ctx, rs)
-	p.plan.sideEffects.Add(SideEffects{ScheduledRuns: len(names), Periods: names, Outlook: assessed.Outlook()})
+	p.plan.sideEffects.Add(SideEffects{ScheduledRuns: len(names), Periods: names, Outlook: assessed})
 	return err
 }
 

@@ -237,7 +237,7 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 }
 
 // write carries out the decisions. moveToJobs runs restoreSQL; each of the other steps does nothing without its option.
-func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Resumed) error {
+func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Outlook) error {
 	if err := r.admit(assessed); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ SELECT id, coalesce(parent_id, 0), root_id FROM subtree WHERE root_id IN (SELECT
 })
 
 // assess tells the gate which jobs of scheduled runs would be restored, for the plan and for the restore. Other trees cost no statement.
-func (c *stateCheck) assess(ctx context.Context, rs *readSet) (gate.Resumed, error) {
+func (c *stateCheck) assess(ctx context.Context, rs *readSet) (gate.Outlook, error) {
 	var jobs []gate.Job
 	if runs := c.toAssess(rs.chosen); len(runs) > 0 {
 		picked, _ := rs.pickedParams()
@@ -33,14 +33,14 @@ func (c *stateCheck) assess(ctx context.Context, rs *readSet) (gate.Resumed, err
 			}
 		}), picked, params{"runs": runs})
 		if err != nil {
-			return gate.Resumed{}, err
+			return gate.Outlook{}, err
 		}
 	}
 	return gate.Resume(ctx, c.db, c.tx, gate.Retry, jobs...)
 }
 
 // assessSingles is assess for trees of one job.
-func (c *stateCheck) assessSingles(ctx context.Context, roots []int64) (gate.Resumed, error) {
+func (c *stateCheck) assessSingles(ctx context.Context, roots []int64) (gate.Outlook, error) {
 	jobs := pgdb.Column(c.toAssess(roots), func(root int64) gate.Job { return gate.Job{ID: tree.ID(root), Tree: tree.ID(root)} })
 	return gate.Resume(ctx, c.db, c.tx, gate.Retry, jobs...)
 }
@@ -54,8 +54,8 @@ func (c *stateCheck) toAssess(roots []int64) []int64 {
 }
 
 // admit comes before the first write of a restore.
-func (r *restorer) admit(assessed gate.Resumed) error {
-	r.out.outlook = assessed.Outlook()
+func (r *restorer) admit(assessed gate.Outlook) error {
+	r.out.outlook = assessed
 	return assessed.Admit(r.o.Strict)
 }
 

@@ -57,7 +57,7 @@ func (o *RestoreOptions) allowsSingles() bool {
 }
 
 // moveSingles restores trees that are one job each.
-func (r *restorer) moveSingles(ctx context.Context, roots []int64, assessed gate.Resumed) error {
+func (r *restorer) moveSingles(ctx context.Context, roots []int64, assessed gate.Outlook) error {
 	if err := r.admit(assessed); err != nil {
 		return err
 	}

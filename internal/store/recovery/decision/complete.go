@@ -82,7 +82,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		}
 		decideComplete(b, plaintext, reruns, outliving)
 		assessed, err := gate.Resume(ctx, db, b.tx, gate.Complete, b.scheduledEntries()...)
-		b.Outlook = assessed.Outlook()
+		b.Outlook = assessed
 		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }

@@ -5,6 +5,7 @@ package decision
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -93,10 +94,13 @@ func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By
 	}
 	if err != nil {
 		err = fmt.Errorf("%s dead letters: %w", o.action, err)
-	} else if err := gate.Strict(r.Strict, gate.Merge(out.Outlook.Findings), ""); err != nil {
+	} else if err := out.Outlook.Admit(r.Strict); err != nil {
 		return out, err
 	}
-	return out, deadletter.StrictOutcome(r.Strict, out.Changed, out.Refused, err)
+	if err = deadletter.StrictOutcome(r.Strict, out.Changed, out.Refused, err); r.DryRun && errors.Is(err, tree.ErrStrict) {
+		err = fmt.Errorf("%w; no changes made", err)
+	}
+	return out, err
 }
 
 // find divides the matches into batches of whole trees, and refuses the named jobs that are not in the operation's table.

@@ -1,0 +1,130 @@
+package schedule_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// strictRerun plans a strict rerun, and returns the texts of its findings.
+func (r *repairs) strictRerun(root tree.ID) string {
+	_, err := r.client.Store().RerunTree(r.t.Context(), root, store.RerunOptions{Strict: true, DryRun: true}, ann())
+	return r.textOfFindings(err)
+}
+
+func (r *repairs) textOfFindings(err error) string {
+	r.t.Helper()
+	if err == nil {
+		return ""
+	}
+	var failure *tree.StrictError
+	require.ErrorAs(r.t, err, &failure)
+	return strings.Join(pgdb.Column(failure.Findings, func(f tree.Finding) string { return string(f.Code) + ": " + f.Text }), "\n")
+}
+
+func (r *repairs) cancelCurrentRun(name string) tree.ID {
+	root := r.tree(name, 1)
+	r.succeeds(r.client.Cancel(r.t.Context(), root, engine.ScopeTree, ann()))
+	return root
+}
+
+func TestFindingsAfterACancellation(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	ctx := t.Context()
+	repairScenarios(t, map[string]func(*repairs){
+		"a rerun that had not started is no decision, and supersedes nothing": func(r *repairs) {
+			r.nights(1)
+			good := r.tree("s", 1)
+			r.succeeds(r.client.Store().RerunTree(ctx, good, store.RerunOptions{FromKey: "load"}, ann()))
+			r.cancelCurrentRun("s")
+			plan, err := r.client.Store().RerunTree(ctx, good, store.RerunOptions{Strict: true, DryRun: true}, ann())
+			require.NoError(r.t, err)
+			require.Empty(r.t, plan.Warnings)
+		},
+		"nor is a trigger of a completed day": func(r *repairs) {
+			r.nights(1)
+			r.succeeds(r.TriggerWith(ctx, "s", schedule.TriggerOptions{}, ann()))
+			r.cancelCurrentRun("s")
+			require.Empty(r.t, r.strictRerun(r.tree("s", 1)))
+		},
+		"a rerun that had started is one": func(r *repairs) {
+			r.nights(1)
+			r.failing = "fetch1"
+			r.repeatFirstLoad()
+			require.Contains(r.t, r.strictRerun(r.cancelCurrentRun("s")), "decided: ")
+		},
+		"and so is the day's first run": func(r *repairs) {
+			r.at(march(1, 4))
+			require.Contains(r.t, r.strictRerun(r.cancelCurrentRun("s")), "decided: ")
+		},
+		"a step waits for work whose repair was cancelled": func(r *repairs) {
+			r.chain()
+			r.nights(1)
+			r.repeatFirstLoad()
+			require.Contains(r.t, r.strictRerun(r.tree("export", 1)), "would run on outdated work")
+			id := r.start(r.plan(r.fromLoad(), "load1 sum1 mail1 copy1"))
+			r.succeeds(r.client.Store().CancelBulk(ctx, id, ann()))
+			r.work()
+			require.Regexp(r.t, `^outdated_input: export:copy .* would wait, .*$`, r.strictRerun(r.tree("export", 1)))
+			r.succeeds(r.client.Store().RerunTree(ctx, r.tree("export", 1), store.RerunOptions{}, ann()))
+			r.work()
+			r.requireDone("")
+		},
+	})
+}
+
+func TestFindingsOfAnEncryptedSchedule(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	ctx := t.Context()
+	repairScenarios(t, map[string]func(*repairs){"are the same with and without the keys": func(r *repairs) {
+		keyless := r.client.Store()
+		r.useKeys("a")
+		define := func(more string) {
+			r.redefineWith(func(def *schedule.Definition) {
+				def.Params = []schedule.Param{{Name: "day", Date: "0d"}, {Name: "account", Default: new("secret default")}}
+				def.Document = []byte(`{"kind": "pipeline:p", "children": [{"kind": "step", "key": "pay", "args": {"to": "secret arg"}}` + more + `]}`)
+			})
+		}
+		define("")
+		r.at(march(1, 4))
+		request := storetest.ClaimRequest(r.worker, "default", 1)
+		request.WorkKinds = []string{"step"}
+		claimed, err := r.jobs.Claim(ctx, request)
+		require.NoError(r.t, err)
+		require.Len(r.t, claimed.Jobs, 1)
+		dead := &claimed.Jobs[0]
+		r.jobs.MustSettle(r.worker, storetest.Dead(dead))
+		require.Empty(r.t, column[string](r.fixture, `SELECT name FROM coppice.schedules s WHERE s::text LIKE '%secret %'`))
+		retryFinds := func(pattern string) {
+			for _, st := range []*store.Store{keyless, r.client.Store()} {
+				_, err := dlq.New(st).Plan(ctx, dlq.Options{Strict: true}, dead.ID)
+				require.Regexp(r.t, pattern, r.textOfFindings(err))
+				require.NotContains(r.t, r.textOfFindings(err), "secret")
+			}
+		}
+		retryFinds(`^$`)
+		_, err = r.TriggerWith(ctx, "s", schedule.TriggerOptions{Strict: true}, ann())
+		require.Regexp(r.t, `^pending: .* is stalled$`, r.textOfFindings(err))
+
+		define(`, {"kind": "step", "key": "mail"}`)
+		retryFinds(`^changed_definition: .* it lacks mail$`)
+		other := schedule.TriggerOptions{Overlap: schedule.OverlapAllow, Params: map[string]string{"account": "secret value"}}
+		r.succeeds(r.TriggerWith(ctx, "s", other, ann()))
+		retryFinds(`pending: .* may do the same work`)
+		_, err = dlq.New(keyless).Retry(ctx, ann(), dlq.Options{Strict: true}, dead.ID)
+		require.ErrorIs(r.t, err, tree.ErrStrict)
+		r.jobs.RequireState(tree.Dead, dead.ID)
+	}})
+}
