@@ -29,8 +29,9 @@ import (
 //   - Spread (time.Duration): adds a further delay of up to this duration, distributed evenly in id order. It is at
 //     most [tree.MaxDuration].
 //   - Priority (*int): is assigned to every restored job. If nil, jobs keep their priority.
-//   - Strict (bool): changes nothing if the [Plan] has a finding, and fails if an entry is left out. The error matches
-//     [tree.ErrStrict]. The retry is planned first, so it takes longer. A plan with this option is returned along with that error.
+//   - Strict (bool): changes nothing if the [Plan] has a finding, which any refusal is. It fails afterwards if an entry is left out later.
+//     The error matches [tree.ErrStrict]. The retry is planned first, so it takes longer.
+//     A plan with this option is returned along with that error.
 type Options = deadletter.RestoreOptions
 
 // Retried is the result of a retry. Its Err method turns refusals into a [*RefusedError]. Its methods Findings and Releases

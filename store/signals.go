@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
@@ -72,17 +73,27 @@ func (s *Store) SendSignal(ctx context.Context, to tree.ID, d Delivery) (SignalR
 }
 
 // SendSignals is [Store.SendSignal] for each of the steps, such as those from [Store.WaitingSignals]. It skips those that no longer
-// wait, and returns how many got the signal, even after an error. With Strict, it sends none if one has a finding, and fails if it
-// skips any.
+// wait, and returns how many got the signal, even after an error. With Strict, it sends none if one has a finding or would be
+// skipped, and fails afterwards if one stops waiting meanwhile.
 func (s *Store) SendSignals(ctx context.Context, steps []tree.ID, d Delivery) (delivered int, err error) {
 	if d.Strict {
 		assessed, err := signals.AssessMany(ctx, s.db, steps, d)
 		if err := cmp.Or(err, assessed.Admit(true)); err != nil {
 			return 0, err
 		}
+		if _, err := signalEach(ctx, steps, d, s.PlanSignal); err != nil {
+			return 0, fmt.Errorf("%w; no changes made", err)
+		}
 	}
+	return signalEach(ctx, steps, d, s.SendSignal)
+}
+
+// signalEach sends or plans a signal for each of the steps, and counts those that take it.
+func signalEach(ctx context.Context, steps []tree.ID, d Delivery,
+	send func(context.Context, tree.ID, Delivery) (SignalReceipt, error),
+) (delivered int, err error) {
 	for _, step := range steps {
-		switch receipt, err := s.SendSignal(ctx, step, d); {
+		switch receipt, err := send(ctx, step, d); {
 		case errors.Is(err, ErrSignalRefused), errors.Is(err, ErrNotFound), errors.Is(err, tree.ErrStrict):
 		case err != nil:
 			return delivered, err

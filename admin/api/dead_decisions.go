@@ -56,7 +56,7 @@ type completeRequest struct {
 	param.DeadSelection
 	param.Action
 	Result json.RawMessage `json:"result" doc:"What the handler would have returned; null for nothing."`
-	Strict bool            `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
+	Strict bool            `json:"strict,omitempty" doc:"Fail and change nothing if the plan has a finding or leaves work out."`
 }
 
 func completeDeadLetters(ctx context.Context, c *call, in *struct{ Body completeRequest }) (view.Decision, error) {

@@ -136,7 +136,7 @@ type signalsRequest struct {
 	Queues  param.Strings   `json:"queue,omitempty" doc:"Only in these queues."`
 	Where   param.Strings   `json:"where,omitempty" doc:"Meeting all these conditions, such as root.args.site=7."`
 	Payload json.RawMessage `json:"payload,omitempty" doc:"The result of each step: any JSON of at most 64 KiB."`
-	Strict  bool            `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
+	Strict  bool            `json:"strict,omitempty" doc:"Fail and change nothing if the plan has a finding or leaves work out."`
 }
 
 func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signalsRequest }) (view.SentSignals, error) {

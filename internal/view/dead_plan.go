@@ -115,6 +115,17 @@ func (r *Retry) Notes() []deadletter.Note {
 	return append(deadletter.Notes(&r.plan), List(r.ofCanary, func(f tree.Finding) deadletter.Note { return deadletter.Note{Finding: f} })...)
 }
 
+// UnstatedFindings returns the findings that no line of the plan states or sums up.
+func (r *Retry) UnstatedFindings() []tree.Finding {
+	stated := map[string]bool{}
+	for _, n := range r.Notes() {
+		for _, f := range append(n.Restates, n.Finding) {
+			stated[f.Text] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f tree.Finding) bool { return stated[f.Text] })
+}
+
 // HasSideEffects reports whether the retry does something that the operator may not intend, and cannot take back.
 func (r *Retry) HasSideEffects() bool {
 	if r == nil {

@@ -15,7 +15,7 @@ type StrictFailure struct {
 // DescribeFinding returns the text of a finding, followed by the command of its remedy.
 func DescribeFinding(f tree.Finding) string {
 	args := f.Remedy.Command()
-	if args == nil {
+	if args == nil || strings.HasSuffix(f.Text, strings.Join(args, " ")) { // some of a retry's texts end with their command
 		return f.Text
 	}
 	for i, arg := range args {

@@ -25,5 +25,5 @@ type RetryOptions struct {
 	// Priority sets dlq.Options.Priority.
 	Priority *int `json:"priority,omitempty" minimum:"-32768" maximum:"32767" doc:"The priority of the restored jobs."`
 	// Strict sets dlq.Options.Strict.
-	Strict bool `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if selected work is left out."`
+	Strict bool `json:"strict,omitempty" doc:"Fail and change nothing if the plan has a finding or leaves work out."`
 }

@@ -29,6 +29,9 @@ steps:
 	require.Contains(t, d.runWords("dlq retry --all --only --rate 1 --dry-run").err, warning)
 	d.run("dlq", "retry", row, "--only", "--strict").fails(exitFailed, warning)
 	d.run("dlq", "edit", row, "--priority", "3", "--retry", "--only", "--strict").fails(exitFailed, warning)
+	refused := d.run("dlq", "retry", row, "4711", "--strict")
+	require.Empty(t, refused.out)
+	require.Regexp(t, `^finding: .* not selected .* \(use --only\)\nfinding: 1 refused.*\ncoppice: no changes made, because of 2 findings`, refused.err)
 
 	d.run("dlq", "retry", d.deadStep(root, "extra"), "--only").ok()
 	got := readJSON[view.Retry](d.run("dlq", "retry", row, "--json"))

@@ -84,7 +84,7 @@ func runEdit(a *app.App, cmd *cobra.Command, args []string, selection *filterFla
 	}
 	selection.WarnUnknown(cmd, s.Store, !p.Empty)
 	if p.Result.Retry != nil {
-		warnOfFindings(a, p.Result.Retry)
+		a.WarnOfFindings(p.Result.Retry.UnstatedFindings())
 	}
 	if s.DryRun || p.Empty {
 		p.Result.DryRun = s.DryRun

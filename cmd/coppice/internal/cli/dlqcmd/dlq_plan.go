@@ -23,24 +23,14 @@ const maxPlanCauses = 10
 // maxPlanPeriods is the same for the periods of scheduled runs.
 const maxPlanPeriods = 10
 
-// warnOfFindings writes the findings that the lines of the plan do not state.
-func warnOfFindings(a *app.App, r *view.Retry) {
-	for _, n := range r.Notes() {
-		for _, stated := range append(n.Restates, n.Finding) {
-			a.WarnOfFindings([]tree.Finding{stated}, stated.Code)
-		}
-	}
-	a.WarnOfFindings(r.Findings)
-}
-
-// warnWithoutPlan stands in for those lines, for a bulk retry by ID. The operation itself reports refusals and holds.
+// warnWithoutPlan stands in for the lines of the plan, for a bulk retry by ID. The operation itself reports refusals and holds.
 func warnWithoutPlan(a *app.App, r *view.Retry) {
 	for _, n := range r.Notes() {
 		if !n.Expected && !slices.Contains([]tree.FindingCode{tree.FindingRefused, tree.FindingOrphans, tree.FindingHeld}, n.Code) {
 			a.Hint("warning: %s", n.Text)
 		}
 	}
-	a.WarnOfOutlook(r.Outlook)
+	a.WarnOfOutlook(view.Outlook{Releases: r.Releases})
 }
 
 // planLines lists what the user should know about a retry, each with its option and a few examples.
@@ -109,10 +99,10 @@ func describeRemedy(w view.Warning, planned bool) string {
 		return " (use --superseded-by FIELD)"
 	case w.Type == view.WarnFurther && planned && len(w.Options) > 0:
 		return " (retry a part with --only, or its whole trees return)"
-	case len(w.Options) == 0, !planned && w.Type != view.WarnOrphans && w.Type != view.WarnRefused:
+	case !planned && w.Type != view.WarnOrphans && w.Type != view.WarnRefused:
 		return ""
 	}
-	return " (use --" + strings.ReplaceAll(strings.Join(w.Options, " or --"), "_", "-") + ")"
+	return app.SuggestFlags(w.Options)
 }
 
 // warningExamples returns the examples of a line, and how many there could be.

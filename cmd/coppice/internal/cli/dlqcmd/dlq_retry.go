@@ -107,15 +107,14 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 			return err
 		}
 		p, err := s.PlanRetry(ctx, sel, bulk.Spec(o))
-		if errors.Is(err, tree.ErrStrict) { // the plan has the examples, and the flags that help
+		if errors.Is(err, tree.ErrStrict) && a.Flags.JSON { // the text has only the findings, so that they stand out
 			p.Result.DryRun = true
-			warnOfFindings(a, &p.Result)
 			return cmp.Or(WriteRetry(a, p.Result), err)
 		}
 		if err != nil {
 			return err
 		}
-		warnOfFindings(a, &p.Result)
+		a.WarnOfFindings(p.Result.UnstatedFindings())
 		noMatch := !sel.ByID && *p.Result.Matched == 0
 		selection.WarnUnknown(cmd, s.Store, !noMatch)
 		if noMatch {
