@@ -15,9 +15,6 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	if errors.Is(err, deadletter.ErrBadPlanCursor) {
 		err = invalidAt("body.cursor", err)
 	}
-	if err == nil && part.Next == "" {
-		err = deadletter.AddDifferences(ctx, c.db, &part.RestorePlan, f, o)
-	}
 	if err != nil {
 		return planResult{}, err
 	}
@@ -26,12 +23,7 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	if out.More = part.Next != ""; out.More {
 		out.Planned = &part.Planned
 	}
-	advice, err := c.ops.AdviseOnOrphans(ctx, &part.RestorePlan)
-	if err != nil {
-		return out, err
-	}
-	out.SetOrphanAdvice(advice)
-	others, err := c.letters.Unselected(ctx, &part.RestorePlan)
-	out.SetUnselected(&part.RestorePlan, others)
+	advice, err := c.ops.AdviseOnRetry(ctx, &part.RestorePlan, f)
+	out.SetAdvice(advice)
 	return out, err
 }

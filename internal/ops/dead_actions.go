@@ -84,18 +84,6 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 	return p, gate.Strict(spec.Options.Strict, p.Result.Findings, "")
 }
 
-// addFirstFindings gives a retry without a preview the findings of its first matches, which takes a bounded time.
-func (s *Session) addFirstFindings(ctx context.Context, r *view.Retry, f dlq.Filter, o dlq.Options) error {
-	part, err := deadletter.PlanInParts(ctx, s.db(), f, o, "")
-	if err == nil && part.Next == "" {
-		err = deadletter.AddDifferences(ctx, s.db(), &part.RestorePlan, f, o)
-	}
-	if err == nil {
-		r.SetOutlook(&part.RestorePlan)
-	}
-	return err
-}
-
 // addDifferences compares the selected dead letters of all nodes with each other.
 func (s *Session) addDifferences(ctx context.Context, plan *view.Retry, f dlq.Filter, o dlq.Options) error {
 	ctx, err := s.spanning(ctx)
@@ -105,6 +93,18 @@ func (s *Session) addDifferences(ctx context.Context, plan *view.Retry, f dlq.Fi
 	found, err := deadletter.FindDifferences(ctx, s.db(), f, o)
 	plan.SetDifferences(found)
 	return err
+}
+
+// AdviseOnRetry looks up the examples and commands for the warnings in the plan for f.
+func (s *Session) AdviseOnRetry(ctx context.Context, plan *dlq.Plan, f dlq.Filter) (a view.RetryAdvice, err error) {
+	if a.UnselectedCauses, err = s.letters().Unselected(ctx, plan); err != nil {
+		return a, err
+	}
+	if a.LocalRuns, err = s.localRunCommands(ctx, plan, f); err != nil {
+		return a, err
+	}
+	a.Orphans, err = s.adviseOnOrphans(ctx, plan)
+	return a, err
 }
 
 // classifyFor is [Session.Classify] for the plan of a retry, which names causes.
@@ -140,27 +140,19 @@ func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p := newPlan(s, view.NewRetry(plan, matched, s.DryRun), count)
-	if s.SkipPreview && !sel.ByID {
-		if err := s.addFirstFindings(ctx, &p.Result, sel.Filter, spec.Options); err != nil {
+	if s.SkipPreview && !sel.ByID { // it gets the findings of its first matches, which takes a bounded time
+		part, err := deadletter.PlanInParts(ctx, s.db(), sel.Filter, spec.Options, "")
+		if err != nil {
 			return nil, err
 		}
+		p.Result.SetOutlook(&part.RestorePlan)
 	}
-	others, err := s.letters().Unselected(ctx, plan)
+	advice, err := s.AdviseOnRetry(ctx, plan, sel.Filter)
 	if err != nil {
 		return nil, err
 	}
+	p.Result.SetAdvice(advice)
 	p.Result.SupersededBy = spec.Options.SupersededBy
-	p.Result.SetUnselected(plan, others)
-	commands, err := s.localRunCommands(ctx, plan, sel.Filter)
-	if err != nil {
-		return nil, err
-	}
-	p.Result.SetLocalRuns(commands)
-	advice, err := s.AdviseOnOrphans(ctx, plan)
-	if err != nil {
-		return nil, err
-	}
-	p.Result.SetOrphanAdvice(advice)
 	p.Empty = count == 0 || plan.Jobs+plan.Skipped+plan.Reopened == 0 && len(p.Result.Refused) > 0
 	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
 	p.bulkParts = func() []bulk.Part { return p.asBulkParts(s.selecting(spec, sel), nil) }

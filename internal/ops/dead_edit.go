@@ -92,32 +92,17 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 		}
 		p.Result, p.count, p.Empty = view.NewEdit(spec, preview, nil), int64(preview.Matched), preview.Matched == 0
 	}
+	var advice view.RetryAdvice
 	if preview.Plan != nil {
-		others, err := s.letters().Unselected(ctx, preview.Plan)
-		if err != nil {
+		if advice, err = s.AdviseOnRetry(ctx, preview.Plan, sel.Filter); err != nil {
 			return nil, err
 		}
-		p.Result.Retry.SetUnselected(preview.Plan, others)
 	}
-	commands, err := s.localRunCommands(ctx, preview.Plan, sel.Filter)
-	if err != nil {
-		return nil, err
-	}
-	p.Result.Retry.SetLocalRuns(commands)
-	advice, err := s.AdviseOnOrphans(ctx, preview.Plan)
-	if err != nil {
-		return nil, err
-	}
-	p.Result.SetOrphanAdvice(advice)
+	p.Result.SetAdvice(advice)
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
-		planned := p.Result.Retry
 		p.Result = view.NewEdit(spec, got, preview.Plan)
-		if planned != nil && p.Result.Retry != nil { // the warnings take their examples from it
-			p.Result.Retry.Unselected = planned.Unselected
-		}
-		p.Result.Retry.SetLocalRuns(commands)
-		p.Result.SetOrphanAdvice(advice)
+		p.Result.SetAdvice(advice)
 		return err
 	}
 	p.noteApplied = func(r view.Edit, err error) error { return withApplied(err, r.Written, "dead letter", "edited") }

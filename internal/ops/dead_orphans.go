@@ -22,11 +22,8 @@ import (
 // maxSuggestedReruns bounds the trees for which the plan of a retry also plans a rerun.
 const maxSuggestedReruns = 5
 
-// AdviseOnOrphans finds out what would run the orphans that a plan refuses, so that it suggests only what works. plan may be nil.
-func (s *Session) AdviseOnOrphans(ctx context.Context, plan *dlq.Plan) (advice []view.OrphanAdvice, err error) {
-	if plan == nil {
-		return nil, nil
-	}
+// adviseOnOrphans finds out what would run the orphans that a plan refuses, so that it suggests only what works.
+func (s *Session) adviseOnOrphans(ctx context.Context, plan *dlq.Plan) (advice []view.OrphanAdvice, err error) {
 	remedies, err := deadletter.FindOrphanRemedies(ctx, s.db(), plan)
 	if err != nil {
 		return nil, err

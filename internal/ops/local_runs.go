@@ -21,7 +21,7 @@ const maxLocalRuns = 10
 
 // localRunCommands returns the commands of the runs of "coppice run" that have a dead letter among those of a retry.
 func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Filter) (commands []string, err error) {
-	if plan == nil || plan.Jobs == 0 {
+	if plan.Jobs == 0 {
 		return nil, nil
 	}
 	if f.Queues, err = backlog.LocalRunQueues(ctx, s.db(), f.Queues); err != nil {

@@ -16,20 +16,6 @@ type OrphanAdvice struct {
 	Successor tree.ID // the later run that went on without them; 0: none
 }
 
-// SetOrphanAdvice limits the suggestions for orphans to those that work.
-func (r *Retry) SetOrphanAdvice(advice []OrphanAdvice) {
-	r.orphanAdvice = advice
-	r.summarize()
-}
-
-// SetOrphanAdvice is [Retry.SetOrphanAdvice] for the edit's retry, if it has one.
-func (e *Edit) SetOrphanAdvice(advice []OrphanAdvice) {
-	if e.Retry != nil {
-		e.Retry.SetOrphanAdvice(advice)
-		e.Retry.correctRefusals(e.Refusals)
-	}
-}
-
 // AdviceOn returns the advice on the orphans of an ancestor. If they were not examined, it follows from the reason for their refusal.
 func (r *Retry) AdviceOn(ancestor tree.ID, because dlq.RefusedBecause) (a OrphanAdvice) {
 	if i := slices.IndexFunc(r.orphanAdvice, func(a OrphanAdvice) bool { return a.ParentID == ancestor }); i >= 0 {

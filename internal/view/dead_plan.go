@@ -26,13 +26,7 @@ const (
 	WarnCanary              = string(tree.FindingCanary)        // examples: canary
 	WarnRefused             = string(tree.FindingRefused)       // one for each reason other than being an orphan; examples: refusals
 	WarnUnselectedCancelled = string(tree.FindingUnselectedCancelled)
-	WarnRemovedStep         = string(tree.FindingRemovedStep)
-	WarnBypassed            = string(tree.FindingBypassed)
-	WarnInterrupted         = string(tree.FindingInterrupted)
-	WarnOutdated            = string(tree.FindingOutdated)
-	WarnStalledKey          = string(tree.FindingStalledKey)  // one for each of the first few trees, and one for the rest
-	WarnLaterRounds         = string(tree.FindingLaterRounds) // likewise for finalizers
-	WarnNeedsRerun          = "needs_rerun"                   // one for each of the first few trees whose orphans no option restores
+	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores
 )
 
 // Warning is one line of a retry's plan: something that the user may not want, and the options that change it.
@@ -60,11 +54,33 @@ type CanaryPlan struct {
 	JobsWithOnly int `json:"jobs_with_only"` // the same with the option only
 }
 
-// SetLocalRuns adds the commands that must be repeated for the restored jobs of "coppice run" to run.
-func (r *Retry) SetLocalRuns(commands []string) {
-	if r != nil && r.Jobs > 0 {
-		r.localRuns = commands
-		r.summarize()
+// RetryAdvice is what package ops has looked up for the warnings of a plan.
+type RetryAdvice struct {
+	UnselectedCauses []dlq.CauseShare
+	LocalRuns        []string       // the commands that must be repeated for the restored jobs of "coppice run" to run
+	Orphans          []OrphanAdvice // it limits the suggestions to those that work
+}
+
+// SetAdvice completes the warnings.
+func (r *Retry) SetAdvice(a RetryAdvice) {
+	if p := &r.plan; p.Unselected > 0 {
+		r.Unselected = &Unselected{
+			Count: p.Unselected, Causes: List(a.UnselectedCauses, func(c dlq.CauseShare) CauseShare { return CauseShare(c) }),
+			Kept: p.Kept, KeptIDs: orEmpty(p.KeptIDs), Rejected: p.Rejected, RejectedIDs: orEmpty(p.RejectedIDs),
+		}
+	}
+	if r.Jobs > 0 {
+		r.localRuns = a.LocalRuns
+	}
+	r.orphanAdvice = a.Orphans
+	r.summarize()
+}
+
+// SetAdvice is [Retry.SetAdvice] for the edit's retry, if it has one.
+func (e *Edit) SetAdvice(a RetryAdvice) {
+	if e.Retry != nil {
+		e.Retry.SetAdvice(a)
+		e.Retry.correctRefusals(e.Refusals)
 	}
 }
 

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,15 +21,4 @@ type CauseShare struct {
 	Variant   string `json:"variant,omitempty"` // the value that sets them apart within their cause
 	Count     int64  `json:"count"`
 	Estimated bool   `json:"estimated"` // from a sample
-}
-
-// SetUnselected adds what else a retry restores.
-func (r *Retry) SetUnselected(plan *dlq.Plan, causes []dlq.CauseShare) {
-	if plan.Unselected == 0 {
-		return
-	}
-	r.Unselected = &Unselected{
-		Count: plan.Unselected, Causes: List(causes, func(c dlq.CauseShare) CauseShare { return CauseShare(c) }),
-		Kept: plan.Kept, KeptIDs: orEmpty(plan.KeptIDs), Rejected: plan.Rejected, RejectedIDs: orEmpty(plan.RejectedIDs),
-	}
 }

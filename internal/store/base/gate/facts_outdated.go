@@ -51,6 +51,11 @@ type neededPeriod struct {
 	requested bool // an earlier request is going to run it again
 }
 
+// unrepairedSQL lists the steps of the runs $1 that meet no need, as need_state decides, although earlier work of theirs may stand. It uses
+// period_steps_pkey.
+const unrepairedSQL = `SELECT job_id FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[])
+	AND state <> 'skipped' AND (unrepaired OR state <> 'completed')`
+
 func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*standing.OutdatedStep) error {
 	byPlace := map[place][]*runCase{}
 	var declared []needs.Declared
@@ -73,6 +78,11 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	if err != nil {
 		return err
 	}
+	ids, err := r.db.QueryIDsTx(ctx, r.tx, unrepairedSQL, pgdb.Column(runs, func(run period.Run) int64 { return int64(run.Root) }))
+	if err != nil {
+		return err
+	}
+	unrepaired := pgdb.SetOf(ids)
 	needed := map[place]neededPeriod{}
 	for i, run := range runs {
 		at := place{run.Schedule, run.Key}
@@ -86,20 +96,20 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, key period.Key) {
 		for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
 			if c.Period.Value == d.Period.Value { // the runs with other params share the empty key
-				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}])
+				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}], unrepaired)
 			}
 		}
 	})
 }
 
 // addOutdatedNeed notes the outdated steps that a need names. A repair waits for an earlier request instead (rule 3).
-func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod) {
+func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod, unrepaired map[int64]bool) {
 	if p.requested && slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
 		return
 	}
 	for _, s := range p.steps {
 		if d.Need.Step == "" || d.Need.Step == s.Step {
-			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], outdatedNeed{s.StepRef, s.Repair(), !s.MeetsNeeds()})
+			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], outdatedNeed{s.StepRef, s.Repair(), unrepaired[int64(s.Job)]})
 		}
 	}
 }

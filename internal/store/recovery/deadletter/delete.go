@@ -162,7 +162,7 @@ func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, removal *Removal, 
 	}
 	remove := func(ids []int64) error {
 		var batch *Deleted
-		err := retryInTx(ctx, db, o, func(tx pgdb.Tx, _ int) (err error) {
+		err := RetryInTx(ctx, db, o, func(tx pgdb.Tx, _ int) (err error) {
 			batch, err = RemoveTx(ctx, db, tx, ids, removal)
 			return err
 		})

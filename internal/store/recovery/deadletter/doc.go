@@ -17,8 +17,8 @@
 //   - restore_states.go refuses trees because of their reruns, undo jobs and failure jobs.
 //   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
 //   - restore_gate.go passes scheduled runs through the gate, and has the checks of a strict retry.
-//   - restore_release.go lifts holds. restore_superseded.go and restore_retried.go find and cancel superseded dead letters.
-//     superseded_*.go compare them by a field, and spare those that a parent requires.
+//   - restore_release.go lifts holds. restore_superseded.go cancels superseded dead letters.
+//     superseded_*.go find them by their dedup keys or by a field, and spare those that a parent requires.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
 //   - restore_move.go runs restoreSQL: it builds the parameters, checks the result and writes the audit. restore_singles.go is
 //     the fast path for trees of one job.

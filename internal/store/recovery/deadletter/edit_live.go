@@ -108,7 +108,7 @@ func (e *liveEditor) pass(ctx context.Context, ids []int64, write bool) (out Liv
 	for chunk := range slices.Chunk(ids, editBatchSize) {
 		var batch LiveEdited
 		var queues []string
-		err := retryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
+		err := RetryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
 			if write {
 				queues, err = e.lock(ctx, tx, chunk)
 			}

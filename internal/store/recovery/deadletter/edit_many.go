@@ -172,7 +172,7 @@ func (e *editor) pass(ctx context.Context, write bool) (out *Edited, selected []
 		for chunk := range slices.Chunk(pgdb.Bigints(ids), editBatchSize) {
 			var batch *Edited
 			var found []int64
-			err := retryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
+			err := RetryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
 				batch, found, err = e.batch(ctx, tx, chunk, write)
 				return err
 			})

@@ -26,6 +26,7 @@ var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
 		p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
+		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest(@waiting_parents::bigint[]))) AS open,
 		CASE WHEN @postponed::boolean AND (SELECT true FROM {s}.jobs g
@@ -41,6 +42,7 @@ SELECT 'totals', 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dr
 UNION ALL (SELECT 'sample', id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
+UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
 UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
@@ -56,8 +58,6 @@ type planner struct {
 	tx   pgdb.Tx
 	o    RestoreOptions
 	plan *RestorePlan
-
-	leaving []int64 // the jobs of the current batch that would be skipped or cancelled
 
 	// Failure jobs, groups, schedules and dedup keys span trees, so they are remembered between batches.
 	states *stateCheck
@@ -82,78 +82,88 @@ type planBatch struct {
 	alike map[int64]int // for an entry, the number of siblings that are left out because they fare the same
 }
 
+// batchPlanner has the decisions on one batch. Its methods read their consequences, and add them to the plan.
+type batchPlanner struct {
+	*planner
+	planBatch
+
+	entries entrySet
+	rs      *readSet
+	picked  params // of pickedSQL; set by addRestored
+
+	out     *Restored
+	effects SideEffects
+	leaving []int64 // the jobs that would be skipped or cancelled
+	lapsing []int64 // the rejected steps to be restored that have skip_on_timeout
+}
+
 // add plans a batch and adds it to the plan.
 func (p *planner) add(ctx context.Context, batch planBatch) error {
-	e, refused, err := groupEntries(ctx, p.db, p.tx, batch.ids, batch.infos, p.o)
-	if err != nil {
+	b := &batchPlanner{planner: p, planBatch: batch}
+	if err := b.decide(ctx); err != nil {
 		return err
 	}
-	var byState []Refusal
-	if e.roots, byState, err = p.states.refuse(ctx, e, e.roots); err != nil {
-		return err
+	steps := []func(context.Context) error{b.addLifts, b.addSkipped, b.addParentsOfSkipped, b.addOtherParams}
+	if len(b.rs.chosen) > 0 {
+		steps = append(steps, b.addRestored, b.addLeft, b.addUnselected, b.addKeys, b.addValues, b.addStalledKeys,
+			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addStranded, b.addRejections)
 	}
-	rs, out := &readSet{}, &Restored{}
-	if len(e.roots) > 0 {
-		if rs, err = loadReadSet(ctx, p.db, p.tx, e, e.roots, p.o, noLock); err != nil {
-			return err
-		}
-		if err := decideEntries(ctx, p.db, p.tx, rs, e, e.roots, p.o); err != nil {
+	for _, step := range append(steps, b.addFailureJobs) {
+		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	out.Refused, out.Skipped, out.Released = slices.Concat(refused, byState, rs.refused), len(rs.skip.jobs), len(rs.released)
-	lifts, err := pauses.OfJobs(ctx, p.db, p.tx, rs.released)
-	if err != nil {
-		return err
-	}
-	p.plan.Lifts = pauses.Merge(p.plan.Lifts, lifts)
-	p.states.record(rs.changedTrees(), out)
-	sortRefusals(out.Refused, e.order)
-	p.addRefusals(out.Refused, &e, batch.alike)
-	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))
-	p.leaving = pgdb.SortedKeys(rs.skip.jobs)
-	if out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, p.leaving); err != nil {
-		return err
-	}
-	if len(rs.chosen) > 0 {
-		if err := p.addRestored(ctx, rs, batch.alike, out); err != nil {
-			return err
-		}
-	}
-	if err := p.addSideEffects(ctx, rs, &e, batch.alike); err != nil {
-		return err
-	}
-	starting, err := onfailure.AfterRetry(ctx, p.db, p.tx, rs.chosen, p.leaving)
-	if err != nil {
-		return err
-	}
-	p.plan.FailureJobs = onfailure.Sum(p.plan.FailureJobs, starting)
-	selected := len(e.info)
-	for _, n := range batch.alike {
-		selected += n
-	}
-	if out.Jobs > selected || out.Jobs > 0 && len(out.Refused)+out.Skipped > 0 {
-		if err := p.addUnselected(ctx, rs, batch.ids); err != nil {
-			return err
-		}
-	}
-	out.leftByTree, out.detachedTrees = nil, nil // no tree spans batches
-	p.plan.Add(out)
+	b.out.leftByTree, b.out.detachedTrees = nil, nil // no tree spans batches
+	p.plan.Add(b.out)
+	p.plan.sideEffects.add(b.effects)
 	p.plan.trim()
 	return nil
 }
 
+// decide accepts, skips or refuses each entry.
+func (p *batchPlanner) decide(ctx context.Context) (err error) {
+	var refused, byState []Refusal
+	if p.entries, refused, err = groupEntries(ctx, p.db, p.tx, p.ids, p.infos, p.o); err != nil {
+		return err
+	}
+	if p.entries.roots, byState, err = p.states.refuse(ctx, p.entries, p.entries.roots); err != nil {
+		return err
+	}
+	if p.rs, err = p.states.foresee(ctx, p.entries, p.entries.roots); err != nil {
+		return err
+	}
+	p.out = &Restored{Refused: slices.Concat(refused, byState, p.rs.refused), Skipped: len(p.rs.skip.jobs), Released: len(p.rs.released)}
+	p.states.record(p.rs.changedTrees(), p.out)
+	sortRefusals(p.out.Refused, p.entries.order)
+	p.addRefusals()
+	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(p.rs.skip.superseded))
+	p.leaving = pgdb.SortedKeys(p.rs.skip.jobs)
+	return nil
+}
+
+func (p *batchPlanner) addLifts(ctx context.Context) error {
+	lifts, err := pauses.OfJobs(ctx, p.db, p.tx, p.rs.released)
+	p.plan.Lifts = pauses.Merge(p.plan.Lifts, lifts)
+	return err
+}
+
+func (p *batchPlanner) addFailureJobs(ctx context.Context) error {
+	starting, err := onfailure.AfterRetry(ctx, p.db, p.tx, p.rs.chosen, p.leaving)
+	p.plan.FailureJobs = onfailure.Sum(p.plan.FailureJobs, starting)
+	return err
+}
+
 // addRefusals counts refusals by reason, and orphans by parent.
-func (p *planner) addRefusals(refused []Refusal, e *entrySet, alike map[int64]int) {
+func (p *batchPlanner) addRefusals() {
 	index := map[tree.ID]int{}
-	for _, r := range refused {
-		n := 1 + alike[int64(r.ID)]
+	for _, r := range p.out.Refused {
+		n := 1 + p.alike[int64(r.ID)]
 		if p.plan.RefusedBy[r.Because] += n; !r.Because.orphaned() {
 			continue
 		}
 		if _, known := index[r.Ancestor]; !known {
 			index[r.Ancestor] = len(p.plan.OrphanGroups)
-			group := OrphanGroup{ParentID: r.Ancestor, RootID: tree.ID(e.info[int64(r.ID)].root), Because: r.Because}
+			group := OrphanGroup{ParentID: r.Ancestor, RootID: tree.ID(p.entries.info[int64(r.ID)].root), Because: r.Because}
 			p.plan.OrphanGroups = append(p.plan.OrphanGroups, group)
 		}
 		p.plan.OrphanGroups[index[r.Ancestor]].Entries += n
@@ -162,35 +172,38 @@ func (p *planner) addRefusals(refused []Refusal, e *entrySet, alike map[int64]in
 }
 
 // addRestored counts what the chosen trees would restore.
-func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]int, out *Restored) error {
-	out.Detached, out.Reopened = len(rs.detached), len(rs.reopened)
-	rs.reportTrees(slices.Sorted(slices.Values(rs.chosen)), out)
-	held := rs.addAlike(alike, out)
-	skipped, err := json.Marshal(rs.skip.perParent)
+func (p *batchPlanner) addRestored(ctx context.Context) error {
+	p.out.Detached, p.out.Reopened = len(p.rs.detached), len(p.rs.reopened)
+	p.rs.reportTrees(slices.Sorted(slices.Values(p.rs.chosen)), p.out)
+	held := p.rs.addAlike(p.alike, p.out)
+	skipped, err := json.Marshal(p.rs.skip.perParent)
 	if err != nil {
 		return err
 	}
-	picked, parents := rs.pickedParams()
+	var parents []*liveParent
+	p.picked, parents = p.rs.pickedParams()
 	var n, waiting, keys, interrupted int
 	var id int64
 	var kind, text string
-	var lost []tree.ID
 	var laterRounds []string
 	err = planSQL().query(ctx, p.db, p.tx, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case "totals":
-			out.Jobs, out.Waiting, out.Keys = out.Jobs+n, waiting, keys
+			p.out.Jobs, p.out.Waiting, p.out.Keys = p.out.Jobs+n, waiting, keys
 			p.plan.InFlight += interrupted
 		case "sample":
 			p.plan.Sample = append(p.plan.Sample, tree.ID(id))
 		case "interrupted":
 			p.plan.HalfDone = append(p.plan.HalfDone, InterruptedStep{ID: tree.ID(id), Step: text})
 		case "lost":
-			lost = append(lost, tree.ID(id))
+			p.effects.Interrupted++
+			p.effects.InterruptedJobs = append(p.effects.InterruptedJobs, tree.ID(id))
+		case "lapsing":
+			p.lapsing = append(p.lapsing, id)
 		case "incomplete":
-			p.plan.sideEffects.Incomplete += n
+			p.effects.Incomplete += n
 		case "local":
-			p.plan.sideEffects.Local += n
+			p.effects.Local += n
 		case "kept":
 			p.plan.Unkept += n
 		case "later_rounds":
@@ -200,43 +213,24 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 		case "blocked_group":
 			p.groups[text] = true
 		case "cancelled":
-			out.Cancelled++
+			p.out.Cancelled++
 			p.leaving = append(p.leaving, id)
 		}
-	}), picked, params{
-		"waiting_parents": p.addFinalizers(rs, parents, out), "postponed": p.o.Delay+p.o.Spread > 0,
-		"skipped": pgdb.SortedKeys(rs.skip.jobs), "skipped_children": string(skipped), "reopened": pgdb.SortedKeys(rs.reopened),
+	}), p.picked, params{
+		"waiting_parents": p.addFinalizers(p.rs, parents, p.out), "postponed": p.o.Delay+p.o.Spread > 0,
+		"skipped": pgdb.SortedKeys(p.rs.skip.jobs), "skipped_children": string(skipped), "reopened": pgdb.SortedKeys(p.rs.reopened),
 	})
-	if err := cmp.Or(err, p.addLaterRounds(laterRounds)); err != nil {
-		return err
-	}
-	if err := p.addStalledKeys(ctx, rs); err != nil {
-		return err
-	}
-	p.plan.sideEffects.Add(SideEffects{Interrupted: len(lost), InterruptedJobs: lost})
 	for root, n := range held {
-		p.plan.HeldTrees, out.Held = append(p.plan.HeldTrees, HeldTree{RootID: tree.ID(root), Jobs: n}), out.Held+n
+		p.plan.HeldTrees, p.out.Held = append(p.plan.HeldTrees, HeldTree{RootID: tree.ID(root), Jobs: n}), p.out.Held+n
 	}
 	p.plan.TreesHeld, p.plan.Groups = p.plan.TreesHeld+len(held), len(p.groups)
-	if err := p.addWaitingRuns(ctx, rs, out); err != nil {
-		return err
-	}
-	if err := p.addPeriods(ctx, rs); err != nil {
-		return err
-	}
-	if err := p.addKeys(ctx, rs, out); err != nil {
-		return err
-	}
-	if err := p.addValues(ctx, rs); err != nil {
-		return err
-	}
-	return p.countLeft(ctx, rs, alike, out)
+	return cmp.Or(err, p.addLaterRounds(laterRounds))
 }
 
 // addWaitingRuns notes the scheduled runs among the restored trees that would wait for their turn.
-func (p *planner) addWaitingRuns(ctx context.Context, rs *readSet, out *Restored) error {
-	runs, err := schedule.FindRestoredRuns(ctx, p.db, p.tx, pgdb.Without(rs.chosen, func(root int64) bool { return rs.detached[root] }), false)
-	for _, run := range p.turns.Assign(runs, out.Roots) {
+func (p *batchPlanner) addWaitingRuns(ctx context.Context) error {
+	runs, err := schedule.FindRestoredRuns(ctx, p.db, p.tx, pgdb.Without(p.rs.chosen, func(root int64) bool { return p.rs.detached[root] }), false)
+	for _, run := range p.turns.Assign(runs, p.out.Roots) {
 		if run.Waits {
 			p.plan.RunsWaiting, p.plan.WaitingRuns = p.plan.RunsWaiting+1, append(p.plan.WaitingRuns, run.RootID)
 		}
@@ -286,26 +280,27 @@ func (p *planner) addFinalizers(rs *readSet, regaining []*liveParent, out *Resto
 
 // addKeys counts the dedup keys that other jobs have had too, including those of reopened ancestors (history_id,
 // jobs_dedup).
-func (p *planner) addKeys(ctx context.Context, rs *readSet, out *Restored) error {
-	if out.Keys > 0 {
-		err := eachSuccessor(ctx, p.db, p.tx, rs, nil, func(s successors) {
-			if !rs.skip.has(int64(s.id)) {
-				p.addKey(s)
-			}
-		})
+func (p *batchPlanner) addKeys(ctx context.Context) error {
+	if p.out.Keys > 0 {
+		list, err := readSuccessors(ctx, p.db, p.tx, p.rs, nil)
 		if err != nil {
 			return err
 		}
+		for _, s := range list {
+			if !p.rs.skip.has(int64(s.id)) {
+				p.addKey(s)
+			}
+		}
 	}
-	if len(rs.reopened) == 0 {
+	if len(p.rs.reopened) == 0 {
 		return nil
 	}
 	const keysSQL = `SELECT h.id, h.dedup_key, coalesce(j.id, 0) FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id, dedup_key FROM {s}.history h WHERE h.id = u.id AND h.dedup_key IS NOT NULL LIMIT 1) h
 		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`
 	var s successors
-	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(keysSQL), []any{pgdb.SortedKeys(rs.reopened)}, pgdb.ScanEach([]any{&s.id, &s.key, &s.live}, func() {
-		out.Keys++
+	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(keysSQL), []any{pgdb.SortedKeys(p.rs.reopened)}, pgdb.ScanEach([]any{&s.id, &s.key, &s.live}, func() {
+		p.out.Keys++
 		p.addKey(s)
 	}))
 }
@@ -335,13 +330,13 @@ func (p *planner) addKey(s successors) {
 	}
 }
 
-// countLeft counts the dead letters that would remain in the restored trees.
-func (p *planner) countLeft(ctx context.Context, rs *readSet, alike map[int64]int, out *Restored) error {
-	chosen := pgdb.SetOf(rs.chosen)
-	if err := countLeft(ctx, p.db, p.tx, rs, pgdb.Without(rs.chosen, func(root int64) bool { return rs.detached[root] }), out); err != nil {
+// addLeft counts the dead letters that would remain in the restored trees.
+func (p *batchPlanner) addLeft(ctx context.Context) error {
+	chosen := pgdb.SetOf(p.rs.chosen)
+	if err := countLeft(ctx, p.db, p.tx, p.rs, pgdb.Without(p.rs.chosen, func(root int64) bool { return p.rs.detached[root] }), p.out); err != nil {
 		return err
 	}
-	orphans := pgdb.Without(pgdb.SortedKeys(rs.detached), func(id int64) bool { return chosen[rs.dead[id].root] }) // not yet counted
+	orphans := pgdb.Without(pgdb.SortedKeys(p.rs.detached), func(id int64) bool { return chosen[p.rs.dead[id].root] }) // not yet counted
 	var detached []int64
 	if len(orphans) > 0 {
 		var err error
@@ -350,18 +345,18 @@ func (p *planner) countLeft(ctx context.Context, rs *readSet, alike map[int64]in
 		}
 	}
 	for _, id := range detached {
-		if !rs.skip.has(id) {
-			out.Left++
+		if !p.rs.skip.has(id) {
+			p.out.Left++
 		}
 	}
 	for _, id := range orphans {
-		out.Left += alike[id]
+		p.out.Left += p.alike[id]
 	}
-	for _, job := range rs.skip.jobs {
+	for _, job := range p.rs.skip.jobs {
 		if chosen[job.root] {
-			out.Left--
+			p.out.Left--
 		}
 	}
-	out.Left = max(out.Left-out.Jobs, 0)
+	p.out.Left = max(p.out.Left-p.out.Jobs, 0)
 	return nil
 }

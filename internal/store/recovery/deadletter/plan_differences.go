@@ -56,8 +56,8 @@ type proposal struct {
 	byLogs   bool
 }
 
-// AddDifferences completes the plan for f, if it restores anything.
-func AddDifferences(ctx context.Context, db *pgdb.DB, plan *RestorePlan, f DeadFilter, o RestoreOptions) (err error) {
+// addDifferences completes the plan for f, if it restores anything.
+func addDifferences(ctx context.Context, db *pgdb.DB, plan *RestorePlan, f DeadFilter, o RestoreOptions) (err error) {
 	if plan.Jobs > 0 {
 		plan.Differences, err = FindDifferences(ctx, db, f, o)
 	}

@@ -29,6 +29,7 @@ type evidence struct {
 	jobs      []*examinedJob
 	more      bool                      // it is a sample
 	completed map[string][]completedRun // by schedule, latest first
+	inputs    map[int64]runInput        // of those runs and the jobs' own, by root
 }
 
 // examinedJob is one of those dead letters.
@@ -39,7 +40,8 @@ type examinedJob struct {
 	isParent bool
 	schedule string
 	tick     *time.Time
-	input    runInput // of its scheduled run
+
+	superseded bool // its tree is, which the plan says already
 
 	hasCheckpoint, checkpointUnreadable bool
 	checkpoint                          string // as JSON; "": none, unreadable or too large
@@ -53,11 +55,12 @@ type examinedJob struct {
 
 // pool joins the evidence of several nodes. Those that failed are nil.
 func pool(nodes []*evidence) *evidence {
-	all := &evidence{completed: map[string][]completedRun{}}
+	all := &evidence{completed: map[string][]completedRun{}, inputs: map[int64]runInput{}}
 	for _, e := range nodes {
 		if e != nil {
 			all.jobs, all.more = append(all.jobs, e.jobs...), all.more || e.more
 			maps.Copy(all.completed, e.completed)
+			maps.Copy(all.inputs, e.inputs)
 		}
 	}
 	return all

@@ -17,14 +17,12 @@ import (
 // A dead letter of a scheduled run may be out of date if a later run has done the same work. A run with other params, such as another
 // day, has done other work, and advice to skip the dead letter would lose its day.
 
-// runInput identifies what a run was given. The zero value means that its root is no longer stored.
+// runInput identifies what a run was given.
 type runInput struct {
-	kind      string
+	kind      string // of its root; "": that is no longer stored
 	args      standing.Args
 	hasParams bool
 	record    runRecord
-
-	superseded bool // the plan says so already, and needs no guess
 }
 
 // runRecord is what period_runs says about the params of a run. The zero value says nothing.
@@ -33,40 +31,42 @@ type runRecord struct {
 	usual bool   // the other params are those of a tick
 }
 
-// runRecordColumns reads a [runRecord] from the row r of period_runs.
-const runRecordColumns = `CASE WHEN r.kind = 'tick' THEN '' ELSE coalesce(r.value, r.named_value, '') END, r.kind IS NOT NULL`
+// likeness says whether two runs of a schedule did the same work.
+type likeness int
 
-func newRunInput(db *pgdb.DB, kind string, stored []byte, record runRecord) runInput {
-	args := standing.ArgsOf(db.Cipher(), kind, stored)
-	return runInput{kind: kind, args: args, record: record, hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && !args.Empty}
-}
+const (
+	otherWork likeness = iota
+	maybeSameWork
+	sameWork
+)
 
-// sameWork compares two runs of a schedule. If their args cannot be compared, it relies on the fact that only params vary by tick.
-func (in runInput) sameWork(other runInput) bool {
-	if in.kind == other.kind {
-		return in.args == other.args
+// compare goes by the args. If the roots have different kinds, it relies on the fact that only params vary by tick. If the args of
+// either run have expired or cannot be decrypted, the records can only rule out the same work.
+func (in runInput) compare(other runInput) likeness {
+	switch {
+	case in.kind == other.kind && in.kind != "" && in.args == other.args:
+		return sameWork
+	case in.kind != other.kind && !in.hasParams && !other.hasParams:
+		return sameWork
+	case in.args.Readable && other.args.Readable:
+		return otherWork
+	case in.record != runRecord{} && in.record == other.record:
+		return maybeSameWork
 	}
-	return !in.hasParams && !other.hasParams
-}
-
-// maybeSameWork compares the records of two runs, if the args of either have expired or cannot be decrypted.
-func (in runInput) maybeSameWork(other runInput) bool {
-	readable := in.args.Readable && other.args.Readable
-	return !readable && in.record != runRecord{} && in.record == other.record
+	return otherWork
 }
 
 // completedRun is a run of a schedule.
 type completedRun struct {
-	tick  time.Time
-	input runInput
+	root      int64
+	tick      time.Time
+	hasParams bool // by its record
 }
 
 // completedRunsSQL lists the latest 100 completed runs of each schedule, latest first, and whether their params differ from run to
 // run, which the record still knows when the args have expired. A run does not count if it was skipped, an operator completed it, or
 // its date or time has run again since. It uses period_runs_period, history_id and the primary keys.
-const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::text, coalesce(r.kind <> 'tick', s.params IS NOT NULL),
-		` + runRecordColumns + `
-	FROM {s}.schedules s
+const completedRunsSQL = `SELECT s.name, r.root_id, r.tick, coalesce(r.kind <> 'tick', s.params IS NOT NULL) FROM {s}.schedules s
 	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE schedule = s.name AND state IN ('completed', 'ended') ORDER BY tick DESC LIMIT 100) r
 	LEFT JOIN LATERAL (SELECT * FROM {s}.history WHERE id = r.root_id LIMIT 1) h ON true
 	WHERE s.name = ANY ($1::text[]) AND 'completed' IN (r.state, h.state)
@@ -76,44 +76,46 @@ const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::t
 	ORDER BY r.tick DESC`
 
 // rootInputsSQL uses the primary keys and history_id.
-const rootInputsSQL = `SELECT u.id, j.kind, j.args::text, ` + runRecordColumns + ` FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+const rootInputsSQL = `SELECT u.id, coalesce(j.kind, ''), j.args::text, CASE WHEN r.kind = 'tick' THEN '' ELSE coalesce(r.value, r.named_value, '') END,
+	r.kind IS NOT NULL FROM unnest($1::bigint[]) AS u(id) LEFT JOIN LATERAL (
 	SELECT kind, args FROM {s}.jobs WHERE id = u.id UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE id = u.id
-	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) j
+	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) j ON true
 	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.id OFFSET 0) r ON true`
 
 func readInputs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]runInput, error) {
 	inputs := map[int64]runInput{}
 	var root int64
-	var kind string
+	var in runInput
 	var args []byte
-	var record runRecord
-	targets := []any{&root, &kind, &args, &record.value, &record.usual}
+	targets := []any{&root, &in.kind, &args, &in.record.value, &in.record.usual}
 	return inputs, pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{pgdb.SortedUnique(roots)}, pgdb.ScanEach(targets, func() {
-		inputs[root] = newRunInput(db, kind, args, record)
+		in.args = standing.ArgsOf(db.Cipher(), in.kind, args)
+		in.hasParams = strings.HasPrefix(in.kind, runparams.RootKindPrefix) && !in.args.Empty
+		inputs[root] = in
 	}))
 }
 
-// countOtherParams counts the dead letters of a batch that are cancelled for a job whose run is not known to have their params.
-func (p *planner) countOtherParams(ctx context.Context, rs *readSet) (n int, _ error) {
+// addOtherParams counts the dead letters of a batch that are cancelled for a job whose run is not known to have their params.
+func (p *batchPlanner) addOtherParams(ctx context.Context) error {
 	if p.o.compared == nil {
-		return 0, nil
+		return nil
 	}
 	var pairs []int64 // the root of a dead letter, and that of the newer job
-	for id, job := range rs.skip.jobs {
+	for id, job := range p.rs.skip.jobs {
 		if newer := p.o.compared.verdicts[id].newerRoot; newer != 0 && job.root != id {
 			pairs = append(pairs, job.root, newer)
 		}
 	}
 	if len(pairs) == 0 {
-		return 0, nil
+		return nil
 	}
 	inputs, err := readInputs(ctx, p.db, p.tx, slices.Clone(pairs))
 	for pair := range slices.Chunk(pairs, 2) {
-		if own := inputs[pair[0]]; own.hasParams && !own.sameWork(inputs[pair[1]]) {
-			n++
+		if own := inputs[pair[0]]; own.hasParams && own.compare(inputs[pair[1]]) != sameWork {
+			p.effects.OtherParams++
 		}
 	}
-	return n, err
+	return err
 }
 
 // readRuns reads the runs of the examined dead letters, and the completed runs of their schedules.
@@ -122,30 +124,38 @@ func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error 
 	if len(jobs) == 0 {
 		return nil
 	}
-	inputs, err := readInputs(ctx, db, tx, pgdb.Column(jobs, func(job *examinedJob) int64 { return int64(job.root) }))
+	roots := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) int64 { return int64(job.root) }))
+	states, err := endstate.OfTrees(ctx, db, tx, roots)
 	if err != nil {
 		return err
 	}
-	states, err := endstate.OfTrees(ctx, db, tx, pgdb.SortedKeys(inputs))
+	var name string
+	var run completedRun
+	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
+	err = pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &run.root, &run.tick, &run.hasParams}, func() {
+		e.completed[name] = append(e.completed[name], run)
+		roots = append(roots, run.root)
+	}))
 	if err != nil {
 		return err
 	}
 	for _, job := range jobs {
-		job.input = inputs[int64(job.root)]
-		job.input.superseded = states[int64(job.root)].Find(endstate.Superseded) != nil
+		job.superseded = states[int64(job.root)].Find(endstate.Superseded) != nil
 	}
-	var name, kind string
-	var args []byte
-	var tick time.Time
-	var hasParams bool
-	var record runRecord
-	targets := []any{&name, &tick, &kind, &args, &hasParams, &record.value, &record.usual}
-	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
-	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach(targets, func() {
-		input := newRunInput(db, kind, args, record)
-		input.hasParams = input.hasParams || hasParams
-		e.completed[name] = append(e.completed[name], completedRun{tick, input})
-	}))
+	e.inputs, err = readInputs(ctx, db, tx, roots)
+	return err
+}
+
+// likenessOfLaterRuns compares a dead letter's run with each one that has a later tick and has completed.
+func (e *evidence) likenessOfLaterRuns(job *examinedJob) (found []likeness) {
+	for _, r := range e.completed[job.schedule] {
+		if job.tick != nil && job.tick.Before(r.tick) {
+			later := e.inputs[r.root]
+			later.hasParams = later.hasParams || r.hasParams
+			found = append(found, e.inputs[int64(job.root)].compare(later))
+		}
+	}
+	return found
 }
 
 // maxListedRuns bounds the runs that a condition names.
@@ -157,11 +167,11 @@ func (e *evidence) laterRuns() (found []proposal) {
 	mixed := map[string]bool{} // schedules with earlier runs that are not outdated
 	unsure := map[string]bool{}
 	for _, job := range e.jobs {
-		switch runs := e.completed[job.schedule]; {
-		case job.input.superseded || job.tick == nil || len(runs) == 0 || !job.tick.Before(runs[0].tick):
-		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.sameWork(r.input) }):
+		switch later := e.likenessOfLaterRuns(job); {
+		case job.superseded || len(later) == 0:
+		case slices.Contains(later, sameWork):
 			outdated[job.schedule] = append(outdated[job.schedule], job)
-		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.maybeSameWork(r.input) }):
+		case slices.Contains(later, maybeSameWork):
 			outdated[job.schedule] = append(outdated[job.schedule], job)
 			unsure[job.schedule] = true
 		default:
@@ -174,7 +184,7 @@ func (e *evidence) laterRuns() (found []proposal) {
 			reason:   fmt.Sprintf("a later run of schedule %q has completed", name),
 			criteria: []criterion{equals("schedule", name), {where.Format("tick", where.Less, tick), where.Format("tick", where.GreaterOrEqual, tick)}},
 		}
-		if mixed[name] || (e.more && outdated[name][0].input.hasParams) {
+		if mixed[name] || (e.more && e.inputs[int64(outdated[name][0].root)].hasParams) {
 			roots := pgdb.SortedUnique(pgdb.Column(outdated[name], func(job *examinedJob) string { return job.root.String() }))
 			list := "[" + strings.Join(roots[:min(len(roots), maxListedRuns)], ",") + "]"
 			p.reason += " with the same params; the other runs may still be needed, so compare by the field root.args"

@@ -38,28 +38,27 @@ CROSS JOIN LATERAL (SELECT id, coalesce(child_key, kind) AS name, state FROM (
 ORDER BY o.id, d.id`)
 })
 
-// findOptional finds the optional steps that would run after their dependents.
-func (p *planner) findOptional(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
-	trees := e.branched(e.roots)
-	if len(trees) == 0 || len(rs.chosen) == 0 {
+// addOptional finds the optional steps that would run after their dependents.
+func (p *batchPlanner) addOptional(ctx context.Context) error {
+	trees := p.entries.branched(p.entries.roots)
+	if len(trees) == 0 {
 		return nil
 	}
-	picked, _ := rs.pickedParams()
 	var step OptionalStep
 	var lastBypassed tree.ID
 	var returns, dependentReturns, dependentIsDead bool
 	targets := []any{&step.ID, &step.Tree, &step.Name, &step.Dependent, &returns, &dependentReturns, &dependentIsDead}
 	return optionalSQL().query(ctx, p.db, p.tx, pgdb.ScanEach(targets, func() {
-		if rs.skip.has(int64(step.ID)) {
+		if p.rs.skip.has(int64(step.ID)) {
 			return
 		}
 		if returns && !dependentIsDead && step.ID != lastBypassed {
 			lastBypassed = step.ID
-			s.Bypassed++
-			s.BypassedSteps = append(s.BypassedSteps, step)
+			p.effects.Bypassed++
+			p.effects.BypassedSteps = append(p.effects.BypassedSteps, step)
 		}
 		if dependentReturns && (!returns || p.o.piecemeal) { // jobs that return with the step wait for it again
-			s.Overtaken = append(s.Overtaken, step)
+			p.effects.Overtaken = append(p.effects.Overtaken, step)
 		}
-	}), picked, params{"trees": trees})
+	}), p.picked, params{"trees": trees})
 }

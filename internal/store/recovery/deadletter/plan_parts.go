@@ -46,10 +46,14 @@ type partSizes struct {
 
 // PlanInParts is [PlanMatching] in calls of bounded length. Without a cursor, it plans a small [Sample] of the matches.
 // If that is not all of them, calls with the same filter and options go through the trees by id, each in a snapshot of
-// its own, and return the sum so far, without the sample. A tree is never divided. Errors: [ErrAll], [ErrBadPlanCursor],
-// [jobsql.ErrBadFilter].
+// its own, and return the sum so far, without the sample. A tree is never divided. The last sum has the differences.
+// Errors: [ErrAll], [ErrBadPlanCursor], [jobsql.ErrBadFilter].
 func PlanInParts(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptions, cursor string) (*PartialPlan, error) {
-	return planInParts(ctx, db, f, o, cursor, partSizes{sample: 1_000, trees: 5_000, part: 100_000})
+	part, err := planInParts(ctx, db, f, o, cursor, partSizes{sample: 1_000, trees: 5_000, part: 100_000})
+	if err == nil && part.Next == "" {
+		err = addDifferences(ctx, db, &part.RestorePlan, f, o)
+	}
+	return part, err
 }
 
 func planInParts(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptions, cursor string, sizes partSizes) (*PartialPlan, error) {
@@ -178,7 +182,7 @@ func SumOfNodes(a, b *RestorePlan) RestorePlan {
 // merge adds the plan of other trees. Groups and KeysShared become lower bounds.
 func (p *RestorePlan) merge(more *RestorePlan) {
 	p.Add(&more.Restored)
-	p.sideEffects.Add(more.sideEffects)
+	p.sideEffects.add(more.sideEffects)
 	p.Lifts = pauses.Merge(p.Lifts, more.Lifts)
 	sample := MaxFilterIDs
 	if len(p.UnselectedIDs) < p.Unselected {

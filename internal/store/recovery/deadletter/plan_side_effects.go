@@ -63,8 +63,8 @@ type Rejection struct {
 // SideEffectsOf returns the side effects of a planned retry.
 func SideEffectsOf(p *RestorePlan) SideEffects { return p.sideEffects }
 
-// Add adds the side effects in other trees. It replaces the lists, which s may share.
-func (s *SideEffects) Add(more SideEffects) {
+// add adds the side effects in other trees. It replaces the lists, which s may share.
+func (s *SideEffects) add(more SideEffects) {
 	s.Cancelled += more.Cancelled
 	s.CancelledKinds = pgdb.SortedUnique(slices.Concat(s.CancelledKinds, more.CancelledKinds))
 	s.OnlySpares = s.OnlySpares || more.OnlySpares
@@ -95,17 +95,16 @@ func (s *SideEffects) Add(more SideEffects) {
 }
 
 // addPeriods names the scheduled runs among the restored trees, and passes them through the gate.
-func (p *planner) addPeriods(ctx context.Context, rs *readSet) error {
-	runs := p.states.toAssess(rs.chosen)
+func (p *batchPlanner) addPeriods(ctx context.Context) (err error) {
+	runs := p.states.toAssess(p.rs.chosen)
 	if len(runs) == 0 {
 		return nil
 	}
-	names, err := period.RunNames(ctx, p.db, p.tx, treeIDs(runs))
-	if err != nil {
+	if p.effects.Periods, err = period.RunNames(ctx, p.db, p.tx, treeIDs(runs)); err != nil {
 		return err
 	}
-	assessed, err := p.states.assess(ctx, rs)
-	p.plan.sideEffects.Add(SideEffects{ScheduledRuns: len(names), Periods: names, Outlook: assessed})
+	p.effects.ScheduledRuns = len(p.effects.Periods)
+	p.effects.Outlook, err = p.states.assess(ctx, p.rs)
 	return err
 }
 
@@ -119,58 +118,37 @@ func (p *planner) eachDead(ctx context.Context, ids []int64, q sq.SelectBuilder,
 	return queryBuilt(ctx, p.db, p.tx, q, read)
 }
 
-// addSideEffects finds the side effects of a batch.
-func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, alike map[int64]int) error {
-	var s SideEffects
+func (p *batchPlanner) addStranded(ctx context.Context) error {
 	var id int64
-	err := p.eachDead(ctx, pgdb.SortedKeys(rs.detached), sq.Select("d.id").Where(jobsql.InPipelineFile("d")),
-		pgdb.ScanEach([]any{&id}, func() { s.Stranded += 1 + alike[id] }))
-	if err == nil {
-		err = p.findCancelled(ctx, rs, e, &s)
-	}
-	if err == nil {
-		s.Finalizers, err = p.countGoingOn(ctx, rs)
-	}
-	if err == nil {
-		err = p.findOverruled(ctx, rs, e, &s)
-	}
-	if err == nil {
-		s.OtherParams, err = p.countOtherParams(ctx, rs)
-	}
-	if err == nil {
-		err = p.findRemovedSteps(ctx, rs, &s)
-	}
-	if err == nil {
-		err = p.findOptional(ctx, rs, e, &s)
-	}
-	p.plan.sideEffects.Add(s)
-	return err
+	return p.eachDead(ctx, pgdb.SortedKeys(p.rs.detached), sq.Select("d.id").Where(jobsql.InPipelineFile("d")),
+		pgdb.ScanEach([]any{&id}, func() { p.effects.Stranded += 1 + p.alike[id] }))
 }
 
-func (p *planner) findRemovedSteps(ctx context.Context, rs *readSet, s *SideEffects) error {
-	byRun, err := schedule.RemovedSteps(ctx, p.db, p.tx, rs.chosen)
-	s.RunsWithRemovedSteps = len(byRun)
+func (p *batchPlanner) addRemovedSteps(ctx context.Context) error {
+	byRun, err := schedule.RemovedSteps(ctx, p.db, p.tx, p.rs.chosen)
+	p.effects.RunsWithRemovedSteps = len(byRun)
 	for _, kinds := range byRun {
-		s.RemovedKinds = append(s.RemovedKinds, kinds...)
+		p.effects.RemovedKinds = append(p.effects.RemovedKinds, kinds...)
 	}
 	return err
 }
 
-// findCancelled examines the dead letters that are skipped.
-func (p *planner) findCancelled(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
+// addSkipped examines the dead letters that are skipped.
+func (p *batchPlanner) addSkipped(ctx context.Context) error {
 	var id int64
 	var kind string
 	var protected, unmatched bool
 	q := sq.Select("d.id", "d.kind", isProtected).Column(p.unmatched())
-	return p.eachDead(ctx, pgdb.SortedKeys(rs.skip.jobs), q, pgdb.ScanEach([]any{&id, &kind, &protected, &unmatched}, func() {
+	return p.eachDead(ctx, pgdb.SortedKeys(p.rs.skip.jobs), q, pgdb.ScanEach([]any{&id, &kind, &protected, &unmatched}, func() {
 		if protected {
-			s.Dismissed++
+			p.effects.Dismissed++
 		}
-		if _, isEntry := e.info[id]; unmatched && !isEntry {
-			job := rs.skip.jobs[id]
-			s.Cancelled++
-			s.CancelledKinds = append(s.CancelledKinds, kind)
-			s.OnlySpares = s.OnlySpares || (!p.o.Only && job.dead == 0 && !rs.skip.has(job.parent))
+		if _, isEntry := p.entries.info[id]; unmatched && !isEntry {
+			job := p.rs.skip.jobs[id]
+			p.effects.Cancelled++
+			p.effects.CancelledKinds = append(p.effects.CancelledKinds, kind)
+			isLoneLeaf := job.dead == 0 && !p.rs.skip.has(job.parent)
+			p.effects.OnlySpares = p.effects.OnlySpares || (isLoneLeaf && !p.o.Only)
 		}
 	}))
 }
@@ -184,31 +162,23 @@ var goingOnSQL = sync.OnceValue(func() string {
 		CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f WHERE NOT cancelled`
 })
 
-// countGoingOn counts the finalizers that run without the dead letters that are skipped.
-func (p *planner) countGoingOn(ctx context.Context, rs *readSet) (n int, err error) {
-	if parents := pgdb.Without(pgdb.SortedKeys(rs.skip.perParent), rs.skip.has); len(parents) > 0 {
-		args := []any{pgdb.SortedKeys(rs.skip.jobs), parents, pgdb.SortedKeys(rs.reopened)}
-		err = pgdb.QueryTx(ctx, p.tx, p.db.SQL(goingOnSQL()), args, pgdb.ScanTxRow(&n))
-	}
-	return n, err
-}
-
-// findOverruled finds the rejected steps that would be restored, and whose trees then go on unless somebody rejects them again in time.
-func (p *planner) findOverruled(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
-	trees := e.branched(e.roots)
-	if len(trees) == 0 || len(rs.chosen) == 0 {
-		return nil
-	}
-	var ids []int64
-	picked, _ := rs.pickedParams()
-	if err := rejectionsSQL().query(ctx, p.db, p.tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil {
+// addParentsOfSkipped counts the jobs that are cancelled with the skipped dead letters, and the finalizers that run without them.
+func (p *batchPlanner) addParentsOfSkipped(ctx context.Context) (err error) {
+	skipped := pgdb.SortedKeys(p.rs.skip.jobs)
+	parents := pgdb.Without(pgdb.SortedKeys(p.rs.skip.perParent), p.rs.skip.has)
+	if p.out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, skipped); err != nil || len(parents) == 0 {
 		return err
 	}
+	args := []any{skipped, parents, pgdb.SortedKeys(p.rs.reopened)}
+	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(goingOnSQL()), args, pgdb.ScanTxRow(&p.effects.Finalizers))
+}
+
+// addRejections finds the rejected steps that would be restored, and whose trees then go on unless somebody rejects them again in time.
+func (p *batchPlanner) addRejections(ctx context.Context) error {
 	var r Rejection
 	text := sq.ConcatExpr("left(coalesce((", knownField("error").Value(where.DeadJobs, "d"), ") #>> '{}', ''), 300)")
-	q := sq.Select("d.id").Column(text).Where("d.skip_on_timeout")
-	return p.eachDead(ctx, pgdb.Without(ids, rs.skip.has), q, pgdb.ScanEach([]any{&r.ID, &r.Error}, func() {
-		s.Rejected++
-		s.Rejections = append(s.Rejections, r)
+	return p.eachDead(ctx, p.lapsing, sq.Select("d.id").Column(text), pgdb.ScanEach([]any{&r.ID, &r.Error}, func() {
+		p.effects.Rejected++
+		p.effects.Rejections = append(p.effects.Rejections, r)
 	}))
 }

@@ -15,12 +15,12 @@ import (
 var stalledKeysSQL = `SELECT DISTINCT ON (root_id) * FROM (` + jobsql.StalledKeys(jobsql.StalledInTrees) + `) k ORDER BY root_id, id`
 
 // addStalledKeys notes the restored trees that have kept newer work from being inserted.
-func (p *planner) addStalledKeys(ctx context.Context, rs *readSet) error {
-	if len(rs.live) == 0 {
+func (p *batchPlanner) addStalledKeys(ctx context.Context) error {
+	if len(p.rs.live) == 0 {
 		return nil
 	}
 	var k tree.StalledKey
-	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(stalledKeysSQL), []any{rs.chosen}, pgdb.ScanEach([]any{&k.Tree, &k.Job, &k.Key, &k.Since}, func() {
+	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(stalledKeysSQL), []any{p.rs.chosen}, pgdb.ScanEach([]any{&k.Tree, &k.Job, &k.Key, &k.Since}, func() {
 		p.plan.TreesWithStalledKeys++
 		p.plan.StalledKeys = append(p.plan.StalledKeys, k)
 	}))

@@ -14,21 +14,27 @@ import (
 func pickedForBuilder() string { return paramPattern.ReplaceAllString(pickedSQL, "?") }
 
 // addUnselected counts the dead letters that would be restored without being selected. It takes no locks.
-func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree.ID) error {
-	picked, _ := rs.pickedParams()
+func (p *batchPlanner) addUnselected(ctx context.Context) error {
+	selected := len(p.entries.info)
+	for _, n := range p.alike {
+		selected += n
+	}
+	if p.out.Jobs <= selected && len(p.out.Refused)+p.out.Skipped == 0 { // the entries account for all jobs
+		return nil
+	}
 	q := sq.Select("d.id, d.kept, d.reason = 'rejected'", failedItself).PlaceholderFormat(sq.Dollar).
-		Prefix("WITH RECURSIVE "+pickedForBuilder(), pickedIDsSQL().args(picked)...).
+		Prefix("WITH RECURSIVE "+pickedForBuilder(), pickedIDsSQL().args(p.picked)...).
 		From("subtree b CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id OFFSET 0) d").
-		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(entries), pgdb.SortedKeys(rs.skip.jobs)...)).
+		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(p.ids), pgdb.SortedKeys(p.rs.skip.jobs)...)).
 		Where(p.unmatched())
 	var id tree.ID
 	var kept, rejected, failed bool
 	plan := p.plan
 	return queryBuilt(ctx, p.db, p.tx, q, pgdb.ScanEach([]any{&id, &kept, &rejected, &failed}, func() {
 		plan.Unselected, plan.UnselectedIDs = plan.Unselected+1, append(plan.UnselectedIDs, id)
-		plan.sideEffects.WholeTrees = !p.o.Only
+		p.effects.WholeTrees = !p.o.Only
 		if failed {
-			plan.sideEffects.OtherFailures++
+			p.effects.OtherFailures++
 		}
 		if kept {
 			plan.Kept, plan.KeptIDs = plan.Kept+1, append(plan.KeptIDs, id)

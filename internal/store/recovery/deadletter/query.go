@@ -97,8 +97,8 @@ func ShouldRetry(err error, try int) bool {
 	return errors.Is(err, pgdb.ErrTreeChanged) && try < maxTries || errors.Is(err, pgdb.ErrCounterMismatch) && try < 3
 }
 
-// retryInTx runs f in a transaction of its own, and again if its trees changed concurrently. try counts from 1.
-func retryInTx(ctx context.Context, db *pgdb.DB, o pgdb.TxOptions, f func(tx pgdb.Tx, try int) error) error {
+// RetryInTx runs f in a transaction of its own, and again if its trees changed concurrently. try counts from 1.
+func RetryInTx(ctx context.Context, db *pgdb.DB, o pgdb.TxOptions, f func(tx pgdb.Tx, try int) error) error {
 	for try := 1; ; try++ {
 		err := db.Transact(ctx, o, func(tx pgx.Tx) error { return f(pgdb.PgxTx(tx), try) })
 		if !ShouldRetry(err, try) {
@@ -110,7 +110,7 @@ func retryInTx(ctx context.Context, db *pgdb.DB, o pgdb.TxOptions, f func(tx pgd
 	}
 }
 
-// retryInSavepoint is retryInTx within the caller's transaction, which an error leaves unchanged.
+// retryInSavepoint is RetryInTx within the caller's transaction, which an error leaves unchanged.
 func retryInSavepoint(ctx context.Context, tx pgdb.Tx, f func(pgdb.Tx) error) error {
 	for try := 1; ; try++ {
 		err := pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {

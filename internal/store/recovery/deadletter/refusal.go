@@ -116,10 +116,6 @@ func (r Refusal) String() string {
 	if r.Detail != "" {
 		return r.Detail
 	}
-	return r.describeReason()
-}
-
-func (r Refusal) describeReason() string {
 	const detachOnly = "; it can only be detached"
 	var why string
 	switch r.Because {
@@ -163,7 +159,7 @@ func (r Refusal) describeReason() string {
 	case RefusedUndoFailed:
 		why = "is in a tree whose undo did not complete; check what is left of the work, and then retry or rerun with the option allow_undone"
 	case RefusedRerun:
-		why = fmt.Sprintf("is superseded by a rerun: tree %d has run since; "+
+		why = fmt.Sprintf("is superseded by a rerun: tree %d has taken its place; "+
 			"dismiss or delete it, or, unless it is an orphan, retry it by id to run it anyway", r.Ancestor)
 	case RefusedRelatedRun:
 		why = fmt.Sprintf("has to wait: tree %d is running again, and a failure job of the same work must not run beside it; "+

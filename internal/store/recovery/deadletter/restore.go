@@ -308,7 +308,7 @@ func restoreAll(ctx context.Context, db *pgdb.DB, e entrySet, o RestoreOptions, 
 	restoreBatch := func(roots []int64) error {
 		var batch *Restored
 		options := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}
-		err := retryInTx(ctx, db, options, func(tx pgdb.Tx, try int) (err error) {
+		err := RetryInTx(ctx, db, options, func(tx pgdb.Tx, try int) (err error) {
 			if try == 1 {
 				batch, err = restoreTrees(ctx, db, tx, e, roots, o, by)
 			} else { // the entries may belong to other trees by now

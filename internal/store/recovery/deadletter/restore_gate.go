@@ -99,7 +99,7 @@ func PreviewMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOp
 }
 
 func finishPreview(ctx context.Context, db *pgdb.DB, plan *RestorePlan, f DeadFilter, o RestoreOptions) error {
-	if err := AddDifferences(ctx, db, plan, f, o); err != nil {
+	if err := addDifferences(ctx, db, plan, f, o); err != nil {
 		return err
 	}
 	return gate.Strict(o.Strict, plan.Findings(), "")

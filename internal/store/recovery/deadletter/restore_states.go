@@ -126,6 +126,26 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(!c.o.Only))
 }
 
+// admitReplaced lets a retry that cancels superseded dead letters reach a run whose period a trigger or an insert has run again.
+//
+// A retry by filter leaves such a run alone, so that the day's work is not done twice. But if each of its dead letters has a newer job,
+// the retry restores nothing there, and refusing would only keep the run stalled. If any would be restored, the refusal stands.
+func (c *stateCheck) admitReplaced(ctx context.Context, e entrySet) error {
+	if !c.o.skips() {
+		return nil
+	}
+	roots := pgdb.Without(pgdb.SortedKeys(c.trees), func(root int64) bool {
+		return c.o.obstacle(c.trees[root]) == nil || c.o.obstacle(c.trees[root].WithoutPeriodSuccessor()) != nil
+	})
+	rs, err := c.foresee(ctx, e, roots)
+	restored := pgdb.SetOf(rs.restoredTrees())
+	c.onlySkipped = pgdb.SetOf(pgdb.Without(rs.changedTrees(), func(root int64) bool { return restored[root] }))
+	for root := range c.onlySkipped {
+		c.trees[root] = c.trees[root].WithoutPeriodSuccessor()
+	}
+	return err
+}
+
 // separate adds the obstacles that the restore itself would create. If it selects both a tree and its failure job, the tree runs
 // and the failure job stays dead. If it selects several runs of a tree with an undo job, only the latest is restored.
 func (c *stateCheck) separate(ctx context.Context, e entrySet, obstacles map[int64]*endstate.Fact) (err error) {
@@ -139,8 +159,8 @@ func (c *stateCheck) separate(ctx context.Context, e entrySet, obstacles map[int
 			return err
 		}
 	}
-	runs, err := c.restorable(ctx, e, pgdb.Without(candidates, func(root int64) bool { return related[c.trees[root].Runs[0]] < 2 }))
-	for _, root := range slices.Backward(runs) {
+	rs, err := c.foresee(ctx, e, pgdb.Without(candidates, func(root int64) bool { return related[c.trees[root].Runs[0]] < 2 }))
+	for _, root := range slices.Backward(rs.changedTrees()) {
 		original := c.trees[root].Runs[0]
 		c.started[original] = cmp.Or(c.started[original], tree.ID(root))
 	}
@@ -157,17 +177,16 @@ func (c *stateCheck) separate(ctx context.Context, e entrySet, obstacles map[int
 	return err
 }
 
-// restorable returns those of the trees that no other rule refuses.
-func (c *stateCheck) restorable(ctx context.Context, e entrySet, roots []int64) ([]int64, error) {
+// foresee decides on the entries of some trees as their restore would, but without locks, and apart from their states.
+func (c *stateCheck) foresee(ctx context.Context, e entrySet, roots []int64) (*readSet, error) {
 	if len(roots) == 0 {
-		return nil, nil
+		return &readSet{}, nil
 	}
 	rs, err := loadReadSet(ctx, c.db, c.tx, e, roots, c.o, noLock)
 	if err != nil {
-		return nil, err
+		return &readSet{}, err
 	}
-	err = decideEntries(ctx, c.db, c.tx, rs, e, roots, c.o)
-	return rs.changedTrees(), err
+	return rs, decideEntries(ctx, c.db, c.tx, rs, e, roots, c.o)
 }
 
 // restoredTrees returns the trees whose dead letters are restored or detached.

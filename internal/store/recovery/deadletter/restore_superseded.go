@@ -5,120 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 
-	"github.com/coppicehq/coppice/internal/store/base/aliases"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// successorsSQL finds other jobs with the dedup keys of the picked dead letters and of those in @more, and lists each that
-// has a key. One snapshot covers all three tables, so a job that ends meanwhile is found in one of them. It
-// uses dead_jobs_pkey, jobs_dedup, dead_jobs_dedup, queues_pkey and each history partition's index of keys, and takes no
-// locks. A newer job is assumed to have the same history retention as the dead letter. A kept key may outlast that
-// history, and then stands for its job unless that was reopened (kept_keys_pkey, audit_tree). Unless @kind is empty, it
-// replaces the kind in each key; see addRenamed.
-//
-// The history is read once for all keys, because a partition created before that index existed has to be scanned. The
-// hashed IN keeps such a scan from comparing each row with every key. The row comparisons keep the planner from
-// choosing dead_jobs_failed for its order.
-var successorsSQL = sync.OnceValue(func() statement {
-	return named(`WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
-	SELECT d.id, coalesce(nullif(@kind::text, '') || right(d.dropped_key, ` + strconv.Itoa(aliases.SuffixBytes) + `), d.dropped_key) AS key,
-		d.failed_at, d.failed_at <= ` + historyStart("d") + ` AS unknown
-	FROM (SELECT id FROM subtree UNION ALL SELECT unnest(@more::bigint[])) b
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) d WHERE d.dropped_key IS NOT NULL
-), completed AS (
-	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM {s}.history h
-	WHERE EXISTS (SELECT FROM keyed) AND h.state = 'completed' AND h.finished_at >= (SELECT min(failed_at) FROM keyed)
-		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
-		AND ` + stands("h") + `
-	ORDER BY h.dedup_key, h.finished_at DESC
-), merged AS (
-	SELECT id, key, failed_at, unknown, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
-	FROM (SELECT id, key, failed_at, unknown, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
-		UNION ALL SELECT NULL, key, NULL, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
-)
-SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, kept.job_id, 0), coalesce(later.id, 0),
-	earlier.id IS NOT NULL, k.unknown
-FROM (SELECT * FROM merged WHERE id IS NOT NULL OFFSET 0) k
-LEFT JOIN LATERAL (SELECT id, closing FROM {s}.jobs j WHERE j.dedup_key = k.key OFFSET 0) j ON true
-LEFT JOIN LATERAL (SELECT job_id FROM (SELECT * FROM {s}.kept_keys WHERE dedup_key = k.key AND k.completed_id IS NULL OFFSET 0) c
-	WHERE c.worked_at >= k.failed_at AND c.expires_at > statement_timestamp() AND NOT ` + undone("c", "c.worked_at") + `
-		AND (SELECT bool_or(job_id = c.job_id AND action = 'reopen') FROM {s}.audit WHERE root_id = c.root_id) IS NOT TRUE OFFSET 0) kept ON true
-LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
-	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) > (k.key, k.failed_at, k.id)
-	ORDER BY d.dropped_key, d.failed_at, d.id LIMIT 1) later ON later.dropped_key = k.key
-LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
-	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) < (k.key, k.failed_at, k.id)
-	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key`)
-})
-
-// historyStart returns the expression for the time since which the history has all jobs that are kept as long as the given one.
-func historyStart(job string) string {
-	return `statement_timestamp() - coalesce(` + job + `.keep_ms * interval '1 millisecond',
-		(SELECT history_retention FROM {s}.queues WHERE name = ` + job + `.queue),
-		` + fmt.Sprint(tree.DefaultHistoryRetention.Milliseconds()) + ` * interval '1 millisecond')`
-}
-
-// successors are the other jobs that have had a dead letter's dedup key. Zero means none.
-type successors struct {
-	id          tree.ID
-	key         string
-	live        tree.ID
-	terminating bool    // live is being cancelled or stopped
-	completed   tree.ID // the last to complete since the dead letter died
-	later       tree.ID // the next dead letter
-	hasEarlier  bool    // there is an earlier dead letter
-	unknown     bool    // a job may have completed since, and left no history
-}
-
-// supersededBy returns the job that takes the dead letter's place, or zero.
-func (s successors) supersededBy() tree.ID {
-	switch {
-	case s.live != 0 && !s.terminating:
-		return s.live
-	case s.completed != 0:
-		return s.completed
-	}
-	return s.later
-}
-
-// eachSuccessor finds the successors of each dead letter with a key that rs restores, or that is in more.
-func eachSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, more []int64, each func(successors)) error {
-	find := func(kind string) ([]successors, error) {
-		return findSuccessors(ctx, db, tx, rs, params{"more": more, "kind": kind})
-	}
-	list, err := find("")
-	if err == nil {
-		err = addRenamed(ctx, db, tx, list, find)
-	}
-	if err != nil {
-		return err
-	}
-	for _, s := range list {
-		each(s)
-	}
-	return nil
-}
-
-// findSuccessors runs successorsSQL, and adds the successors that were retried.
-func findSuccessors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, with params) ([]successors, error) {
-	picked, _ := rs.pickedParams()
-	var s successors
-	targets := []any{&s.id, &s.key, &s.live, &s.terminating, &s.completed, &s.later, &s.hasEarlier, &s.unknown}
-	var list []successors
-	err := successorsSQL().query(ctx, db, tx, pgdb.ScanEach(targets, func() { list = append(list, s) }), picked, with)
-	for chunk := range slices.Chunk(list, MaxRestoreEntries) {
-		if err == nil {
-			err = addRetried(ctx, db, tx, chunk)
-		}
-	}
-	return list, err
-}
 
 // findSuperseded returns which of the dead letters that rs restores, and of those in more, are superseded. unreadable has the
 // tree of each whose value of SupersededBy is hidden or encrypted.
@@ -136,11 +29,13 @@ func findSuperseded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err != nil || !o.SkipSuperseded || len(rs.chosen)+len(more) == 0 {
 		return found, unreadable, err
 	}
-	return found, unreadable, eachSuccessor(ctx, db, tx, rs, more, func(s successors) {
+	list, err := readSuccessors(ctx, db, tx, rs, more)
+	for _, s := range list {
 		if by := s.supersededBy(); by != 0 {
 			found[int64(s.id)] = HeldKey{ID: s.id, Key: s.key, By: by}
 		}
-	})
+	}
+	return found, unreadable, err
 }
 
 // skipSet is what SkipSuperseded and SupersededBy cancel.

@@ -139,10 +139,10 @@ func refuseUnreadable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 
 // addValues counts the dead letters that would be restored although they may be out of date. A parent is not expected to have the
 // field of its children.
-func (p *planner) addValues(ctx context.Context, rs *readSet) error {
-	return eachValue(ctx, p.db, p.tx, rs, nil, p.o, func(job *valuedJob) {
+func (p *batchPlanner) addValues(ctx context.Context) error {
+	return eachValue(ctx, p.db, p.tx, p.rs, nil, p.o, func(job *valuedJob) {
 		switch {
-		case rs.skip.has(job.id):
+		case p.rs.skip.has(job.id):
 		case job.uncertain:
 			p.plan.ValuesUnknown++
 		case job.value == "" && !job.isParent:

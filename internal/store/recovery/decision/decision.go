@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -144,8 +142,8 @@ func jobID(id int64) tree.ID { return tree.ID(id) }
 func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By, ids []int64, out *Result) error {
 	slices.Sort(ids)
 	var b *batch
-	attempt := func(tx pgx.Tx) error {
-		b = &batch{db: db, tx: pgdb.PgxTx(tx), by: by, action: o.action}
+	attempt := func(tx pgdb.Tx, _ int) error {
+		b = &batch{db: db, tx: tx, by: by, action: o.action}
 		err := b.read(ctx, o.table, ids)
 		if err == nil && !r.DryRun {
 			err = b.lock(ctx, o.table, &r.Filter)
@@ -176,20 +174,11 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobs
 		}
 		return b.readFollowUps(ctx)
 	}
-	for try := 1; ; try++ {
-		err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, attempt)
-		if err == nil {
-			break
-		}
-		if pgdb.IsLockTimeout(err) {
-			return fmt.Errorf("another transaction has locked one of them or its parent; try again: %w", err)
-		}
-		if !deadletter.ShouldRetry(err, try) {
-			return err
-		}
-		if err := pgdb.WaitToRetry(ctx, try); err != nil {
-			return err
-		}
+	switch err := deadletter.RetryInTx(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, attempt); {
+	case pgdb.IsLockTimeout(err):
+		return fmt.Errorf("another transaction has locked one of them or its parent; try again: %w", err)
+	case err != nil:
+		return err
 	}
 	out.add(b.Result)
 	if len(b.woken) > 0 {

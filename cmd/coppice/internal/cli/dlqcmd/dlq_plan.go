@@ -74,9 +74,7 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 		if !r.DryRun {
 			w.Text = app.Decided(w.Text)
 		}
-		switch w.Type {
-		case view.WarnNeedsRerun, view.WarnBypassed, view.WarnRemovedStep, view.WarnInterrupted, view.WarnOutdated,
-			view.WarnStalledKey, view.WarnLaterRounds: // they suggest commands
+		if w.Parts == nil && w.Type != view.WarnLocalRun { // these quote a log or a command line, which must stay as it is
 			w.Text = a.Invocation.Rewrite(w.Text)
 		}
 		add(w.Text+describeRemedy(w, r.DryRun), examples, total, all)

@@ -24,6 +24,7 @@ WITH RECURSIVE picked AS (
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
 		p.parent_id, p.queue, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf, CASE WHEN p.max_attempts = 1 AND (p.reason = 'lost' OR (p.reason IN ('fail_fast', 'by_hand') AND p.attempt > 0 AND p.started_at IS NOT NULL)) THEN (starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
 		(SELECT kind FROM "coppice".dead_jobs WHERE id = p.root_id), (SELECT kind FROM "coppice".history WHERE id = p.root_id LIMIT 1), ''), 'pipeline:')) ELSE false END AS lost,
+		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $9::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($10::bigint[]))) AS open,
@@ -40,6 +41,7 @@ SELECT 'totals', 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dr
 UNION ALL (SELECT 'sample', id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
 UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
+UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
 UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, 'coppice.run-')
