@@ -45,7 +45,7 @@ func (r *reader) readOutdated(ctx context.Context) error {
 	return r.readOutdatedNeeds(ctx, byTree)
 }
 
-// neededPeriod is a period with outdated steps that have completed, and that the action does not repeat.
+// neededPeriod is a period with outdated steps that the action leaves as they are.
 type neededPeriod struct {
 	steps     []*standing.OutdatedStep
 	requested bool // an earlier request is going to run it again
@@ -71,8 +71,25 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	if err != nil {
 		return err
 	}
+	// To find the periods that a need covers is the costly part, and a repair of all outdated steps leaves nothing to look for.
+	var runs []period.Run
+	isLeft := map[[2]string]bool{} // by schedule and step, where "" is any
+	for root, run := range byRoot {
+		byTree[root] = pgdb.Without(byTree[root], func(s *standing.OutdatedStep) bool { return !staysAsInput(s, byPlace[place{run.Schedule, run.Key}]) })
+		for _, s := range byTree[root] {
+			isLeft[[2]string{run.Schedule, s.Step}] = true
+		}
+		if len(byTree[root]) > 0 {
+			isLeft[[2]string{run.Schedule, ""}] = true
+			runs = append(runs, run)
+		}
+	}
+	declared = pgdb.Without(declared, func(d needs.Declared) bool { return !isLeft[[2]string{d.Need.Schedule, d.Need.Step}] })
+	if len(declared) == 0 {
+		return nil
+	}
 	isNeeded := pgdb.SetOf(pgdb.Column(declared, func(d needs.Declared) string { return d.Need.Schedule }))
-	runs := pgdb.Without(slices.Collect(maps.Values(byRoot)), func(run period.Run) bool { return !isNeeded[run.Schedule] })
+	runs = pgdb.Without(runs, func(run period.Run) bool { return !isNeeded[run.Schedule] })
 	pending, err := standing.ReadPending(ctx, r.db, r.tx, pgdb.Column(runs, func(run period.Run) string { return run.Schedule }),
 		pgdb.Column(runs, func(run period.Run) period.Period { return run.Period }))
 	if err != nil {
@@ -85,11 +102,8 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	unrepaired := pgdb.SetOf(ids)
 	needed := map[place]neededPeriod{}
 	for i, run := range runs {
-		at := place{run.Schedule, run.Key}
-		needed[at] = neededPeriod{
-			steps: pgdb.Without(byTree[run.Root], func(s *standing.OutdatedStep) bool {
-				return s.State != standing.Completed || slices.ContainsFunc(byPlace[at], func(c *runCase) bool { return c.actions[s.Step] == Run })
-			}),
+		needed[place{run.Schedule, run.Key}] = neededPeriod{
+			steps:     byTree[run.Root],
 			requested: slices.ContainsFunc(pending[i], func(w standing.PendingWork) bool { return w.Source != standing.PendingRun }),
 		}
 	}
@@ -100,6 +114,13 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 			}
 		}
 	})
+}
+
+// staysAsInput reports whether others could build on an outdated step, given the cases of its period. A skipped step meets needs even
+// if its work is doubtful.
+func staysAsInput(s *standing.OutdatedStep, cases []*runCase) bool {
+	isRepeated := slices.ContainsFunc(cases, func(c *runCase) bool { return c.actions[s.Step] == Run })
+	return !isRepeated && (s.State == standing.Completed || s.Recorded == period.Skipped)
 }
 
 // addOutdatedNeed notes the outdated steps that a need names. A repair waits for an earlier request instead (rule 3).
