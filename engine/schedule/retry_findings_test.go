@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -76,6 +77,7 @@ func TestGoingOnWithARunPassesTheGate(t *testing.T) {
 			plan, err := letters.Plan(ctx, dlq.Options{}, dead)
 			require.NoError(r.t, err)
 			require.Subset(r.t, onOutdated(r, plan.Findings()), released)
+			require.Contains(r.t, deadletter.Notes(plan)[0].Text, "1 run keeps the results of outdated steps (report:sum)")
 			_, err = letters.Retry(ctx, ann(), strict, dead)
 			require.ErrorIs(r.t, err, tree.ErrStrict)
 			got, err := letters.Retry(ctx, ann(), dlq.Options{}, dead)

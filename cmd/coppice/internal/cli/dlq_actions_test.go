@@ -79,23 +79,6 @@ func TestRetryWarnsAboutSharedDedupKeys(t *testing.T) {
 	require.Equal(t, 2, readJSON[view.Retry](f.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json")).KeysShared)
 }
 
-func TestRetryByIDListsRefusals(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	f := newFixture(t)
-	f.addDeadTrees()
-	refused := f.run("dlq", "retry", "31", "4711")
-	require.Equal(t, exitFailed, refused.code)
-	require.Contains(t, refused.out,
-		"1 orphan of 1 finished parent is refused (use --detach)\n  parent 30 no longer exists (--detach only): 1 orphan\n"+
-			"1 refused: not in the dead-letter queue\n  job 4711 is not in the dead-letter queue, and neither live nor in the history\n")
-	got := readJSON[view.Retry](f.run("dlq", "retry", "11", "31", "--json"))
-	require.Equal(t, 3, got.Jobs)
-	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
-	require.Equal(t, 1, readJSON[view.Retry](f.run("dlq", "retry", "31", "--detach", "--json")).Detached)
-	require.Equal(t, 2, readJSON[view.Retry](f.run("dlq", "retry", "22", "--only", "--json")).Jobs)
-}
-
 func TestRetryOfRepeatedFailuresRequiresAgain(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -10,17 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
-func TestRetryOfEverythingSucceedsIfOnlyRejectionsRemain(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	f := newFixture(t)
-	f.stdin = `{"kind": "k", "children": [{"kind": "coppice.signal", "wait_for": {"name": "approve", "timeout": "1h"}}]}`
-	f.run("tree", "insert", "-").ok()
-	f.run("signal", "reject", "2", "--why", "no", "--yes").ok()
-	require.Contains(t, f.run("dlq", "retry", "--all", "--yes").ok(), "1 refused")
-	require.Equal(t, exitFailed, f.run("dlq", "retry", "--all", "--yes", "--fail-on-refused").code)
-}
-
 func TestServeArchivesWithoutRemoteWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

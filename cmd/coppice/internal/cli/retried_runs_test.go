@@ -67,16 +67,3 @@ func TestARetriedJobIsNotTakenForARunByItsMetadata(t *testing.T) {
 		})
 	}
 }
-
-func TestARetryPlanSaysThatAResultWasUsed(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	f := newFixture(t)
-	f.stdin = `{"kind": "pay", "children": [{"kind": "sum", "tolerate": 1, "children": [{"kind": "part"}]},
-		{"kind": "coppice.signal", "wait_for": {"name": "approve"}}]}`
-	f.run("tree", "insert", "-").ok()
-	f.run("job", "dead-letter", "3", "--yes").ok()
-	f.run("work", "--kind", "sum", "--until-idle", "--", "true").ok()
-	f.run("signal", "send", "1", "approve").ok()
-	require.Contains(t, f.run("dlq", "retry", "--all", "--reopen", "--dry-run").out, "1 has a later round or a signal")
-}

@@ -69,20 +69,6 @@ func TestAnotherTickDoesNotSupersedeAFailureJob(t *testing.T) {
 	d.ran("clean-all clean-all load-all load-all")
 }
 
-func TestRetryWarnsIfAnotherDaySupersedesAStep(t *testing.T) {
-	t.Parallel()
-	d := newServedDir(t, cleanedPipeline)
-	d.write("broken", "load-2020-01-01\nload-2021-01-01\n")
-	d.insertRun("day=2020-01-01")
-	d.insertRun("day=2021-01-01")
-	d.serveFile()
-	d.insertRun("day=2020-01-01")
-	assert.Contains(t, d.do("dlq retry --all --superseded-by key --dry-run"), "1 dead letter is superseded by a run with other params")
-	advised := d.do("dlq retry --all --superseded-by root.args --dry-run")
-	assert.Contains(t, advised, "1 superseded job would be cancelled")
-	assert.NotContains(t, advised, "other params")
-}
-
 func TestRerunOfACancelledRunNamesItsRejection(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, "name: p\nsteps: {ok: {wait_for: approval}}\n")

@@ -31,7 +31,7 @@ steps:
 	d.run("dlq", "edit", row, "--priority", "3", "--retry", "--only", "--strict").fails(exitFailed, warning)
 	refused := d.run("dlq", "retry", row, "4711", "--strict")
 	require.Empty(t, refused.out)
-	require.Regexp(t, `^finding: .* not selected .* \(use --only\)\nfinding: 1 refused.*\ncoppice: no changes made, because of 2 findings`, refused.err)
+	require.Regexp(t, `^finding: 1 optional.*\nfinding: .* not selected .* \(use --only\)\nfinding: 1 refused.*\ncoppice: .* 3 findings`, refused.err)
 
 	d.run("dlq", "retry", d.deadStep(root, "extra"), "--only").ok()
 	got := readJSON[view.Retry](d.run("dlq", "retry", row, "--json"))
@@ -59,12 +59,12 @@ func TestASignalThatReleasesStepsOnOutdatedWorkHasAFinding(t *testing.T) {
 	step := d.column("SELECT id FROM {s}.jobs WHERE child_key = 'ok'")
 	do("schedule trigger p --param day=2024-01-01")
 
-	const warning = "this releases p:pay for 2025-01-01 on outdated work"
+	const warning = "p:pay for 2025-01-01 would run on outdated work"
 	d.runWords("signal send --signal ok --strict --yes").fails(exitFailed, warning)
 	d.run("signal", "send", step, "--strict").fails(exitFailed, warning)
 	require.Equal(t, "2", d.column("SELECT count(*) FROM {s}.jobs WHERE child_key = 'ok'"))
 	got := d.run("signal", "send", step)
 	got.ok()
-	require.Equal(t, 1, strings.Count(got.err, warning), got.err)
+	require.Equal(t, 1, strings.Count(got.err, "on outdated work"), got.err)
 	require.Contains(t, d.runWords(regexp.MustCompile(`schedule backfill .* --downstream`).FindString(got.err)+" --dry-run").ok(), "share")
 }

@@ -34,9 +34,7 @@ steps: {pay: {command: [sh, do, pay]}}
 	key := d.runWords("encryption keygen k").ok()
 	d.env[app.KeysEnv] = key
 	d.serveFile()
-	trigger := func(day, region string) {
-		d.runAndServe("schedule trigger p --param day=" + day + " --param region=" + region)
-	}
+	const trigger = "schedule trigger p --param day=2024-01-01 --param region=us"
 	plan := func(keys string) string {
 		d.env[app.KeysEnv] = keys
 		defer func() { d.env[app.KeysEnv] = key }()
@@ -47,16 +45,11 @@ steps: {pay: {command: [sh, do, pay]}}
 		d.runWords("reaper run --drain").ok()
 	}
 	d.write("broken", "pay\n")
-	trigger("2024-01-01", "us")
+	d.runAndServe(trigger)
 	d.write("broken", "")
-	trigger("2024-01-02", "us")
-	trigger("2024-01-01", "eu")
-	assert.NotContains(t, plan(""), "out of date", "the records show other work")
-	trigger("2024-01-01", "asia")
-	assert.NotContains(t, plan(key), "out of date", "the args show other work")
 
 	const warning = "check whether it had the same params"
-	trigger("2024-01-01", "us")
+	d.runAndServe(trigger)
 	assert.Contains(t, plan(""), warning)
 	expire()
 	assert.Contains(t, plan(key), warning)

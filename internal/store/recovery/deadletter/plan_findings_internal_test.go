@@ -36,3 +36,21 @@ func TestWhichNotesAreFindings(t *testing.T) {
 		assert.ElementsMatch(t, c.want, pgdb.Column(c.plan.Findings(), func(f tree.Finding) string { return string(f.Code) }), name)
 	}
 }
+
+func TestTheNotesOfSideEffects(t *testing.T) {
+	t.Parallel()
+	share := tree.StepRef{Schedule: "p", Step: "share", Tree: 7}
+	pay := tree.StepRef{Schedule: "p", Step: "pay", Tree: 7}
+	for want, effects := range map[string]SideEffects{
+		"1 run keeps the results of outdated steps (p:pay, p:share)":  {Outlook: gate.Outlook{Outdated: []tree.StepRef{share, pay}}},
+		"1 restored finalizer runs without children that were purged": {Incomplete: 1},
+		"1 dead letter is superseded by a run with other params":      {OtherParams: 1},
+		"may be partly done (job 8, and 2 more)":                      {Interrupted: 3, InterruptedJobs: []tree.ID{8}},
+		"coppice tree rerun 7 --from 8":                               {Bypassed: 1, BypassedSteps: []OptionalStep{{ID: 8, Tree: 7}}},
+		"job 8: the details are hidden":                               {Rejected: 1, Rejections: []Rejection{{ID: 8}}},
+	} {
+		if notes := Notes(&RestorePlan{sideEffects: effects}); assert.Len(t, notes, 1, want) {
+			assert.Contains(t, notes[0].Text, want)
+		}
+	}
+}
