@@ -163,8 +163,7 @@ func Merge(lists ...[]tree.Finding) (merged []tree.Finding) {
 }
 
 // Strict returns a [*tree.StrictError] if the caller is strict, and there is a finding or work is left out. leftOut names that work, as in
-// "2 periods", or is empty. A path calls it with its plan before any change, so that it changes nothing in either case. It calls it
-// again afterwards for the work that was left out only at its turn.
+// "2 periods", or is empty.
 func Strict(strict bool, findings []tree.Finding, leftOut string) error {
 	if !strict || (len(findings) == 0 && leftOut == "") {
 		return nil

@@ -293,7 +293,7 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 	}
 	parents := pgdb.SortedKeys(removedChildren)
 	counts := pgdb.Column(parents, func(id int64) int32 { return removedChildren[id] })
-	if out.Cancelled, err = countCancelledWithout(ctx, db, tx, withParent); err != nil {
+	if _, out.Cancelled, err = CountAffected(ctx, db, tx, withParent); err != nil {
 		return nil, err
 	}
 	values := params{

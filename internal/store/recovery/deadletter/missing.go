@@ -36,19 +36,19 @@ func eachLeftParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []int6
 	return pgdb.QueryTx(ctx, tx, db.SQL(leftParentsSQL), []any{parents}, pgdb.ScanEach(columns, func() { visit(p) }))
 }
 
-// cancelledWithoutSQL uses dead_jobs_pkey.
-var cancelledWithoutSQL = sync.OnceValue(func() string {
-	return `SELECT count(*) FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f
-	WHERE cancelled`
+// affectedSQL uses the primary keys and jobs_tree, without locks.
+var affectedSQL = sync.OnceValue(func() string {
+	return `SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled)
+	FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f`
 })
 
-// countCancelledWithout counts the live jobs that some dead letters take with them if they leave.
-func countCancelledWithout(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (n int, err error) {
+// CountAffected counts the live jobs that go on without some dead letters if these leave, and those that are cancelled with them.
+func CountAffected(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (goOn, cancelled int, err error) {
 	if len(ids) > 0 {
-		err = pgdb.QueryTx(ctx, tx, db.SQL(cancelledWithoutSQL()), []any{ids}, pgdb.ScanTxRow(&n))
+		err = pgdb.QueryTx(ctx, tx, db.SQL(affectedSQL()), []any{ids}, pgdb.ScanTxRow(&goOn, &cancelled))
 	}
-	return n, err
+	return goOn, cancelled, err
 }
 
 // LeaveParentsSQL counts dead children in another counter of their locked parents. arrays has the parents and the numbers.

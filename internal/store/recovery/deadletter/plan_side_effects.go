@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	sq "github.com/Masterminds/squirrel"
 
@@ -153,24 +152,20 @@ func (p *batchPlanner) addSkipped(ctx context.Context) error {
 	}))
 }
 
-// goingOnSQL counts the finalizers that run without the dead letters $1: live ones, and those of the parents $2 that are dead or are among
-// the reopened jobs $3. It uses the primary keys and jobs_tree, without locks.
-var goingOnSQL = sync.OnceValue(func() string {
-	return `SELECT count(*) + (SELECT count(*) FROM unnest($2::bigint[]) AS u(id) WHERE u.id = ANY ($3::bigint[])
-		OR (SELECT (` + jobsql.RequiresChildren("p.meta") + `) IS NOT TRUE FROM {s}.dead_jobs p WHERE p.id = u.id))
-	FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f WHERE NOT cancelled`
-})
-
 // addParentsOfSkipped counts the jobs that are cancelled with the skipped dead letters, and the finalizers that run without them.
 func (p *batchPlanner) addParentsOfSkipped(ctx context.Context) (err error) {
-	skipped := pgdb.SortedKeys(p.rs.skip.jobs)
-	parents := pgdb.Without(pgdb.SortedKeys(p.rs.skip.perParent), p.rs.skip.has)
-	if p.out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, skipped); err != nil || len(parents) == 0 {
+	if p.effects.Finalizers, p.out.Cancelled, err = CountAffected(ctx, p.db, p.tx, pgdb.SortedKeys(p.rs.skip.jobs)); err != nil {
 		return err
 	}
-	args := []any{skipped, parents, pgdb.SortedKeys(p.rs.reopened)}
-	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(goingOnSQL()), args, pgdb.ScanTxRow(&p.effects.Finalizers))
+	// Those are the live ones. Others return with the retry, from the history or as dead letters.
+	parents := pgdb.SortedKeys(p.rs.skip.perParent)
+	for _, id := range parents {
+		if p.rs.reopened[id] {
+			p.effects.Finalizers++
+		}
+	}
+	goingOn := sq.Select("d.id").Where("(" + jobsql.RequiresChildren("d.meta") + ") IS NOT TRUE")
+	return p.eachDead(ctx, parents, goingOn, pgdb.ScanEach([]any{new(int64)}, func() { p.effects.Finalizers++ }))
 }
 
 // addRejections finds the rejected steps that would be restored, and whose trees then go on unless somebody rejects them again in time.

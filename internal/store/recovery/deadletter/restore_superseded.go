@@ -297,7 +297,7 @@ func (r *restorer) cancelSkipped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.out.Cancelled, err = countCancelledWithout(ctx, r.db, r.tx, ids); err != nil {
+	if _, r.out.Cancelled, err = CountAffected(ctx, r.db, r.tx, ids); err != nil {
 		return err
 	}
 	successor := r.rs.skip.successorOf()

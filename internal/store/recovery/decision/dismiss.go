@@ -39,12 +39,6 @@ var dismissSQL = sync.OnceValue(func() string {
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, 'cancelled' FROM entries WHERE counted AND child_key IS NOT NULL`
 })
 
-// withoutSQL counts the live jobs that go on without the dead letters $1, and those that are cancelled. It takes no locks.
-var withoutSQL = sync.OnceValue(func() string {
-	return `SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled)
-	FROM (` + jobsql.AffectedWithout(`SELECT `+jobsql.LeavingColumns+each(deadTable)) + `) f`
-})
-
 // Dismiss takes dead letters out of the dead-letter queue, and keeps them as evidence. Errors: [ErrNoReason].
 func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
 	if !r.DryRun && strings.TrimSpace(by.Reason) == "" {
@@ -77,7 +71,8 @@ func decideDismiss(ctx context.Context, b *batch) (err error) {
 	if b.FailureJobs, err = onfailure.AfterRemoval(ctx, b.db, b.tx, b.ids()); err != nil {
 		return err
 	}
-	return b.query(ctx, withoutSQL(), pgdb.ScanTxRow(&b.Finalizers, &b.Cancelled), b.ids())
+	b.Finalizers, b.Cancelled, err = deadletter.CountAffected(ctx, b.db, b.tx, b.ids())
+	return err
 }
 
 // deleteSQL removes every record of the dismissed jobs $1, which are locked. It uses the primary keys, history_id and job_errors_job.
