@@ -146,3 +146,19 @@ func TestStoppedRunWithACancelledUndoJobIsRerun(t *testing.T) {
 	f.runWords("job cancel --queue undo --yes").ok()
 	f.repairAsAdvised(true)
 }
+
+func TestAdviceRunsAPeriodThatWasGivenUpAfterADismissal(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f, report := newFailedReport(t, false)
+	f.runWords("dlq dismiss --all --why test --yes").ok()
+	f.runWords(fmt.Sprint("tree cancel --yes ", report)).ok()
+	f.schedule("give-up report --period 2025-03-01 --why test --yes").ok()
+	_, advice, _ := strings.Cut(f.runWords(repairFirstOrders+" --dry-run").ok(), "given up; to run it after all: coppice ")
+	command, _, _ := strings.Cut(advice, "\n")
+	require.Contains(t, f.runWords(command+" --dry-run").ok(), "report 2025-03-01: total\n")
+	f.expireHistory()
+	f.follow(strings.Fields(command))
+	f.drain("report")
+	require.Equal(t, "completed", f.jobs.QueryText(`SELECT state FROM coppice.periods WHERE schedule = 'report'`))
+}

@@ -40,6 +40,15 @@ type Decision struct {
 	By, Why   string  // "": no longer known
 	At        time.Time
 	Copied    bool // it was made in an earlier tree, from which a rerun copied the job
+
+	rowKind string // the kind of a dismissed job below a step, while that job is stored
+}
+
+// Dismisses reports whether the decision is the dismissal of a step or of one of its rows, which have its kind. Unlike [Decision.Covers],
+// it also works in a tree outside schedules. A copy does not count, so that deleting a dismissed job is enough to let it run.
+func (d Decision) Dismisses(key, kind string) bool {
+	isPart := d.Name == key || d.rowKind == kind
+	return d.Kind == Dismissal && !d.Copied && isPart
 }
 
 // Withholds reports whether the operator has settled the work for good, and not just stopped it. Reruns and backfills refuse such work
@@ -108,7 +117,7 @@ func StepOfJob(root, job string) string {
 // together, it takes the topmost. It uses the primary keys, history_id, audit_tree and the indexes of trees, without locks.
 var decisionsSQL = `SELECT d.kind, u.root, d.id, coalesce(d.name, (SELECT name FROM {s}.period_steps WHERE root_id = u.root AND job_id = d.id), ''),
 		` + StepOfJob("u.root", "d.id") + `, coalesce(d.actor, ''), coalesce(` + jobsql.RedactText("d.why", "d.queue") + `, ''),
-		coalesce(d.at, now()), d.copied
+		coalesce(d.at, now()), d.copied, coalesce((SELECT kind FROM {s}.dismissed_jobs WHERE id = d.id AND parent_id <> root_id), '')
 	FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
 		WITH ended AS (
 			SELECT ` + endstate.OfHistoryRow + ` AS kind, id, coalesce(child_key, kind) AS name, queue, actor, error AS reason, finished_at,
@@ -147,7 +156,7 @@ func ReadDecisions(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots ...tree.I
 		return nil, nil
 	}
 	var d Decision
-	targets := []any{&d.Kind, &d.Tree, &d.Job, &d.Name, &d.Step, &d.By, &d.Why, &d.At, &d.Copied}
+	targets := []any{&d.Kind, &d.Tree, &d.Job, &d.Name, &d.Step, &d.By, &d.Why, &d.At, &d.Copied, &d.rowKind}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(decisionsSQL), []any{pgdb.Bigints(roots)}, pgdb.ScanEach(targets, func() { found = append(found, d) }))
 	return found, err
 }

@@ -88,17 +88,10 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	}
 	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
 	err := p.selectTrees(ctx, db, progress)
-	if err == nil {
-		err = p.compareRuns(ctx, db)
-	}
-	if err == nil {
-		err = p.orderByPeriod(ctx, db)
-	}
-	if err == nil {
-		err = p.checkTrees(ctx, db)
-	}
-	if err == nil {
-		err = p.warnOfOpenOperations(ctx, db)
+	for _, stage := range []func(context.Context, *pgdb.DB) error{p.compareRuns, p.orderByPeriod, p.checkTrees, p.warnOfOpenOperations} {
+		if err == nil {
+			err = stage(ctx, db)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("plan a bulk rerun: %w", err)

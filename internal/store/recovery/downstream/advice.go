@@ -6,7 +6,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
@@ -24,11 +23,8 @@ type Outlook struct {
 func CheckRepair(ctx context.Context, db *pgdb.DB, queues []string, root tree.ID) (out Outlook, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) error {
 		reader := newReader(db, pgdb.PgxTx(tx), rerun.Options{}, queues)
-		found, err := period.OfTrees(ctx, db, reader.tx, []tree.ID{root})
-		if err != nil {
-			return err
-		}
-		r, err := reader.readRun(ctx, key{found[root].Schedule, found[root].Key}, root)
+		found, err := reader.readTrees(ctx, root)
+		r := reader.runs[found[root].key]
 		if err != nil || r.hidden {
 			return err
 		}
@@ -36,7 +32,7 @@ func CheckRepair(ctx context.Context, db *pgdb.DB, queues []string, root tree.ID
 			return err
 		}
 		// The obstacle may be a later step that an operator has already done without, or that the pipeline no longer has.
-		r.skip = r.names(func(s *step) bool { return s.Runs() && (s.wasSkipped() || s.isRemoved()) })
+		r.skip = r.names(func(s *step) bool { return s.Runs() && (s.WasSkipped() || s.isRemoved()) })
 		withSkips, err := reader.tryRepair(ctx, r)
 		if withSkips.Because == "" {
 			out.Skip = r.skip

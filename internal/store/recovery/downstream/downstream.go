@@ -7,7 +7,6 @@
 //   - sources.go: the steps that the operator has selected
 //   - plan.go: the search through needs
 //   - new_needs.go: the steps that ran before they had their needs
-//   - other_params.go: the runs that have no period
 //   - advice.go: the check of a repair that the status suggests
 //   - skips.go: the option of that name
 //   - repeat.go: the new tree of one run

@@ -87,7 +87,7 @@ func (r *reader) readOlderUsers(ctx context.Context, steps []*step) error {
 	return needs.EachCovered(ctx, r.db, r.tx, older, func(d needs.Declared, covered period.Key) {
 		covered.Start = covered.Start.UTC()
 		w := work{key{schedule: d.Need.Schedule, Key: covered}, d.Need.Step}
-		r.olderUsers[w] = append(r.olderUsers[w], user{key: key{schedule: d.Schedule, Key: d.Period.Key}, step: d.Step, released: true})
+		r.users[w] = append(r.users[w], user{key: key{schedule: d.Schedule, Key: d.Period.Key}, step: d.Step, released: true})
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // planner makes one plan.
@@ -29,11 +28,7 @@ type planner struct {
 	examined []*step // from which outdated steps are sought
 	outdated []*step
 
-	otherRuns  map[tree.ID]*run // those without periods
-	otherUsers map[work][]otherUser
-
-	reached  []*run // in the order of the search
-	refused  map[*run]bool
+	reached  []*run              // in the order of the search
 	warnings map[string][]string // the runs to which each applies
 }
 
@@ -42,7 +37,7 @@ func NewPlan(ctx context.Context, db *pgdb.DB, request Request) (plan *Plan, err
 	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) error {
 		p := &planner{
 			reader: newReader(db, pgdb.PgxTx(tx), request.Options, request.Queues), request: request,
-			refused: map[*run]bool{}, warnings: map[string][]string{},
+			warnings: map[string][]string{},
 		}
 		err := p.plan(ctx)
 		plan = new(p.Plan)
@@ -54,9 +49,6 @@ func NewPlan(ctx context.Context, db *pgdb.DB, request Request) (plan *Plan, err
 func (p *planner) plan(ctx context.Context) error {
 	if p.request.Schedule != "" {
 		p.sources = []string{p.request.Schedule}
-	}
-	if err := p.readOtherUsers(ctx); err != nil {
-		return err
 	}
 	if err := p.selectPeriods(ctx); err != nil {
 		return err
@@ -77,37 +69,10 @@ func (p *planner) plan(ctx context.Context) error {
 	if err := p.checkSkips(ctx); err != nil {
 		return err
 	}
-	var results map[*run]rerun.Result
-	for { // a run that is left out repeats nothing, so what was built on it is not reached
-		before := len(p.refused)
-		var err error
-		if results, err = p.checkRuns(ctx); err != nil {
-			return err
-		}
-		if len(p.refused) == before {
-			break
-		}
-		if err := p.search(ctx); err != nil {
-			return err
-		}
+	if err := p.checkRuns(ctx); err != nil {
+		return err
 	}
-	p.describe(results)
-	return p.assess(ctx, results)
-}
-
-// assess passes all new trees through the gate at once. Only a run that needed a dry run has a result.
-func (p *planner) assess(ctx context.Context, results map[*run]rerun.Result) (err error) {
-	var planned []rerun.Result
-	for _, r := range p.reached {
-		if r.repeats {
-			result := results[r]
-			result.Intent = r.intent()
-			result.Intent.Repeats = results[r].Intent.Repeats
-			planned = append(planned, result)
-		}
-	}
-	_, p.Findings, err = rerun.Assess(ctx, p.db, p.tx, planned...)
-	return err
+	return p.describe(ctx)
 }
 
 // eachUser calls visit for the steps that need any of the given ones.
@@ -119,7 +84,7 @@ func (p *planner) eachUser(ctx context.Context, steps []*step, visit func(needed
 		return err
 	}
 	usersOf := func(s *step) []user {
-		return slices.Concat(s.run.users[s.Name], s.run.users[""], p.olderUsers[work{s.run.key, s.Name}], p.olderUsers[work{s.run.key, ""}])
+		return slices.Concat(p.users[work{s.run.key, s.Name}], p.users[work{s.run.key, ""}])
 	}
 	var keys []key
 	for _, s := range steps {
@@ -137,7 +102,7 @@ func (p *planner) eachUser(ctx context.Context, steps []*step, visit func(needed
 			}
 		}
 	}
-	return p.eachOtherUser(ctx, steps, visit)
+	return nil
 }
 
 // findOutdated finds the outdated steps among the examined ones and all that was built on them.
@@ -185,7 +150,7 @@ func (p *planner) search(ctx context.Context) error {
 	start := func(s *step, why rerun.Why) {
 		r := s.run
 		isGone := r.scope != someSteps && r.fromDefinition && s.isRemoved()
-		if p.refused[r] || isGone {
+		if r.refused || isGone {
 			return
 		}
 		if !isReached[r] {
@@ -193,7 +158,7 @@ func (p *planner) search(ctx context.Context) error {
 			p.reached = append(p.reached, r)
 			p.applySkips(r)
 		}
-		if why == rerun.WhyOutdated && s.isSkipped() && s.wasSkipped() {
+		if why == rerun.WhyOutdated && s.isSkipped() && s.WasSkipped() {
 			return // the same request has already repeated the steps after it
 		}
 		if s.start(why) && !isUndecided[r] {
@@ -230,22 +195,24 @@ func (p *planner) search(ctx context.Context) error {
 	return nil
 }
 
-// checkRuns leaves out the runs that cannot be repeated, and returns the dry runs of the others that need one.
-func (p *planner) checkRuns(ctx context.Context) (map[*run]rerun.Result, error) {
-	results := map[*run]rerun.Result{}
-	for _, r := range p.reached {
-		if !r.repeats {
-			continue
-		}
+// checkRuns leaves out the runs that cannot be repeated. Those repeat nothing, so it then searches again for what is still reached.
+func (p *planner) checkRuns(ctx context.Context) error {
+	before := len(p.LeftOut)
+	for _, r := range pgdb.Without(p.reached, func(r *run) bool { return !r.repeats }) {
 		var err error
-		results[r], err = p.checkRun(ctx, r)
-		if p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, err) {
-			p.refused[r] = true
-		} else if err != nil {
-			return nil, fmt.Errorf("tree %d: %w", r.root, err)
+		r.dryRun, err = p.checkRun(ctx, r)
+		r.refused = p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, err)
+		if err != nil && !r.refused {
+			return fmt.Errorf("tree %d: %w", r.root, err)
 		}
 	}
-	return results, nil
+	if len(p.LeftOut) == before {
+		return nil
+	}
+	if err := p.search(ctx); err != nil {
+		return err
+	}
+	return p.checkRuns(ctx)
 }
 
 // checkRun returns the refusal of a run whose steps are decided, or its dry run if it needs one.
@@ -271,8 +238,8 @@ func (p *planner) warn(r *run, text string) {
 	p.warnings[text] = append(p.warnings[text], r.schedule+" "+r.name())
 }
 
-// describe fills in the plan.
-func (p *planner) describe(results map[*run]rerun.Result) {
+// describe fills in the plan, and passes all its new trees through the gate at once.
+func (p *planner) describe(ctx context.Context) (err error) {
 	place := map[string]int{}
 	for i, r := range slices.Backward(p.reached) {
 		place[r.schedule] = i
@@ -280,18 +247,21 @@ func (p *planner) describe(results map[*run]rerun.Result) {
 	slices.SortFunc(p.reached, func(a, b *run) int {
 		return cmp.Or(cmp.Compare(place[a.schedule], place[b.schedule]), a.Start.Compare(b.Start), cmp.Compare(a.Position, b.Position))
 	})
+	var results []rerun.Result
 	var summary rerun.WarningSummary
 	for _, r := range p.reached {
 		p.warnOfRun(r)
 		if !r.repeats {
 			continue
 		}
-		summary.Add(results[r])
+		summary.Add(r.dryRun)
+		r.dryRun.Intent = r.intent()
+		results = append(results, r.dryRun)
 		planned := Run{
 			Schedule: r.schedule, Period: r.period(), Name: r.name(), Tree: r.root, Scope: r.scope, From: r.from, Earlier: r.earlier,
 			Skipped: r.names(func(s *step) bool { return s.Skipped }), Upstreams: r.upstreams,
 			Starts: r.names(func(s *step) bool { return s.Start != "" && s.Why != "" }), FromDefinition: r.fromDefinition,
-			CancelledJobs: results[r].CancelledJobs, CancelledDeadLetters: results[r].CancelledDeadLetters,
+			CancelledJobs: r.dryRun.CancelledJobs, CancelledDeadLetters: r.dryRun.CancelledDeadLetters,
 			Stopped: r.givenUp || r.state == period.Cancelled,
 		}
 		for _, s := range r.steps {
@@ -307,6 +277,8 @@ func (p *planner) describe(results map[*run]rerun.Result) {
 		p.Warnings = append(p.Warnings, text+" ("+listSome(pgdb.SortedUnique(p.warnings[text]), 3)+")")
 	}
 	p.Warnings = append(p.Warnings, summary.Lines()...)
+	_, p.Findings, err = rerun.Assess(ctx, p.db, p.tx, results...)
+	return err
 }
 
 func (r *run) period() period.Period {

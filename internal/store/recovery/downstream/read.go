@@ -3,6 +3,7 @@ package downstream
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,10 +19,25 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// key names a period among those of all schedules.
+// key names a period among those of all schedules. A run whose other params differ from those of its tick has no period, and is known by
+// its latest rerun. It has needs, but nothing needs it.
 type key struct {
 	schedule string
 	period.Key
+	latest tree.ID // only without a period
+}
+
+func (k key) hasPeriod() bool { return k.Kind != "" }
+
+// keyColumns is the key of row r of period_runs. It uses the indexes of reruns.
+const keyColumns = `r.schedule, coalesce(r.starts_at, '0001-01-01 00:00Z'), coalesce(r.position, 0), coalesce(r.kind, ''),
+	CASE WHEN r.kind IS NULL THEN ` + period.LatestRerun + ` ELSE 0 END`
+
+// scan reads keyColumns, followed by more.
+func (k *key) scan(row pgdb.RowScanner, more ...any) error {
+	err := row.Scan(append([]any{&k.schedule, &k.Start, &k.Position, &k.Kind, &k.latest}, more...)...)
+	k.Start = k.Start.UTC()
+	return err
 }
 
 // keysSQL is the FROM item u of the periods that keyArgs lists.
@@ -42,6 +58,7 @@ func keysOf(runs []*run) []key { return pgdb.Column(runs, func(r *run) key { ret
 // definition is what a schedule would insert now.
 type definition struct {
 	document *treedoc.Job
+	plan     *tree.Plan
 	steps    []*tree.Spec // the root's children
 	zone     *time.Location
 	removed  bool
@@ -62,14 +79,14 @@ type reader struct {
 	runs        map[key]*run
 	definitions map[string]*definition // nil: there is no such schedule within the queues
 
-	olderUsers map[work][]user      // the steps that completed before they had the need
-	olderSince map[string]time.Time // from which period of a schedule those are known
+	users      map[work][]user
+	olderSince map[string]time.Time // from which period of a schedule those include the steps that completed before they had the need
 }
 
 func newReader(db *pgdb.DB, tx pgdb.Tx, o rerun.Options, queues []string) *reader {
 	return &reader{
 		Options: o, queues: queues, db: db, tx: tx, runs: map[key]*run{}, definitions: map[string]*definition{},
-		olderUsers: map[work][]user{}, olderSince: map[string]time.Time{},
+		users: map[work][]user{}, olderSince: map[string]time.Time{},
 	}
 }
 
@@ -114,28 +131,54 @@ func (d *definition) parse(document []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	plan, err := tree.NewPlan(node)
-	if err != nil {
+	if d.plan, err = tree.NewPlan(node); err != nil {
 		return err
 	}
-	for i := 1; i < len(plan.Specs); i++ {
-		if plan.Specs[i].Parent == 0 {
-			d.steps = append(d.steps, &plan.Specs[i])
+	for i := 1; i < len(d.plan.Specs); i++ {
+		if d.plan.Specs[i].Parent == 0 {
+			d.steps = append(d.steps, &d.plan.Specs[i])
 		}
 	}
 	return nil
 }
 
-// runsSQL reads the records of periods, with what operators have decided in any of their runs. It uses the primary keys and
+// namedTree is a tree that the caller has named. Its key is zero if it is no run of a schedule.
+type namedTree struct {
+	key
+	root  tree.ID
+	state period.State
+}
+
+// namedSQL uses period_runs_pkey.
+const namedSQL = `SELECT ` + keyColumns + `, r.root_id, r.state FROM {s}.period_runs r WHERE root_id = ANY ($1::bigint[])`
+
+// readTrees reads the current runs of the periods of some trees.
+func (r *reader) readTrees(ctx context.Context, roots ...tree.ID) (map[tree.ID]namedTree, error) {
+	found := map[tree.ID]namedTree{}
+	err := r.each(ctx, namedSQL, []any{pgdb.Bigints(roots)}, func(row pgdb.RowScanner) error {
+		var t namedTree
+		err := t.scan(row, &t.root, &t.state)
+		found[t.root] = t
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, r.read(ctx, pgdb.Column(roots, func(id tree.ID) key { return found[id].key }))
+}
+
+// runsSQL reads the records of periods, or else of the trees $5, and lists their runs that have decisions. It uses the primary keys and
 // period_runs_period.
-const runsSQL = `SELECT u.n, p.value, p.tick, coalesce(p.root_id, 0), p.state, p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick),
-		r.partial IS TRUE, r.undo_failed IS TRUE, (r.dismissed OR r.operator_completed) IS TRUE, d.dismissed IS TRUE, d.completed IS TRUE,
-		m.steps, coalesce(m.bulk, 0), r.undone IS TRUE, d.trees
-	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p
-	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true
-	CROSS JOIN LATERAL (SELECT bool_or(dismissed) AS dismissed, bool_or(operator_completed) AS completed, count(*) AS trees
+const runsSQL = `SELECT u.n, coalesce(p.value, r.named_value, ''), coalesce(p.tick, r.tick), coalesce(p.root_id, r.root_id, 0), coalesce(p.state, r.state),
+		p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick), r.partial IS TRUE, r.undo_failed IS TRUE, r.undone IS TRUE,
+		(SELECT p.tick < start_at OR p.tick > end_at FROM {s}.schedules WHERE name = u.schedule) IS TRUE, m.steps, coalesce(m.bulk, 0), d.trees,
+		CASE WHEN r.kind IS NULL AND (r.dismissed OR r.operator_completed) THEN ARRAY[r.root_id] ELSE d.decided END
+	FROM ` + keysSQL + ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p ON true
+	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = coalesce(p.root_id, ($5::bigint[])[u.n]) OFFSET 0) r ON true
+	CROSS JOIN LATERAL (SELECT array_agg(root_id) FILTER (WHERE dismissed OR operator_completed) AS decided, count(*) AS trees
 		FROM {s}.period_runs WHERE ` + isPeriod + `) d
-	CROSS JOIN LATERAL (SELECT array_agg(step) AS steps, max(bulk_id) AS bulk FROM {s}.need_repeats WHERE ` + isPeriod + `) m`
+	CROSS JOIN LATERAL (SELECT array_agg(step) AS steps, max(bulk_id) AS bulk FROM {s}.need_repeats WHERE ` + isPeriod + `) m
+	WHERE coalesce(p.state, r.state) IS NOT NULL`
 
 // read reads those of the periods that are not known yet.
 func (r *reader) read(ctx context.Context, keys []key) error {
@@ -153,18 +196,32 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 	if runs == nil {
 		return nil
 	}
-	err := r.each(ctx, runsSQL, keyArgs(keysOf(runs)), func(row pgdb.RowScanner) error {
+	runOfTree := map[tree.ID]*run{}
+	args := append(keyArgs(keysOf(runs)), pgdb.Column(runs, func(run *run) int64 { return int64(run.latest) }))
+	err := r.each(ctx, runsSQL, args, func(row pgdb.RowScanner) error {
 		var n int
 		var c record
-		err := row.Scan(&n, &c.value, &c.tick, &c.root, &c.state, &c.givenUp, &c.startedAt, &c.partial, &c.undoFailed, &c.decided,
-			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy, &c.undone, &c.trees)
-		if err == nil {
-			runs[n-1].record = c
+		var decided []int64
+		err := row.Scan(&n, &c.value, &c.tick, &c.root, &c.state, &c.givenUp, &c.startedAt, &c.partial, &c.undoFailed, &c.undone,
+			&c.outOfBounds, &c.marked, &c.markedBy, &c.trees, &decided)
+		if err != nil {
+			return err
 		}
-		return err
+		runs[n-1].record = c
+		for _, root := range decided {
+			runOfTree[tree.ID(root)] = runs[n-1]
+		}
+		return nil
 	})
 	if err != nil {
 		return err
+	}
+	decisions, err := standing.ReadDecisions(ctx, r.db, r.tx, slices.Sorted(maps.Keys(runOfTree))...)
+	if err != nil {
+		return err
+	}
+	for _, d := range pgdb.Without(decisions, func(d standing.Decision) bool { return !d.Withholds() }) {
+		runOfTree[d.Tree].decisions = append(runOfTree[d.Tree].decisions, d)
 	}
 	if err := r.readSteps(ctx, runs); err != nil {
 		return err
@@ -177,16 +234,13 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 	return nil
 }
 
-// outdatedEdge is true if the work that edge e of step s names has run again since the step used it.
-const outdatedEdge = needs.Outdated
-
 // stepsSQL reads the recorded steps of the trees $1. It uses the primary keys. A repair starts only from the steps that are directly
 // outdated, and reaches those that inherit from them. Repeated alone, such a step would read the same old input again.
 const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result,
 		d.outdated IS TRUE OR ` + standing.RepairsWithinRun + `, d.waived IS TRUE, p.started_at,
 		coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
-	CROSS JOIN LATERAL (SELECT bool_or(` + outdatedEdge + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
+	CROSS JOIN LATERAL (SELECT bool_or(` + needs.Outdated + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
 		FROM {s}.need_steps s CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e WHERE s.job_id = p.job_id) d
 	ORDER BY u.n, p.job_id`
 
@@ -298,20 +352,21 @@ type user struct {
 }
 
 // usersSQL lists the steps that need the periods u. It uses need_edges_upstream and the primary keys.
-const usersSQL = `SELECT u.n, e.step, r.schedule, r.starts_at, r.position, r.kind, s.name, s.released_at IS NOT NULL, (` + outdatedEdge + `) IS TRUE
+const usersSQL = `SELECT ` + keyColumns + `, u.n, e.step, s.name, s.released_at IS NOT NULL, (` + needs.Outdated + `) IS TRUE
 	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges
 		WHERE (upstream, starts_at, position, kind) = (u.schedule, u.starts_at, u.position, u.kind) OFFSET 0) e
 	CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = e.job_id OFFSET 0) s
 	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) r
-	WHERE r.root_id = (SELECT root_id FROM {s}.periods WHERE (schedule, starts_at, position, kind) = (r.schedule, r.starts_at, r.position, r.kind))
-	ORDER BY r.schedule, s.job_id`
+	WHERE CASE WHEN r.kind IS NULL THEN s.released_at IS NOT NULL AND ` + period.CurrentWithoutPeriod + `
+		ELSE r.root_id = (SELECT root_id FROM {s}.periods WHERE (schedule, starts_at, position, kind) = (r.schedule, r.starts_at, r.position, r.kind)) END
+	ORDER BY r.kind IS NULL, r.schedule, s.job_id`
 
 // readUsers sets the users of the runs of some steps.
 func (r *reader) readUsers(ctx context.Context, steps []*step) error {
 	var runs []*run
 	for _, s := range steps {
-		if s.run.users == nil {
-			s.run.users = map[string][]user{}
+		if !s.run.hasUsers {
+			s.run.hasUsers = true
 			runs = append(runs, s.run)
 		}
 	}
@@ -322,11 +377,11 @@ func (r *reader) readUsers(ctx context.Context, steps []*step) error {
 		var n int
 		var needed string
 		var u user
-		if err := row.Scan(&n, &needed, &u.schedule, &u.Start, &u.Position, &u.Kind, &u.step, &u.released, &u.outdated); err != nil {
+		if err := u.scan(row, &n, &needed, &u.step, &u.released, &u.outdated); err != nil {
 			return err
 		}
-		u.Start = u.Start.UTC()
-		runs[n-1].users[needed] = append(runs[n-1].users[needed], u)
+		w := work{runs[n-1].key, needed}
+		r.users[w] = append(r.users[w], u)
 		return nil
 	})
 }

@@ -7,11 +7,11 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/shell"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // needsDryRun is false if the record alone shows that the run can be repeated.
@@ -19,12 +19,12 @@ func (r *run) needsDryRun() bool {
 	if r.rootJob.kind == "" || r.scope == restOfRun {
 		return false
 	}
-	hasOwnRules := func(s *step) bool { return s.wasSkipped() || s.Skipped }
+	hasOwnRules := func(s *step) bool { return s.WasSkipped() || s.Skipped }
 	repeatsRows := func(s *step) bool { return s.Runs() && s.HasChildren }
 	switch {
 	case r.special, r.from != 0:
 	case r.state != period.Completed, r.partial:
-	case r.everDismissed, r.everCompletedByOperator:
+	case len(r.decisions) > 0:
 	default:
 		return slices.ContainsFunc(r.steps, hasOwnRules) || slices.ContainsFunc(r.steps, repeatsRows)
 	}
@@ -33,7 +33,6 @@ func (r *run) needsDryRun() bool {
 
 // check returns the refusal that follows from the record, or nil.
 func (r *run) check(o rerun.Options) error {
-	backfill := "coppice schedule backfill " + shell.Quote(r.schedule) + " --period " + shell.Quote(r.name())
 	if err := r.checkOwnParams(); err != nil {
 		return err
 	}
@@ -41,19 +40,19 @@ func (r *run) check(o rerun.Options) error {
 	case r.definition.removed:
 		return rerun.Refuse(deadletter.RefusedNotRepeatable, "no program declares its schedule any longer")
 	case r.givenUp && !r.isSource:
-		return rerun.Refuse(deadletter.RefusedGivenUp, "its period was given up; to run it after all: %s --rerun --downstream", backfill)
+		return rerun.Refuse(deadletter.RefusedGivenUp, "its period was given up; to run it after all: %s", r.runAfterAll())
 	case r.state == period.Cancelled && !r.isSource:
-		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled; to finish it after all: %s --downstream%s", backfill, r.skipDismissed())
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled; to finish it after all: %s", r.backfill("--downstream"+r.skipDismissed()))
 	case r.rootJob.kind == "" && (r.state == period.Running || r.state == period.Stalled):
 		return rerun.Refuse(deadletter.RefusedNotEnded, "its run is in progress on another node")
 	case r.undoFailed && !o.AllowUndone:
 		return rerun.Refuse(deadletter.RefusedUndoFailed, "its undo job did not complete; check what is left, and rerun it with the option allow-undone")
-	case r.reusesUndoneWork() && !r.decided:
-		return rerun.Refuse(deadletter.RefusedUndone, "its work was undone, so no result can be reused; to run all of it again: %s --downstream", backfill)
-	case r.reusesUndoneWork(), r.scope == newRun && r.decided:
+	case r.reusesUndoneWork() && !r.isDecided():
+		return rerun.Refuse(deadletter.RefusedUndone, "its work was undone, so no result can be reused; to run all of it again: %s", r.backfill("--downstream"))
+	case r.reusesUndoneWork(), r.scope == newRun && r.isDecided():
 		return rerun.Refuse(deadletter.RefusedDismissed, "an operator has dismissed or completed one of its jobs")
 	}
-	return r.checkSteps(o, backfill)
+	return r.checkSteps(o)
 }
 
 func (r *run) reusesUndoneWork() bool {
@@ -61,9 +60,49 @@ func (r *run) reusesUndoneWork() bool {
 	return isUndone && r.scope == someSteps && r.hasPeriod()
 }
 
-// skipDismissed returns the flags with which a command goes on without the dismissed steps.
+// isDecided reports whether an operator has dismissed or completed a job of the current tree.
+func (r *run) isDecided() bool {
+	return slices.ContainsFunc(r.decisions, func(d standing.Decision) bool { return d.Tree == r.root })
+}
+
+func (r *run) backfill(flags string) string {
+	return "coppice schedule backfill " + shell.Quote(r.schedule) + " --period " + shell.Quote(r.name()) + " " + flags
+}
+
+// isBeyondBackfill reports whether a backfill would not start the period over, even with the option rerun. No advice may suggest one
+// then: it would do nothing, and give the same advice again.
+func (r *run) isBeyondBackfill() bool {
+	isRespected := func(s *step) bool {
+		return s.WasSkipped() && slices.ContainsFunc(r.decisions, func(d standing.Decision) bool { return d.Covers(s.Name, s.state) })
+	}
+	isWithheld := r.isDecided() || slices.ContainsFunc(r.steps, isRespected)
+	return isWithheld || r.undoFailed || r.outOfBounds
+}
+
+// runAfterAll returns the command for a period that was given up.
+func (r *run) runAfterAll() string {
+	if r.isBeyondBackfill() {
+		return "coppice tree rerun " + r.root.String() + " --downstream" + r.skipDismissed()
+	}
+	return r.backfill("--rerun --downstream")
+}
+
+func (r *run) runCurrentSteps() string {
+	if r.isBeyondBackfill() {
+		return "trigger the period, which runs all current steps"
+	}
+	return "run the current steps: " + r.backfill("--rerun --downstream")
+}
+
+// skipDismissed returns the flags with which a command goes on without the unfinished steps that have dismissed work.
 func (r *run) skipDismissed() string {
-	names := r.names(func(s *step) bool { return s.state == period.Dismissed })
+	names := r.names(func(s *step) bool {
+		isAbout := func(d standing.Decision) bool {
+			return d.Kind == standing.Dismissal && d.Step != "" && d.Step == s.Name
+		}
+		isUndone := s.WasSkipped() || s.state == period.Cancelled
+		return s.state == period.Dismissed || (isUndone && slices.ContainsFunc(r.decisions, isAbout))
+	})
 	return strings.Join(pgdb.Column(names, func(name string) string { return " --skip " + shell.Quote(name) }), "")
 }
 
@@ -81,25 +120,29 @@ func (r *run) checkOwnParams() error {
 	return nil
 }
 
-// checkSteps is the part of check that depends on the steps that run. backfill is the command that selects the period.
-func (r *run) checkSteps(o rerun.Options, backfill string) error {
+// checkSteps is the part of check that depends on the steps that run.
+func (r *run) checkSteps(o rerun.Options) error {
 	for _, s := range r.steps {
 		wouldNotWait := s.Why == rerun.WhyNeeds && s.lacksNeed && !r.fromDefinition
 		if s.Runs() && wouldNotWait {
 			return rerun.Refuse(deadletter.RefusedNotRepeatable,
-				"its unfinished run is older than the needs of the step %q; run the current steps: %s --rerun --downstream", s.Name, backfill)
+				"its unfinished run is older than the needs of the step %q; %s", s.Name, r.runCurrentSteps())
 		}
 		if s.Runs() && s.isRemoved() {
 			return rerun.Refuse(deadletter.RefusedNoSuchJob,
-				"the pipeline no longer has the step %q; skip that step, or run the current steps: %s --rerun --downstream", s.Name, backfill)
+				"the pipeline no longer has the step %q; skip that step, or %s", s.Name, r.runCurrentSteps())
 		}
 	}
 	if !r.fromDefinition {
 		return r.checkExpiredDecisions(o)
 	}
-	dropped := r.names(func(s *step) bool { return s.Runs() && s.lacksCondition() })
+	dropped := r.names(func(s *step) bool { return s.Lacks.Condition })
 	if err := cmp.Or(skipstep.Check(r.definition.document, r.skipped()), skipstep.CheckBranch(dropped)); err != nil {
 		return rerun.Refuse(deadletter.RefusedNotRepeatable, "%v", err)
+	}
+	if i := slices.IndexFunc(r.steps, func(s *step) bool { return s.Lacks.Signal != "" }); i >= 0 {
+		return rerun.Refuse(deadletter.RefusedNotRepeatable,
+			"steps would run without the signal of the step %q; rerun the tree from that step", r.steps[i].Lacks.Signal)
 	}
 	if r.scope == newRun {
 		return nil
@@ -110,34 +153,20 @@ func (r *run) checkSteps(o rerun.Options, backfill string) error {
 // checkExpiredDecisions refuses to overrule an operator in a run whose jobs have expired. The jobs below a step have no records, so
 // any of them may be the one that was decided.
 func (r *run) checkExpiredDecisions(o rerun.Options) error {
+	made := pgdb.SetOf(pgdb.Column(r.decisions, func(d standing.Decision) standing.DecisionKind { return d.Kind }))
 	for _, s := range r.steps {
 		mayHaveBeenDropped := s.Optional && s.Presence == rerun.Added
 		hasUnrecordedJobs := s.HasChildren || s.Name == ""
-		unknown := hasUnrecordedJobs || s.wasSkipped() || mayHaveBeenDropped
-		byHand := r.everCompletedByOperator && (s.ByOperator || unknown)
+		unknown := hasUnrecordedJobs || s.WasSkipped() || mayHaveBeenDropped
+		byHand := made[standing.CompletionByHand] && (s.ByOperator || unknown)
 		switch {
 		case !s.Runs(), !r.fromDefinition && s.Output != rerun.OutputLost:
-		case s.state == period.Dismissed, r.everDismissed && unknown:
+		case s.state == period.Dismissed, made[standing.Dismissal] && unknown:
 			return rerun.Refuse(deadletter.RefusedDismissed, "the step %q may repeat work that an operator dismissed; skip that step", s.Name)
 		case byHand && !o.RepeatOnceOnly:
 			return rerun.Refuse(deadletter.RefusedOnceOnly,
 				"the step %q may repeat work that an operator completed; the option repeat-once-only accepts that", s.Name)
 		}
 	}
-	if !r.fromDefinition {
-		return nil
-	}
-	for _, spec := range r.definition.steps {
-		s := r.byName[nameOf(spec)][0]
-		neverRuns := s.Why == "" && (s.wasSkipped() || s.Presence == rerun.Added)
-		if spec.Kind == tree.SignalKind && neverRuns && s.leadsToRunningStep(map[*step]bool{}) {
-			return rerun.Refuse(deadletter.RefusedNotRepeatable, "steps would run without the signal of the step %q; rerun the tree from that step", s.Name)
-		}
-	}
 	return nil
-}
-
-func (s *step) leadsToRunningStep(seen map[*step]bool) bool {
-	seen[s] = true
-	return s.Runs() || slices.ContainsFunc(s.dependents, func(d *step) bool { return !seen[d] && d.leadsToRunningStep(seen) })
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -13,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Operation is a bulk operation that carries out a plan.
@@ -40,7 +40,7 @@ func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) err
 	for _, r := range p.Runs {
 		for _, s := range r.Steps {
 			if s.Why != rerun.WhyUnfinished && r.Period.Kind != "" { // nothing needs a run without a period
-				keys = append(keys, key{r.Schedule, r.Period.Key})
+				keys = append(keys, key{schedule: r.Schedule, Key: r.Period.Key})
 				names = append(names, s.Name)
 			}
 		}
@@ -74,12 +74,19 @@ func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned 
 	if err := schedule.Lock(ctx, db, tx, planned.Schedule); err != nil {
 		return out, err
 	}
-	k := key{planned.Schedule, planned.Period.Key}
 	reader := newReader(db, tx, o.Options, o.Queues)
-	r, err := reader.readRun(ctx, k, planned.Tree)
+	k := key{schedule: planned.Schedule, Key: planned.Period.Key}
+	if k.hasPeriod() {
+		err = reader.read(ctx, []key{k})
+	} else {
+		var found map[tree.ID]namedTree
+		found, err = reader.readTrees(ctx, planned.Tree)
+		k = found[planned.Tree].key
+	}
 	if err != nil {
 		return out, err
 	}
+	r := reader.runs[k]
 	if r.hidden || (r.root == 0 && planned.Tree != 0) {
 		return out, rerun.Refuse(deadletter.RefusedNotRepeatable, "its schedule or its record has been deleted or moved")
 	}
@@ -129,7 +136,7 @@ func (s *step) predates(operation time.Time) bool {
 	switch {
 	case isUpToDate && s.startedAt != nil && s.startedAt.After(operation):
 		return false // another operation has repeated it, perhaps in a tree before this one
-	case s.reused, s.wasSkipped() && !s.isSkipped():
+	case s.reused, s.WasSkipped() && !s.isSkipped():
 		return true
 	}
 	// In a tree that began after the operation, the marks have kept each step from running on the old data.
@@ -139,7 +146,8 @@ func (s *step) predates(operation time.Time) bool {
 // insert inserts the new tree of a run whose steps are decided. If bulk is zero, it only checks.
 func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By) (rerun.Result, error) {
 	repair := rerun.Repair{
-		Options: r.Options, Old: run.root, Bulk: bulk, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
+		Options: r.Options, Intent: run.intent(), Bulk: bulk, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
+		Rebuilt: run.fromDefinition, IsStored: run.rootJob.kind != "", Earlier: run.earlier,
 		Steps: pgdb.Column(run.steps, func(s *step) rerun.PlannedStep { return s.PlannedStep }),
 	}
 	repair.From = run.from
@@ -147,12 +155,7 @@ func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By)
 	repair.Skip = run.skipped()
 	repair.DryRun = bulk == 0
 	if run.scope == restOfRun {
-		repair.Deadlines = run.definition.document
+		repair.Deadlines = run.definition.plan
 	}
-	assessed := gate.Accepted(run.intent()) // the plan assesses all its runs together
-	if !run.fromDefinition {
-		return repair.Copy(ctx, r.db, r.tx, assessed, by)
-	}
-	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootJob.kind != "", Earlier: run.earlier}
-	return repair.Rebuild(ctx, r.db, r.tx, shape, assessed, by)
+	return repair.Insert(ctx, r.db, r.tx, by)
 }

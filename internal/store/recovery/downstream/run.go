@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
@@ -25,8 +26,8 @@ type record struct {
 	marked          []string // the steps that other operations have yet to repeat
 	markedBy        int64    // the latest of those
 
-	givenUp, partial, undone, undoFailed, decided bool
-	everDismissed, everCompletedByOperator        bool // a job of any of its runs
+	givenUp, partial, undone, undoFailed bool
+	outOfBounds                          bool // of the schedule's start and end
 }
 
 // rootJob is the root of a run, while it is stored.
@@ -43,9 +44,10 @@ type run struct {
 	definition *definition
 	rootJob    rootJob
 	steps      []*step
-	byName     map[string][]*step // steps without keys may share a name
-	users      map[string][]user  // by the step that they need; "": the whole run
+	byName     map[string][]*step  // steps without keys may share a name
+	decisions  []standing.Decision // the dismissals and completions by hand in all its trees
 
+	hasUsers       bool // they have been read
 	hidden         bool // the caller must not learn of it
 	special        bool // it has jobs about which only a dry run can decide
 	fromDefinition bool // the new tree is not a copy of the old one
@@ -56,7 +58,9 @@ type run struct {
 	earlier   []tree.ID
 	skip      []string
 	upstreams []string
-	repeats   bool // it gets a new tree
+	repeats   bool         // it gets a new tree
+	refused   bool         // it is left out
+	dryRun    rerun.Result // zero if it needs none
 }
 
 // step is a step of a run, or of the definition from which the run is rebuilt.
@@ -97,15 +101,6 @@ func (s *step) hasStarted() bool {
 }
 
 func (s *step) isSkipped() bool { return slices.Contains(s.run.skip, s.Name) }
-
-func (s *step) wasSkipped() bool { return s.state == period.Skipped && s.ByOperator }
-
-// lacksCondition reports whether an operator skips all the conditions of the step, now or in the run that is reused.
-func (s *step) lacksCondition() bool {
-	return skipstep.LacksCondition(s.Conditions, func(name string) bool {
-		return slices.ContainsFunc(s.run.byName[name], func(c *step) bool { return !c.Runs() && (c.Why != "" || c.wasSkipped()) })
-	})
-}
 
 func (s *step) isRemoved() bool { return s.Name != "" && !s.run.definition.has(s.Name) }
 
@@ -156,6 +151,7 @@ func (r *run) arrange() {
 			s := r.byName[nameOf(spec)][0]
 			s.After = append(s.After, spec.After()...)
 			s.Conditions = skipstep.Conditions(spec.Meta)
+			s.NeedsSignal = spec.Kind == tree.SignalKind
 			s.Optional = spec.Meta[reserved.Optional] == "true"
 		}
 	}
@@ -259,6 +255,7 @@ func (r *run) skipped() []string {
 // intent states the planner's decisions for the gate.
 func (r *run) intent() gate.Intent {
 	intent := gate.Intent{Path: gate.Downstream, Tree: r.root, Schedule: r.schedule, Period: r.period(), Replaces: true, FromDefinition: r.fromDefinition}
+	intent.Repeats = r.dryRun.Intent.Repeats
 	for _, s := range r.steps {
 		action := gate.Reuse
 		switch {

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
-	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,8 +33,7 @@ func (r *run) checkFailedSkips() error {
 	for _, s := range r.steps {
 		if s.Skipped && s.state.Failed() && !s.isRemoved() {
 			return rerun.Refuse(deadletter.RefusedNotRepeatable, "the step to skip, %q, has failed in this run, so its work would be lost; "+
-				"to finish the run after this operation: coppice schedule backfill %s --period %s --downstream",
-				s.Name, shell.Quote(r.schedule), shell.Quote(r.name()))
+				"to finish the run after this operation: %s", s.Name, r.backfill("--downstream"))
 		}
 	}
 	return nil

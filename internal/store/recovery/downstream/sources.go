@@ -18,7 +18,7 @@ import (
 // selectPeriods adds the periods of a backfill.
 func (p *planner) selectPeriods(ctx context.Context) error {
 	name := p.request.Schedule
-	keys := pgdb.Column(p.request.Periods, func(b *schedule.BackfillPeriod) key { return key{name, b.Key} })
+	keys := pgdb.Column(p.request.Periods, func(b *schedule.BackfillPeriod) key { return key{schedule: name, Key: b.Key} })
 	if err := p.read(ctx, keys); err != nil {
 		return err
 	}
@@ -56,19 +56,12 @@ func (r *run) allSteps() []*step {
 
 // selectTrees adds the current runs of the periods of some trees.
 func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated bool) error {
-	found, err := period.OfTrees(ctx, p.db, p.tx, roots)
+	found, err := p.readTrees(ctx, roots...)
 	if err != nil {
 		return err
 	}
-	keys := pgdb.Column(roots, func(id tree.ID) key { return key{found[id].Schedule, found[id].Key} })
-	if err := p.read(ctx, keys); err != nil {
-		return err
-	}
-	for i, root := range roots {
-		r, err := p.runOf(ctx, keys[i], root)
-		if err != nil {
-			return err
-		}
+	for _, root := range roots {
+		r := p.runs[found[root].key]
 		if r.hidden || r.root == 0 {
 			p.leaveOut(LeftOut{Tree: root}, rerun.Refuse(deadletter.RefusedNotRepeatable,
 				"it is not the root of a period's run; name such a root, or omit the option downstream"))
@@ -112,12 +105,12 @@ func (p *planner) passOver(r *run, warning string) {
 }
 
 // hasRepeated reports whether the period's current run has repeated the steps of the tree that the operator has named, or is doing so.
-func (r *run) hasRepeated(named period.Run, steps []*step) bool {
+func (r *run) hasRepeated(named namedTree, steps []*step) bool {
 	didWork := func(s *step) bool { return s.state == period.Completed && !s.reused }
 	switch {
-	case named.Root == r.root:
+	case named.root == r.root:
 		return false
-	case named.Root > r.root && named.State == period.Cancelled: // the period has gone back to the tree that it had before
+	case named.root > r.root && named.state == period.Cancelled: // the period has gone back to the tree that it had before
 		return false
 	case r.state == period.Cancelled && !slices.ContainsFunc(r.steps, didWork): // as in any bulk rerun
 		return false

@@ -34,7 +34,7 @@ func Continue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, c schedule.Continuat
 	if !out.Possible || c.DryRun {
 		return out, nil
 	}
-	d := &draft{db: db, tx: tx, jobs: jobs, adjust: func() error { return setDeadlines(ctx, db, tx, jobs[0], definition) }}
+	d := &draft{db: db, tx: tx, jobs: jobs, deadlines: definition}
 	d.describe(nil)
 	written, err := d.write(ctx, gate.Accepted(d.intent()), c.By) // the backfill was assessed when it was asked for
 	out.Tree = written.Tree
@@ -98,8 +98,11 @@ const deadlinesSQL = `UPDATE {s}.jobs j SET deadline_at = j.created_at + nullif(
 	FROM unnest($1::bigint[], $2::bigint[]) AS u(id, micros) WHERE j.id = ANY (ARRAY[u.id])`
 
 // setDeadlines applies the definition's deadlines, because the one that cancelled the old run may have been raised since.
-func setDeadlines(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *job, definition *tree.Plan) error {
-	steps := unfinishedSteps(root)
-	return db.ExecTx(ctx, tx, deadlinesSQL, pgdb.Column(steps, func(j *job) int64 { return int64(j.next.id) }),
-		pgdb.Column(steps, func(j *job) int64 { return pgdb.MicrosUp(specOf(j, definition).Deadline) }))
+func (d *draft) setDeadlines(ctx context.Context) error {
+	if d.deadlines == nil || !fitsDefinition(d.jobs[0], d.deadlines) {
+		return nil
+	}
+	steps := unfinishedSteps(d.jobs[0])
+	return d.db.ExecTx(ctx, d.tx, deadlinesSQL, pgdb.Column(steps, func(j *job) int64 { return int64(j.next.id) }),
+		pgdb.Column(steps, func(j *job) int64 { return pgdb.MicrosUp(specOf(j, d.deadlines).Deadline) }))
 }

@@ -128,26 +128,21 @@ var runSQL = sync.OnceValue(func() string {
 
 // insert writes the successors, and returns the new root.
 func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (tree.ID, error) {
-	root, kept := jobs[0], slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.next.action == omit })
+	root := jobs[0]
+	kept := those(jobs, func(j *job) bool { return j.next.action != omit })
 	if err := assignIDs(ctx, db, tx, kept); err != nil {
 		return 0, err
 	}
-	var reused, running []*job
 	var blocked []int64 // those that may need only reused jobs
 	for _, j := range kept {
-		if j.runs() {
-			running = append(running, j)
-		} else {
-			reused = append(reused, j)
-		}
 		if j.next.blocked && (j.parent.next.action == resume || j.parent.next.keepsResults) {
 			blocked = append(blocked, int64(j.next.id))
 		}
 	}
-	if err := copyJobs(ctx, db, tx, reuseSQL(), root, reused); err != nil {
+	if err := copyJobs(ctx, db, tx, reuseSQL(), root, pgdb.Without(kept, (*job).runs)); err != nil {
 		return 0, err
 	}
-	if err := copyJobs(ctx, db, tx, runSQL(), root, running); err != nil || blocked == nil {
+	if err := copyJobs(ctx, db, tx, runSQL(), root, those(kept, (*job).runs)); err != nil || blocked == nil {
 		return root.next.id, err
 	}
 	return root.next.id, db.ExecTx(ctx, tx, `SELECT {s}.unblock({name}, $1::bigint[], '{}')`, blocked)
@@ -176,7 +171,7 @@ func copyJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, root *j
 			return err
 		}
 		if copied != len(chunk) {
-			return refuseAs(deadletter.RefusedBusy, "the tree was retried or purged while it was being copied; try again")
+			return Refuse(deadletter.RefusedBusy, "the tree was retried or purged while it was being copied; try again")
 		}
 	}
 	return nil

@@ -28,6 +28,7 @@ type successor struct {
 	round      int32   // in which it will run
 	removed    int32
 	action     action
+	lacks      Gaps
 
 	blocked, keepsCheckpoint bool
 	startsAsFinalizer        bool
@@ -73,7 +74,7 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 
 func (j *job) needsDismissed() error {
 	if j.next.action == omit {
-		return refuseAs(deadletter.RefusedDismissed,
+		return Refuse(deadletter.RefusedDismissed,
 			"%v is dismissed, and a repeated job would add it again; start from a later job, or insert the tree again", j)
 	}
 	remedy := "to run it after all, insert the tree again"
@@ -81,7 +82,7 @@ func (j *job) needsDismissed() error {
 	if canBeSkipped && j.skippedWith == nil {
 		remedy += "; to go on without it, use the option skip"
 	}
-	return refuseAs(deadletter.RefusedDismissed, "%v is dismissed, and the rerun cannot do without it; %s", j, remedy)
+	return Refuse(deadletter.RefusedDismissed, "%v is dismissed, and the rerun cannot do without it; %s", j, remedy)
 }
 
 // continuing returns the action for a job that must run, although its inputs are unchanged.
@@ -241,7 +242,7 @@ func (j *job) planChildren(extent Extent, via *job) ([]*job, []Decision) {
 		s := Step{
 			Name: c.Key, After: c.after, End: c.end, Optional: c.optional, Essential: c.producer || c.Kind == tree.SignalKind,
 			HasChildren: len(c.children) > 0, Unstarted: c.wasBlocked, Finalized: max(c.parentRound, 1) < j.round,
-			Continues: !c.requested, Skip: c.skippedWith != nil,
+			Continues: !c.requested, Skip: c.skippedWith != nil, Conditions: c.conditions, ByOperator: c.skippedByOperator, NeedsSignal: c.needsSignal,
 		}
 		if c.state.Live() {
 			s.End = endstate.Live
@@ -252,5 +253,8 @@ func (j *job) planChildren(extent Extent, via *job) ([]*job, []Decision) {
 		return s
 	})
 	decisions, _ := Plan(Parent{Steps: steps, Extent: extent, Completed: j.state == tree.Completed, RequiresChildren: j.requiresChildren})
+	for i, c := range children {
+		c.next.lacks = decisions[i].Lacks
+	}
 	return children, decisions
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -34,26 +35,33 @@ func (d *draft) checkDecisions(ctx context.Context, others *otherRuns) error {
 			return d.refuseEarlierRun(ctx, made)
 		}
 	}
-	if err := checkFormerSkips(ctx, d.db, d.tx, d.jobs, runs); err != nil {
+	if err := others.addDecided(d.jobs, decisions, d.out.Schedule != ""); err != nil || !isUnfinished {
 		return err
 	}
+	return d.warnOfStopped(ctx, decisions)
+}
+
+// addDecided looks for decided work that runs again although the old tree no longer shows it. It refuses such work if it was dismissed,
+// and counts it as once-only if it was done by hand. Without a period there is no record of steps, so only a job's name can tell.
+func (o *otherRuns) addDecided(jobs []*job, decisions []standing.Decision, hasPeriod bool) error {
+	unskipped := those(jobs, (*job).endsSkip)
 	for _, made := range decisions {
-		if !made.Withholds() || d.out.Schedule == "" {
+		if j := first(unskipped, func(j *job) bool { return made.Dismisses(j.Key, j.Kind) }); j != nil {
+			return Refuse(deadletter.RefusedDismissed, "an operator dismissed work of the step %q in tree %d; skip that step again", j.Key, made.Tree)
+		}
+		if !made.Withholds() || !hasPeriod {
 			continue
 		}
-		switch j := mayRepeatUnseen(d.jobs, made); {
+		switch j := mayRepeatUnseen(jobs, made); {
 		case j == nil:
 		case made.Kind == standing.Dismissal:
-			return refuseAs(deadletter.RefusedDismissed,
+			return Refuse(deadletter.RefusedDismissed,
 				"%v may repeat work that an operator dismissed in tree %d; skip that step, or trigger the period to run it after all", j, made.Tree)
-		case !slices.ContainsFunc(others.done, func(done *job) bool { return done.ID == made.Job || (done.Kind == j.Kind && done.Key == j.Key) }):
-			others.done = append(others.done, &job{Job: j.Job, steps: "an operator's work"})
+		case !slices.ContainsFunc(o.done, func(done *job) bool { return done.ID == made.Job || (done.Kind == j.Kind && done.Key == j.Key) }):
+			o.done = append(o.done, &job{Job: j.Job, steps: "an operator's work"})
 		}
 	}
-	if !isUnfinished {
-		return nil
-	}
-	return d.warnOfStopped(ctx, decisions)
+	return nil
 }
 
 func (j *job) repeatsUnfinishedWork() bool { return j.state != tree.Completed && j.repeatsWork() }
@@ -68,25 +76,24 @@ func (d *draft) refuseEarlierRun(ctx context.Context, later standing.Decision) e
 		}
 		remedy = refusal.Detail
 	}
-	return refuseAs(deadletter.RefusedDismissed,
+	return Refuse(deadletter.RefusedDismissed,
 		"an operator has dismissed or completed job %d in tree %d, which supersedes this one; %s", later.Job, later.Tree, remedy)
 }
 
 // mayRepeatUnseen returns a job that may repeat decided work which the old tree does not show, or nil. Either the decided job was one
 // of its children and has expired, or it is in another run, and the old tree skipped the step.
 func mayRepeatUnseen(jobs []*job, made standing.Decision) *job {
-	repeats := func(j *job) bool { return j.endsSkip() && (made.Step == "" || made.Step == j.Key) }
-	if made.Tree == jobs[0].ID {
-		if slices.ContainsFunc(jobs, func(j *job) bool { return j.end.IsDecision() && j.mustNotRun() == (made.Kind == standing.Dismissal) }) {
-			return nil // the tree still shows it
-		}
-		repeats = func(j *job) bool { return j.repeatsWork() && j.missing() > j.next.removed }
+	showsIt := func(j *job) bool { return j.end.IsDecision() && j.mustNotRun() == (made.Kind == standing.Dismissal) }
+	switch {
+	case made.Tree != jobs[0].ID:
+		return first(jobs, func(j *job) bool { return j.endsSkip() && made.Covers(j.Key, period.Skipped) })
+	case slices.ContainsFunc(jobs, showsIt):
+		return nil
 	}
-	if i := slices.IndexFunc(jobs, repeats); i >= 0 {
-		return jobs[i]
-	}
-	return nil
+	return first(jobs, (*job).repeatsLostChildren)
 }
+
+func (j *job) repeatsLostChildren() bool { return j.repeatsWork() && j.missing() > j.next.removed }
 
 // isLeftBehind reports whether the new tree neither has the job nor recreates it, as with a tolerated row of a reused step.
 func (j *job) isLeftBehind() bool {

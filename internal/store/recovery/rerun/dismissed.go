@@ -5,42 +5,31 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Dismissed is a job that no continuation may run again.
 type Dismissed struct{ *jobsql.JobRow }
 
-// ReadDismissed returns the jobs of some trees that the table of end states forbids to continue. It leaves out copies, so that
-// deleting a dismissed job is enough to let it run.
-func ReadDismissed(ctx context.Context, db *pgdb.DB, roots []tree.ID) (jobs []Dismissed, err error) {
-	for _, root := range roots {
-		ids, err := endstate.JobsIn(ctx, db, db.Autocommit(), root, endstate.JobStatesWith(endstate.Continue, endstate.No)...)
-		if err != nil {
+// ReadDismissed returns the dismissed jobs of some trees. It leaves out copies, so that deleting a dismissed job is enough to let it run.
+func ReadDismissed(ctx context.Context, db *pgdb.DB, roots []tree.ID) (jobs []Dismissed, _ error) {
+	decisions, err := standing.ReadDecisions(ctx, db, db.Autocommit(), roots...)
+	for _, made := range pgdb.Without(decisions, func(d standing.Decision) bool { return d.Kind != standing.Dismissal || d.Copied }) {
+		if j, err := jobsql.ReadJob(ctx, db, made.Job); err == nil {
+			jobs = append(jobs, Dismissed{j})
+		} else if !errors.Is(err, jobsql.ErrNotFound) { // a decision can outlast its job
 			return nil, err
 		}
-		for _, id := range ids {
-			j, err := jobsql.ReadJob(ctx, db, id)
-			if err != nil {
-				return nil, err
-			}
-			if jobsql.HandlerMeta(j.Meta)[reserved.ReusedFrom] == "" {
-				jobs = append(jobs, Dismissed{j})
-			}
-		}
 	}
-	return jobs, nil
+	return jobs, err
 }
 
 // Fingerprint returns the fingerprint of the first child with the job's kind and args.
-func (d Dismissed) Fingerprint(db *pgdb.DB) (Fingerprint, error) { return fingerprintOf(db, d.JobRow) }
-
-func fingerprintOf(db *pgdb.DB, j *jobsql.JobRow) (Fingerprint, error) {
+func (j Dismissed) Fingerprint(db *pgdb.DB) (Fingerprint, error) {
 	args, err := db.Cipher().Decrypt(payload.Args(j.Kind), j.Args)
 	return Siblings{}.Next(j.Kind, args), err
 }
@@ -74,7 +63,7 @@ func (r Remaining) couldRepeat(ctx context.Context, db *pgdb.DB, j *jobsql.JobRo
 	case j.ParentID == j.RootID:
 		return r.Steps[j.ChildKey], nil
 	case isRow:
-		row, err := fingerprintOf(db, j)
+		row, err := Dismissed{j}.Fingerprint(db)
 		return rows == nil || rows[row], err
 	}
 	parent, err := jobsql.ReadJob(ctx, db, j.ParentID)

@@ -3,7 +3,6 @@ package rerun
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -76,8 +75,8 @@ func (o otherRuns) warnings(jobs []*job) []string {
 	if o.unknown != 0 {
 		return []string{fmt.Sprintf(mayRepeat+"tree %d does the same work, and is live or no longer has all its jobs", o.unknown)}
 	}
-	if i := slices.IndexFunc(jobs, func(j *job) bool { return j.repeatsWork() && j.missing() > j.next.removed }); i >= 0 {
-		return []string{fmt.Sprintf(mayRepeat+"%v no longer has all its children", jobs[i])}
+	if j := first(jobs, (*job).repeatsLostChildren); j != nil {
+		return []string{fmt.Sprintf(mayRepeat+"%v no longer has all its children", j)}
 	}
 	return nil
 }

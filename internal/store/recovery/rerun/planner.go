@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -62,6 +63,8 @@ type Step struct {
 	Output            Output
 
 	Optional    bool
+	ByOperator  bool // an operator completed or skipped it
+	NeedsSignal bool // the steps after it must not run without its signal
 	Essential   bool // it is a signal step or adds its siblings, so no parent can do without it
 	HasChildren bool
 	Superseded  bool // another tree has repeated it since, or begun to, so a step that read this result would be outdated at once
@@ -101,6 +104,14 @@ type Decision struct {
 	Skipped  bool // it would run, but for the option Skip
 	Restarts bool // it loses its progress, such as its completed rows
 	Dropped  bool // a rebuilt tree lacks it
+	Lacks    Gaps // only if it runs
+}
+
+// Gaps is what a step would run without, because an operator skips other steps now, or did so in the old tree.
+type Gaps struct {
+	Input     bool   // the result of a dependency, which gets a warning
+	Condition bool   // the results of all its conditions, which is refused
+	Signal    string // the name of a signal step before it that never runs, which is refused too
 }
 
 // Runs reports whether the step's work is done in the new tree.
@@ -120,6 +131,9 @@ const (
 
 // IsDone reports whether the step has an outcome to reuse.
 func (s *Step) IsDone() bool { return endstate.Decide(s.End, endstate.RerunFrom) == endstate.Reuse }
+
+// WasSkipped reports whether an operator left the step out of the old tree.
+func (s *Step) WasSkipped() bool { return s.End == endstate.Skipped && s.ByOperator }
 
 func (s *Step) lacksResult() bool { return s.Output == OutputLost || s.Superseded }
 
@@ -174,6 +188,7 @@ func Plan(parent Parent) (decisions []Decision, replaced bool) {
 	for i := range p.Steps { // as a reused step, one that was not done would meet needs
 		p.decisions[i].Dropped = p.Rebuilt && p.decisions[i].Why == "" && p.outcomeOf(&p.Steps[i]) != done
 	}
+	p.findGaps()
 	return p.decisions, p.Extent == FromStarts || p.isAffected()
 }
 
@@ -319,5 +334,35 @@ func (p *planner) keepByHand() {
 	}
 	for i := range p.Steps {
 		try(i)
+	}
+}
+
+func (p *planner) findGaps() {
+	skipped := map[string]bool{}
+	unapproved := map[int]string{}
+	var withhold func(name, signal string)
+	withhold = func(name, signal string) {
+		for _, next := range p.dependents[name] {
+			if unapproved[next] == "" {
+				unapproved[next] = signal
+				withhold(p.Steps[next].Name, signal)
+			}
+		}
+	}
+	for i, s := range p.Steps {
+		stays := p.decisions[i].Why == ""
+		if p.decisions[i].Skipped || (stays && s.WasSkipped()) {
+			skipped[s.Name] = true
+		}
+		neverRan := s.WasSkipped() || s.Presence == Added
+		if neverRan && stays && s.NeedsSignal {
+			withhold(s.Name, s.Name)
+		}
+	}
+	isSkipped := func(name string) bool { return skipped[name] }
+	for i, s := range p.Steps {
+		if p.decisions[i].Runs() {
+			p.decisions[i].Lacks = Gaps{slices.ContainsFunc(s.After, isSkipped), skipstep.LacksCondition(s.Conditions, isSkipped), unapproved[i]}
+		}
 	}
 }

@@ -17,6 +17,7 @@ func parseStep(text string) rerun.Step {
 	has := func(word string) bool { return slices.Contains(words, word) }
 	s := rerun.Step{
 		Name: words[0], End: endstate.Completed, Optional: has("optional"), Skip: has("skip"), Unstarted: has("unstarted"), HasChildren: has("rows"),
+		ByOperator: has("operator"), NeedsSignal: has("signal"),
 	}
 	presences := map[string]rerun.Presence{"expired": rerun.Expired, "added": rerun.Added, "removed": rerun.Removed}
 	for _, word := range words[1:] {
@@ -96,5 +97,31 @@ func TestPlanDecidesEachStep(t *testing.T) {
 			got = append(got, "stays")
 		}
 		require.Equal(t, c.want, strings.Join(got, " "), c.name)
+	}
+}
+
+func TestPlanFindsWhatAStepWouldRunWithout(t *testing.T) {
+	t.Parallel()
+	for steps, want := range map[string]rerun.Gaps{ // of the last step
+		"a start skip, b <a":             {Input: true},
+		"a skip, b <a start":             {},
+		"a skipped operator, b <a start": {Input: true},
+		"a skipped, b <a ?a start":       {},
+
+		"a start skip, b <a ?a, c <b ?a":    {Condition: true},
+		"a start skip, b <a ?a skip":        {},
+		"a start skip, b, c <a <b ?a ?b":    {Input: true},
+		"a skipped operator start, b <a ?a": {},
+
+		"a signal skipped operator, b <a skipped operator start": {Input: true, Signal: "a"},
+		"a signal skipped operator start, b <a skipped operator": {},
+		"a signal added, b <a, c <b start":                       {Signal: "a"},
+	} {
+		var parent rerun.Parent
+		for text := range strings.SplitSeq(steps, ",") {
+			parent.Steps = append(parent.Steps, parseStep(text))
+		}
+		decisions, _ := rerun.Plan(parent)
+		require.Equal(t, want, decisions[len(decisions)-1].Lacks, steps)
 	}
 }

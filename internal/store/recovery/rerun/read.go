@@ -58,7 +58,7 @@ func (j *job) String() string { return fmt.Sprintf("job %d (%s)", j.ID, cmp.Or(j
 // stepNames lists the once-only effects that a row has completed or begun.
 const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), effect)`
 
-// shapeColumns are the columns that read scans. The claim of an attempt that cannot be repeated may clear started_at.
+// shapeColumns are the columns that readShapes scans. The claim of an attempt that cannot be repeated may clear started_at.
 var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.DeclaredAfter + `,
 	` + stepNames + `, ` + jobsql.ShownRound + `,
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
@@ -74,13 +74,19 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions + `,
 	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE`
 
-// scan reads shapeColumns.
-func (j *job) scan(row pgdb.RowScanner) error {
-	return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
-		&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
-		&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
-		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
-		&j.conditions, &j.inSchedule)
+// readShapes runs a query of shapeColumns, and sorts the jobs by id.
+func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (jobs []*job, err error) {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		j := &job{}
+		jobs = append(jobs, j)
+		return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
+			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
+			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
+			&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
+			&j.conditions, &j.inSchedule)
+	}))
+	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.ID, b.ID) })
+	return jobs, err
 }
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
@@ -100,17 +106,12 @@ var shapeSQL = sync.OnceValue(func() string {
 // read returns the jobs of a tree whose ancestors are all stored, by id and so with the root first. It reads at most maxLive live
 // children, and passes each live job to accept.
 func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, maxLive int32, accept func(*job) error) ([]*job, error) {
-	var jobs []*job
-	err := pgdb.QueryTx(ctx, tx, db.SQL(shapeSQL()), []any{int64(root), int32(maxJobs), maxLive}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		j := &job{}
-		jobs = append(jobs, j)
-		err := j.scan(row)
+	jobs, err := readShapes(ctx, db, tx, shapeSQL(), int64(root), int32(maxJobs), maxLive)
+	for _, j := range jobs {
 		if err == nil && j.state.Live() {
-			return accept(j)
+			err = accept(j)
 		}
-		return err
-	}))
-	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.ID, b.ID) })
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -136,21 +137,34 @@ func byID(jobs []*job, id tree.ID) *job {
 	return nil
 }
 
+// those returns the jobs that meet a condition.
+func those(jobs []*job, match func(*job) bool) (found []*job) {
+	for _, j := range jobs {
+		if match(j) {
+			found = append(found, j)
+		}
+	}
+	return found
+}
+
+// first returns the first of them, or nil.
+func first(jobs []*job, match func(*job) bool) *job {
+	if i := slices.IndexFunc(jobs, match); i >= 0 {
+		return jobs[i]
+	}
+	return nil
+}
+
 // find returns the job to start from. Of several with the key, it takes the one nearest to the root.
 func find(jobs []*job, o Options) (*job, error) {
 	if o.From == 0 && o.FromKey == "" {
 		return jobs[0], nil
 	}
-	var keyed []*job
-	for _, j := range jobs {
-		if j.Key != "" && j.Key == o.FromKey {
-			keyed = append(keyed, j)
-		}
-	}
+	keyed := those(jobs, func(j *job) bool { return j.Key != "" && j.Key == o.FromKey })
 	slices.SortStableFunc(keyed, func(a, b *job) int { return cmp.Compare(a.depth, b.depth) })
 	switch named := byID(jobs, o.From); {
 	case len(keyed) == 0 && named == nil:
-		return nil, refuseAs(deadletter.RefusedNoSuchJob, "the tree has no job %q, or no longer stores it or one of its ancestors",
+		return nil, Refuse(deadletter.RefusedNoSuchJob, "the tree has no job %q, or no longer stores it or one of its ancestors",
 			cmp.Or(tree.Clip(o.FromKey, 100), o.From.String()))
 	case len(keyed) == 0:
 		return named, nil

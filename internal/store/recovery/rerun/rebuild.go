@@ -16,23 +16,15 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
-	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Rebuilt is a run that is made from its schedule's current definition. It lacks the steps that are neither planned nor reused.
-type Rebuilt struct {
-	Schedule string
-	Period   period.Period
-	IsStored bool      // the old root is
-	Earlier  []tree.ID // further trees that it supersedes
-}
-
-// recordedStep is a completed step whose job may have expired.
+// recordedStep is a completed step whose job may have expired. It is n in reuseRecordedSQL.
 type recordedStep struct {
+	ID         tree.ID `json:"id"` // the new job, which ends at once
 	Job        tree.ID `json:"old"`
 	Name       string  `json:"-"`
 	Skipped    bool    `json:"skipped"`
@@ -44,16 +36,10 @@ type recordedStep struct {
 func (r *Repair) reused() (steps []recordedStep) {
 	for _, s := range r.Steps {
 		if s.Decision == (Decision{}) && s.Job != 0 {
-			steps = append(steps, recordedStep{s.Job, s.Name, s.End == endstate.Skipped, s.ByOperator, s.Output == OutputStored})
+			steps = append(steps, recordedStep{0, s.Job, s.Name, s.End == endstate.Skipped, s.ByOperator, s.Output == OutputStored})
 		}
 	}
 	return steps
-}
-
-// reusedJob is a new job that ends at once. It is n in reuseRecordedSQL.
-type reusedJob struct {
-	recordedStep
-	ID tree.ID `json:"id"`
 }
 
 // reuseRecordedSQL moves the jobs $1 of the new tree $2 to the history, and reports whether a result has been purged meanwhile. It uses
@@ -83,139 +69,106 @@ const keepDecisionsSQL = `UPDATE {s}.period_runs n SET dismissed = o.dismissed, 
 	WHERE o.root_id = $1::bigint AND n.root_id = $2::bigint
 		AND EXISTS (SELECT FROM {s}.period_steps WHERE root_id = $1::bigint AND job_id = ANY ($3::bigint[]) AND children > 0)`
 
-// Rebuild makes the new tree from the current definition. Like any rerun, it calls no insert hooks. Unless it is a dry run, tx has
-// locked the schedule. Locks: as [Run].
-func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Rebuilt, assessed gate.Assessed, by jobsql.By) (out Result, err error) {
-	end := ending{whenIdle: true}
-	root := &job{next: successor{action: repeat}}
-	if len(r.reused()) > 0 {
+// rebuild makes the new tree from the current definition. Like any rerun, it calls no insert hooks.
+func (r *Repair) rebuild(ctx context.Context, d *draft, by jobsql.By) error {
+	root := &job{Job: Job{ID: r.Intent.Tree}, next: successor{action: repeat}}
+	reused := pgdb.Column(r.reused(), func(s recordedStep) tree.ID { return s.Job })
+	if len(reused) > 0 {
 		root.next.action = resume
+		d.out.From = reused[0] // any job but the root records that work is reused
 	}
-	if out.Warnings, err = r.checkOld(ctx, db, tx, shape.IsStored, root.operation(), &end); err != nil {
-		return out, err
+	if root.ID != 0 {
+		if err := r.checkOld(ctx, d, root); err != nil {
+			return err
+		}
+		r.Earlier = append([]tree.ID{root.ID}, r.Earlier...) // the record takes the reused steps from the first
 	}
-	out.Source = r.Old
-	out.CancelledJobs = end.live
-	out.CancelledDeadLetters = end.dead
 	if r.DryRun {
-		return out, nil
+		return nil
 	}
-	if err := r.insertRebuilt(ctx, db, tx, shape, &out, by); err != nil {
-		return out, err
+	skipped, err := r.insertRebuilt(ctx, d)
+	if err != nil {
+		return err
 	}
-	if err := end.apply(ctx, db, tx, out.Tree, by); err != nil {
-		return out, err
+	if err := d.takeOver(ctx, d.out.Queues[0], skipped, r.Earlier, by); err != nil {
+		return err
 	}
-	if r.Old != 0 {
-		shape.Earlier = append([]tree.ID{r.Old}, shape.Earlier...) // the record takes the reused steps from the first
+	started := period.Run{Root: d.out.Tree, Schedule: r.Intent.Schedule, Period: r.Intent.Period, Cause: string(schedule.CauseBackfill)}
+	if err := gate.Accepted(r.Intent).Start(ctx, d.db, d.tx, started); err != nil { // the plan has assessed all its runs together
+		return err
 	}
-	for _, old := range shape.Earlier {
-		replacement := endstate.Replacement{
-			Old: old, New: out.Tree, Queue: out.Queues[0], From: out.From, Repeated: out.Repeated, Reused: out.Reused, UndoReused: r.UndoReused,
-		}
-		if err := endstate.Supersede(ctx, db, tx, replacement, by); err != nil {
-			return out, err
-		}
+	if err := d.db.ExecTx(ctx, d.tx, keepDecisionsSQL, int64(root.ID), int64(d.out.Tree), pgdb.Bigints(reused)); err != nil {
+		return err
 	}
-	started := period.Run{Root: out.Tree, Schedule: shape.Schedule, Period: shape.Period, Cause: string(schedule.CauseBackfill)}
-	if err := assessed.Start(ctx, db, tx, started); err != nil {
-		return out, err
-	}
-	reused := pgdb.Column(r.reused(), func(s recordedStep) int64 { return int64(s.Job) })
-	if err := db.ExecTx(ctx, tx, keepDecisionsSQL, int64(r.Old), int64(out.Tree), reused); err != nil {
-		return out, err
-	}
-	root.next.id = out.Tree
-	if err := confirm(ctx, db, tx, root); err != nil {
-		return out, err
-	}
-	return out, r.finish(ctx, db, tx, out.Tree)
+	root.next.id = d.out.Tree
+	return confirm(ctx, d.db, d.tx, root)
 }
 
 // checkOld checks the state of the old tree, and plans the end of what is left of it.
-func (r *Repair) checkOld(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, isStored bool, op endstate.Operation, end *ending) ([]string, error) {
-	if r.Old == 0 {
-		return nil, nil
+func (r *Repair) checkOld(ctx context.Context, d *draft, root *job) (err error) {
+	if err := d.checkState(ctx, root); err != nil || !r.IsStored {
+		return err
 	}
-	state, err := endstate.OfTree(ctx, db, tx, r.Old)
-	if err != nil {
-		return nil, err
+	if err := d.readReplaceable(ctx, root.ID); err != nil {
+		return err
 	}
-	if f := state.Obstacle(op, r.AllowUndone); f != nil {
-		return nil, refuseFor(f)
-	}
-	if !isStored {
-		return nil, nil
-	}
-	jobs, err := end.readReplaceable(ctx, db, tx, r.Old, r.DryRun)
-	if err != nil {
-		return nil, err
-	}
-	for _, j := range jobs[1:] {
+	for _, j := range d.jobs[1:] {
 		if name := j.step().stepName(); !r.isPlanned(name) {
 			j.next.action = reuse
 		} else if j.steps != "" && !r.RepeatOnceOnly && !slices.Contains(r.Skip, name) {
-			return nil, refuseAs(deadletter.RefusedOnceOnly, "once-only effects of %v run again; the option repeat-once-only accepts that", j)
+			return Refuse(deadletter.RefusedOnceOnly, "once-only effects of %v run again; the option repeat-once-only accepts that", j)
 		}
 	}
-	warnings, err := end.plan(ctx, db, tx, jobs, state)
-	if err != nil || r.DryRun {
-		return warnings, err
+	if d.out.Warnings, err = d.planEnd(ctx); err != nil || r.DryRun {
+		return err
 	}
-	return warnings, lockDeadLetters(ctx, db, tx, jobs, true)
+	return lockDeadLetters(ctx, d.db, d.tx, d.jobs, true)
 }
 
-func (r *Repair) insertRebuilt(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Rebuilt, out *Result, by jobsql.By) error {
-	document, err := schedule.DocumentFor(ctx, db, tx, shape.Schedule, shape.Period)
+// insertRebuilt inserts the tree, and ends its reused steps. It returns the steps to skip, which the caller has checked against the definition.
+func (r *Repair) insertRebuilt(ctx context.Context, d *draft) (skipped []tree.ID, _ error) {
+	document, err := schedule.DocumentFor(ctx, d.db, d.tx, r.Intent.Schedule, r.Intent.Period)
 	if errors.Is(err, schedule.ErrInvalid) {
-		return refuse("%v", err)
+		return nil, refuse("%v", err)
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	r.trim(document, r.reused())
 	plan, err := planOf(document)
 	if err != nil {
-		return refuse("%v", err)
+		return nil, refuse("%v", err)
 	}
 	reused := markReused(plan, r.reused())
-	if r.Old != 0 {
-		setMeta(&plan.Specs[0], reserved.RerunOf, r.Old.String())
+	if r.Intent.Tree != 0 {
+		setMeta(&plan.Specs[0], reserved.RerunOf, r.Intent.Tree.String())
 	}
-	rows, err := enqueue.InsertTx(ctx, db, tx, plan)
+	rows, err := enqueue.InsertTx(ctx, d.db, d.tx, plan)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	out.Tree = rows[0].ID
-	out.Queues = appendNew([]string{plan.Specs[0].Queue}, plan.Queues())
-	out.Reused = len(reused)
-	out.Repeated = len(rows) - len(reused) - len(r.Skip)
-	if len(reused) > 0 {
-		out.From = r.reused()[0].Job // any job but the root records that work is reused
-		jobs := pgdb.Column(slices.Sorted(maps.Keys(reused)), func(i int) reusedJob { return reusedJob{reused[i], rows[i].ID} })
-		list, _ := json.Marshal(jobs) // numbers and booleans always encode
-		var purged bool
-		if err := pgdb.QueryTx(ctx, tx, db.SQL(reuseRecordedSQL()), []any{string(list), int64(out.Tree)}, pgdb.ScanTxRow(&purged)); err != nil {
-			return err
-		}
-		if purged {
-			return refuseChanged()
-		}
-	}
-	if err := r.passOnNeeds(ctx, db, tx, out.Tree); err != nil {
-		return err
-	}
-	return r.skipLive(ctx, db, tx, plan, rows, by)
-}
-
-// skipLive skips the steps of the option Skip, which the caller has checked against the definition.
-func (r *Repair) skipLive(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, rows []enqueue.Inserted, by jobsql.By) error {
-	var steps []tree.ID
+	d.out.Tree = rows[0].ID
+	d.out.Queues = appendNew([]string{plan.Specs[0].Queue}, plan.Queues())
+	d.out.Reused = len(reused)
+	d.out.Repeated = len(rows) - len(reused) - len(r.Skip)
+	var ended []recordedStep
 	for i := 1; i < len(rows); i++ {
-		if plan.Specs[i].Parent == 0 && slices.Contains(r.Skip, plan.Specs[i].ChildKey) {
-			steps = append(steps, rows[i].ID)
+		if s, isReused := reused[i]; isReused {
+			s.ID = rows[i].ID
+			ended = append(ended, s)
+		} else if plan.Specs[i].Parent == 0 && slices.Contains(r.Skip, plan.Specs[i].ChildKey) {
+			skipped = append(skipped, rows[i].ID)
 		}
 	}
-	return skipstep.ApplyTo(ctx, db, tx, rows[0].ID, steps, by)
+	if ended == nil {
+		return skipped, nil
+	}
+	list, _ := json.Marshal(ended) // numbers and booleans always encode
+	var purged bool
+	err = pgdb.QueryTx(ctx, d.tx, d.db.SQL(reuseRecordedSQL()), []any{string(list), int64(d.out.Tree)}, pgdb.ScanTxRow(&purged))
+	if purged {
+		return nil, refuseChanged()
+	}
+	return skipped, err
 }
 
 // trim removes the steps that the definition has gained and the repair does not need. As in any rerun, it drops the dedup keys.

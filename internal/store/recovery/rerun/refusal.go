@@ -21,12 +21,13 @@ func (e *refusedError) Error() string { return fmt.Sprintf("%v: %s", ErrRefused,
 
 func (e *refusedError) Unwrap() error { return ErrRefused }
 
-func refuseAs(because deadletter.RefusedBecause, format string, args ...any) error {
+// Refuse returns an error for which [AsRefusal] gives the reason.
+func Refuse(because deadletter.RefusedBecause, format string, args ...any) error {
 	return &refusedError{because, fmt.Sprintf(format, args...)}
 }
 
 func refuse(format string, args ...any) error {
-	return refuseAs(deadletter.RefusedNotRepeatable, format, args...)
+	return Refuse(deadletter.RefusedNotRepeatable, format, args...)
 }
 
 // AsRefusal reports whether err refuses the rerun of a tree, and why. The reason is RefusedBusy if a concurrent operation was in

@@ -18,7 +18,8 @@ func (j *job) isDeclared() bool {
 func removedStepWarnings(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) ([]string, error) {
 	var kinds []string
 	for _, j := range jobs {
-		if j.runs() && j.repeatsWork() && j.isDeclared() && j.Kind != tree.GroupKind && j.Kind != tree.SignalKind {
+		needsWorker := j.runs() && j.Kind != tree.GroupKind && j.Kind != tree.SignalKind
+		if needsWorker && j.repeatsWork() && j.isDeclared() {
 			kinds = append(kinds, j.Kind)
 		}
 	}

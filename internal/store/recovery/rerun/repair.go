@@ -22,19 +22,23 @@ import (
 type Repair struct {
 	Options // From is a job below one of the steps, or zero
 
-	Old       tree.ID
+	Intent    gate.Intent // it has the old tree and the period
 	Whole     bool
 	Steps     []PlannedStep
-	Upstreams []string     // the steps after a skipped one take over its needs of these schedules
-	Deadlines *treedoc.Job // the definition whose deadlines apply; nil: those of the old tree
+	Upstreams []string   // the steps after a skipped one take over its needs of these schedules
+	Deadlines *tree.Plan // the definition whose deadlines apply; nil: those of the old tree
 	Bulk      int64
+
+	// A rebuilt tree is made from the current definition. It lacks the steps that are neither planned nor reused.
+	Rebuilt  bool
+	IsStored bool      // the old root is
+	Earlier  []tree.ID // further trees that it supersedes
 }
 
 // PlannedStep is a step with the planner's decision.
 type PlannedStep struct {
 	Step
 	Decision
-	ByOperator bool // completed or skipped it
 }
 
 // startsOver reports whether the step runs whatever has become of it since it was read. An unfinished one may have completed meanwhile.
@@ -52,11 +56,6 @@ func (s PlannedStep) startsOver() bool {
 // isPlanned reports whether a step of this name runs or is skipped.
 func (r *Repair) isPlanned(name string) bool {
 	return slices.ContainsFunc(r.Steps, func(s PlannedStep) bool { return s.Name == name && s.Why != "" })
-}
-
-// Refuse returns an error for which [AsRefusal] gives the reason.
-func Refuse(because deadletter.RefusedBecause, format string, args ...any) error {
-	return refuseAs(because, format, args...)
 }
 
 // stepName is the name of a child of the root in the record.
@@ -86,28 +85,38 @@ func FindStep(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Opti
 	return from.step().stepName(), below, nil
 }
 
-// Copy makes the new tree from the old one. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
-func (r *Repair) Copy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, assessed gate.Assessed, by jobsql.By) (out Result, err error) {
-	d := &draft{Options: r.Options, db: db, tx: tx, end: ending{whenIdle: true}} // it takes its turn once the old tree has given up its own
+// assignSQL makes the new tree $1 a tree of operation $2. It uses the primary keys, and the row of the original is locked.
+const assignSQL = `WITH outcome AS (
+		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint)
+	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
+
+// Insert inserts the new tree. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
+func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) (Result, error) {
+	d := &draft{Options: r.Options, db: db, tx: tx, whenIdle: true, upstreams: r.Upstreams, deadlines: r.Deadlines}
 	d.Replace = true
-	named, err := d.read(ctx, r.Old)
+	build := r.copyOld
+	if r.Rebuilt {
+		build = r.rebuild
+	}
+	if err := build(ctx, d, by); err != nil || r.DryRun {
+		return d.out, err
+	}
+	if err := db.ExecTx(ctx, tx, assignSQL, int64(d.out.Tree), r.Bulk); err != nil {
+		return d.out, err
+	}
+	return d.out, schedule.TakeTurn(ctx, db, tx, d.out.Tree) // only now has the old tree given up its own
+}
+
+func (r *Repair) copyOld(ctx context.Context, d *draft, by jobsql.By) error {
+	named, err := d.read(ctx, r.Intent.Tree)
 	if err != nil {
-		return out, err
+		return err
 	}
-	root := d.jobs[0]
-	switch err := cmp.Or(d.plan(ctx, r.request(root, named)), r.checkPlanned(root)); {
-	case err != nil:
-		return out, err
-	case d.out.OnceOnly > 0 && !r.RepeatOnceOnly:
-		return out, refuseOnceOnly(d.out)
-	case r.DryRun:
-		return d.out, nil
+	if err := cmp.Or(d.plan(ctx, r.request(d.jobs[0], named)), r.checkPlanned(d.jobs[0])); err != nil {
+		return err
 	}
-	d.adjust = func() error { return r.adjust(ctx, db, tx, root) }
-	if out, err = d.write(ctx, assessed, by); err != nil {
-		return out, err
-	}
-	return out, r.finish(ctx, db, tx, out.Tree)
+	_, err = d.writeInBulk(ctx, by)
+	return err
 }
 
 // request marks the steps to repeat, and returns the job that the rerun starts from, given the one that its options name.
@@ -142,36 +151,12 @@ func (r *Repair) checkPlanned(root *job) error {
 	return nil
 }
 
-// adjust changes the new tree before its steps are skipped.
-func (r *Repair) adjust(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *job) error {
-	if err := r.passOnNeeds(ctx, db, tx, root.next.id); err != nil || r.Deadlines == nil {
-		return err
-	}
-	definition, err := planOf(r.Deadlines)
-	if err != nil || !fitsDefinition(root, definition) {
-		return err
-	}
-	return setDeadlines(ctx, db, tx, root, definition)
-}
-
 func planOf(document *treedoc.Job) (*tree.Plan, error) {
 	node, err := document.Node()
 	if err != nil {
 		return nil, err
 	}
 	return tree.NewPlan(node)
-}
-
-// assignSQL makes the new tree $1 a tree of operation $2. It uses the primary keys, and the row of the original is locked.
-const assignSQL = `WITH outcome AS (
-		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint)
-	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
-
-func (r *Repair) finish(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {
-	if err := db.ExecTx(ctx, tx, assignSQL, int64(root), r.Bulk); err != nil {
-		return err
-	}
-	return schedule.TakeTurn(ctx, db, tx, root)
 }
 
 // busyJobSQL finds a live job of tree $1 that would lose something if the tree were replaced: its attempt, its progress between two
@@ -188,7 +173,7 @@ func checkIdle(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(busyJobSQL), []any{int64(root)}, pgdb.ScanTxRow(&id, &state)); err != nil || id == 0 {
 		return err
 	}
-	return refuseAs(deadletter.RefusedBusy, "job %d is %s", id, state)
+	return Refuse(deadletter.RefusedBusy, "job %d is %s", id, state)
 }
 
 // ReadsResults reports whether a root of this kind may compute something from the results of its steps.

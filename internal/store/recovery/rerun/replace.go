@@ -15,87 +15,78 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ending is what the option Replace ends of the old tree. The zero value ends nothing.
-type ending struct {
-	whenIdle    bool // the tree need not be stalled; while it is at work, the refusal is RefusedBusy
-	locked      control.LockedTree
-	live        int
-	dead        int // that are cancelled
-	deadLetters deadletter.Replaced
-}
-
 func refuseLive(j *job) error {
-	return refuseAs(deadletter.RefusedNotEnded, "the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first; "+
+	return Refuse(deadletter.RefusedNotEnded, "the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first; "+
 		"if it is stalled, the option replace cancels it and reruns it at once", j, j.state)
 }
 
 func refuseChanged() error {
-	return refuseAs(deadletter.RefusedBusy, "another operation is retrying or changing the tree; try again")
+	return Refuse(deadletter.RefusedBusy, "another operation is retrying or changing the tree; try again")
 }
 
 // readReplaceable is read for a tree that may be stalled. Outside a dry run it first locks the live jobs, so that none is claimed and no
 // dead letter below them is retried.
-func (e *ending) readReplaceable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, dryRun bool) (jobs []*job, err error) {
-	if !dryRun {
-		if e.locked, err = control.LockTree(ctx, db, tx, root); err != nil {
-			return nil, err
+func (d *draft) readReplaceable(ctx context.Context, root tree.ID) (err error) {
+	if !d.DryRun {
+		if d.locked, err = control.LockTree(ctx, d.db, d.tx, root); err != nil {
+			return err
 		}
 	}
-	if e.whenIdle && !dryRun {
-		if err := checkIdle(ctx, db, tx, root); err != nil {
-			return nil, err
+	if d.whenIdle && !d.DryRun {
+		if err := checkIdle(ctx, d.db, d.tx, root); err != nil {
+			return err
 		}
 	}
 	var stalled, changed bool
-	jobs, err = read(ctx, db, tx, root, maxJobs, func(j *job) error {
+	d.jobs, err = read(ctx, d.db, d.tx, root, maxJobs, func(j *job) error {
 		switch {
-		case e.whenIdle:
+		case d.whenIdle:
 		case j.terminating:
-			return refuseAs(deadletter.RefusedNotEnded, "%v is being cancelled or stopped; try again when it has ended", j)
+			return Refuse(deadletter.RefusedNotEnded, "%v is being cancelled or stopped; try again when it has ended", j)
 		case j.state == tree.Running:
-			return refuseAs(deadletter.RefusedNotEnded, "%v is still running, and the new tree must not run beside it; wait for it", j)
+			return Refuse(deadletter.RefusedNotEnded, "%v is still running, and the new tree must not run beside it; wait for it", j)
 		}
-		e.live++
+		d.out.CancelledJobs++
 		j.end = endstate.Cancelled
 		stalled = stalled || j.stalled
-		changed = changed || (!dryRun && !e.locked.Has(j.ID))
+		changed = changed || (!d.DryRun && !d.locked.Has(j.ID))
 		return nil
 	})
 	switch {
 	case err != nil:
-		return nil, err
-	case e.live > 0 && !stalled && !e.whenIdle:
-		return nil, refuseAs(deadletter.RefusedNotEnded,
+		return err
+	case d.out.CancelledJobs > 0 && !stalled && !d.whenIdle:
+		return Refuse(deadletter.RefusedNotEnded,
 			"only a stalled tree can be replaced, and this one is in progress, perhaps after a retry; wait for it, or cancel it first")
 	case changed:
-		return nil, refuseChanged()
+		return refuseChanged()
 	}
-	return jobs, nil
+	return nil
 }
 
-// plan selects the dead letters to cancel. One below a reused job stays, because the new tree does not do its work.
-func (e *ending) plan(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree) (warnings []string, err error) {
-	dead := slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.state != tree.Dead || j.next.action == reuse })
-	if e.deadLetters, err = deadletter.ReadReplaced(ctx, db, tx, pgdb.Column(dead, func(j *job) int64 { return int64(j.ID) })); err != nil {
+// planEnd selects the dead letters to cancel. One below a reused job stays, because the new tree does not do its work.
+func (d *draft) planEnd(ctx context.Context) (warnings []string, err error) {
+	dead := pgdb.Without(d.jobs, func(j *job) bool { return j.state != tree.Dead || j.next.action == reuse })
+	if d.deadLetters, err = deadletter.ReadReplaced(ctx, d.db, d.tx, pgdb.Column(dead, func(j *job) int64 { return int64(j.ID) })); err != nil {
 		return nil, err
 	}
-	if e.deadLetters.Protected {
+	if d.deadLetters.Protected {
 		warnings = append(warnings, "the dead letters are not cancelled, because one is kept, or its queue has a floor or an archive")
 		dead = nil
 	}
-	e.dead = len(dead)
+	d.out.CancelledDeadLetters = len(dead)
 	for _, j := range dead {
 		j.replaced = true
 	}
-	if f := state.Find(endstate.Superseded); f != nil && e.live+e.dead == 0 && jobs[0].state != tree.Completed {
-		if err := checkSuccessor(ctx, db, tx, f.Tree); err != nil {
+	if f := d.state.Find(endstate.Superseded); f != nil && d.out.CancelledJobs+d.out.CancelledDeadLetters == 0 && d.jobs[0].state != tree.Completed {
+		if err := checkSuccessor(ctx, d.db, d.tx, f.Tree); err != nil {
 			return nil, err
 		}
 	}
-	if jobs[0].hasUndo && e.live > 0 {
+	if d.jobs[0].hasUndo && d.out.CancelledJobs > 0 {
 		warnings = append(warnings, "the old tree's undo job does not start, so its work is repeated without being undone")
 	}
-	return append(warnings, warnOfUnfinishedPages(jobs)...), nil
+	return append(warnings, warnOfUnfinishedPages(d.jobs)...), nil
 }
 
 // warnOfUnfinishedPages names a job whose unfinished children exist in the new tree only if its handler adds them again. One that
@@ -121,19 +112,19 @@ func checkSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree
 	err := pgdb.QueryTx(ctx, tx, db.SQL(outcomesSQL), []any{[]int64{int64(successor)}}, pgdb.ScanTxRow(&successor, &o.outcome, &o.bulk))
 	hasFailed := slices.Contains([]string{"dead", "cancelled", cutShort}, o.outcome)
 	if err == nil && !hasFailed {
-		return refuseAs(deadletter.RefusedRerun, "tree %d has already replaced it; rerun that tree instead", successor)
+		return Refuse(deadletter.RefusedRerun, "tree %d has already replaced it; rerun that tree instead", successor)
 	}
 	return err
 }
 
-// apply ends the old tree, once the new one has been copied from it.
-func (e *ending) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID, by jobsql.By) error {
-	cause := jobsql.By{Actor: by.Actor, Reason: fmt.Sprintf("replaced by tree %d", successor)}
-	if err := e.locked.CancelReplaced(ctx, db, tx, cause); err != nil || e.dead == 0 {
+// endOld ends the old tree, once the new one has been copied from it.
+func (d *draft) endOld(ctx context.Context, by jobsql.By) error {
+	cause := jobsql.By{Actor: by.Actor, Reason: fmt.Sprintf("replaced by tree %d", d.out.Tree)}
+	if err := d.locked.CancelReplaced(ctx, d.db, d.tx, cause); err != nil || d.out.CancelledDeadLetters == 0 {
 		return err
 	}
-	n, err := e.deadLetters.Cancel(ctx, db, tx, successor, by)
-	if err == nil && n != e.dead {
+	n, err := d.deadLetters.Cancel(ctx, d.db, d.tx, d.out.Tree, by)
+	if err == nil && n != d.out.CancelledDeadLetters {
 		return refuseChanged()
 	}
 	return err

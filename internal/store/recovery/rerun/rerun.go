@@ -39,6 +39,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -140,12 +143,17 @@ type draft struct {
 	db *pgdb.DB
 	tx pgdb.Tx
 
-	jobs   []*job
-	state  endstate.Tree
-	end    ending
-	turns  []schedule.RestoredRun
-	adjust func() error // changes the new tree before its steps are skipped; may be nil
-	out    Result
+	jobs      []*job
+	state     endstate.Tree
+	turns     []schedule.RestoredRun
+	upstreams []string   // as in [Repair]
+	deadlines *tree.Plan // likewise
+	out       Result
+
+	// These are for the option Replace.
+	whenIdle    bool // the tree need not be stalled; while it is at work, the refusal is RefusedBusy
+	locked      control.LockedTree
+	deadLetters deadletter.Replaced
 }
 
 // prepare decides and checks the rerun of a tree. Unless it is a dry run, it locks the schedule, and the jobs that it replaces.
@@ -168,7 +176,7 @@ func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Optio
 // read reads the old tree, and returns the job that the options name.
 func (d *draft) read(ctx context.Context, root tree.ID) (_ *job, err error) {
 	if d.Replace {
-		d.jobs, err = d.end.readReplaceable(ctx, d.db, d.tx, root, d.DryRun)
+		err = d.readReplaceable(ctx, root)
 	} else {
 		d.jobs, err = read(ctx, d.db, d.tx, root, 1, refuseLive)
 	}
@@ -190,16 +198,12 @@ func (d *draft) plan(ctx context.Context, from *job) (err error) {
 	if err := decide(d.jobs, from, d.FansOut); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkBranches(d.jobs), checkLostResults(ctx, d.db, d.tx, d.jobs)); err != nil {
+	if err := cmp.Or(checkGaps(d.jobs), checkLostResults(ctx, d.db, d.tx, d.jobs)); err != nil {
 		return err
 	}
-	if d.state, err = endstate.OfTree(ctx, d.db, d.tx, root.ID); err != nil {
+	if err := d.checkState(ctx, root); err != nil {
 		return err
 	}
-	if f := d.state.Obstacle(root.operation(), d.AllowUndone); f != nil {
-		return refuseFor(f)
-	}
-	d.out.Source = root.ID
 	if from != root {
 		d.out.From = from.ID
 	}
@@ -215,15 +219,13 @@ func (d *draft) plan(ctx context.Context, from *job) (err error) {
 	}
 	var endWarnings []string
 	if d.Replace {
-		if endWarnings, err = d.end.plan(ctx, d.db, d.tx, d.jobs, d.state); err != nil {
+		if endWarnings, err = d.planEnd(ctx); err != nil {
 			return err
 		}
 	}
 	removed, err := removedStepWarnings(ctx, d.db, d.tx, d.jobs)
 	d.out.warn(tree.FindingChangedDefinition, removed...)
 	d.describe(others.done)
-	d.out.CancelledJobs = d.end.live
-	d.out.CancelledDeadLetters = d.end.dead
 	d.out.Warnings = slices.Concat(d.out.Warnings, endWarnings, others.warnings(d.jobs))
 	d.warnOfStates()
 	return err
@@ -249,36 +251,48 @@ func (d *draft) describePeriod(ctx context.Context) error {
 }
 
 // write inserts the new tree, and supersedes the old one. It takes the gate's answer so that no path can reach it without one.
-func (d *draft) write(ctx context.Context, _ gate.Assessed, by jobsql.By) (out Result, err error) {
-	out = d.out
+func (d *draft) write(ctx context.Context, _ gate.Assessed, by jobsql.By) (_ Result, err error) {
 	root := d.jobs[0]
 	if err := lockDeadLetters(ctx, d.db, d.tx, d.jobs, d.Replace); err != nil {
-		return out, err
+		return d.out, err
 	}
-	out.Tree, err = insert(ctx, d.db, d.tx, d.jobs)
-	if err == nil && d.adjust != nil {
-		err = d.adjust()
+	if d.out.Tree, err = insert(ctx, d.db, d.tx, d.jobs); err != nil {
+		return d.out, err
 	}
-	if err != nil {
-		return out, err
+	if err := d.setDeadlines(ctx); err != nil {
+		return d.out, err
 	}
-	if err := skipSteps(ctx, d.db, d.tx, d.jobs, by); err != nil {
-		return out, err
-	}
-	if err := d.end.apply(ctx, d.db, d.tx, out.Tree, by); err != nil {
-		return out, err
-	}
-	replacement := endstate.Replacement{
-		Old: root.ID, New: out.Tree, Queue: root.queue, From: out.From, Repeated: out.Repeated, Reused: out.Reused, UndoReused: d.UndoReused,
-	}
-	if err := endstate.Supersede(ctx, d.db, d.tx, replacement, by); err != nil {
-		return out, err
+	skipped := pgdb.Column(those(d.jobs, (*job).isSkippedStep), func(j *job) tree.ID { return j.next.id })
+	if err := d.takeOver(ctx, root.queue, skipped, []tree.ID{root.ID}, by); err != nil {
+		return d.out, err
 	}
 	if err := confirm(ctx, d.db, d.tx, root); err != nil {
-		return out, err
+		return d.out, err
 	}
 	for i := range d.turns {
-		d.turns[i].RootID = out.Tree
+		d.turns[i].RootID = d.out.Tree
 	}
-	return out, schedule.RecordTurns(ctx, d.db, d.tx, d.turns)
+	return d.out, schedule.RecordTurns(ctx, d.db, d.tx, d.turns)
+}
+
+// takeOver follows the insert of a copied or rebuilt tree. It ends the steps to skip and what is left of the old tree, and supersedes
+// the earlier trees.
+func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []tree.ID, by jobsql.By) error {
+	out := d.out
+	if err := d.passOnNeeds(ctx); err != nil {
+		return err
+	}
+	if err := skipstep.ApplyTo(ctx, d.db, d.tx, out.Tree, skipped, by); err != nil {
+		return err
+	}
+	if err := d.endOld(ctx, by); err != nil {
+		return err
+	}
+	r := endstate.Replacement{New: out.Tree, Queue: queue, From: out.From, Repeated: out.Repeated, Reused: out.Reused, UndoReused: d.UndoReused}
+	for _, r.Old = range earlier {
+		if err := endstate.Supersede(ctx, d.db, d.tx, r, by); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -85,7 +85,7 @@ func (s Selected) RefuseRepaired(c Candidate) error {
 	if s.Again || c.unfinished {
 		return nil
 	}
-	return refuseAs(deadletter.RefusedRerun, "it is already a rerun, and only jobs that it reused match; "+againRemedy)
+	return Refuse(deadletter.RefusedRerun, "it is already a rerun, and only jobs that it reused match; "+againRemedy)
 }
 
 // Candidates compares trees with their other runs, which is much cheaper than a dry run of each. It takes no locks.
@@ -143,25 +143,32 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 	case state.FailureJobOf != 0: // only the plans of older releases select one
 		return refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
 	case bulk != 0 && !s.Again:
-		return refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulk, remedy)
+		return Refuse(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulk, remedy)
 	case repeated != 0 && !s.Again:
-		return refuseAs(deadletter.RefusedRerun, "%v; %s", endstate.Fact{State: endstate.Superseded, Tree: repeated}, remedy)
+		return Refuse(deadletter.RefusedRerun, "%v; %s", endstate.Fact{State: endstate.Superseded, Tree: repeated}, remedy)
 	case newest > max(root, s.NewestRun):
-		return refuseAs(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", newest)
+		return Refuse(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", newest)
 	case givenUp != nil:
-		return refuseAs(deadletter.RefusedGivenUp, "%v; to run it after all, rerun the tree by its id", givenUp)
+		return Refuse(deadletter.RefusedGivenUp, "%v; to run it after all, rerun the tree by its id", givenUp)
 	case live > root && outcomes[live].outcome == "stalled":
-		return refuseAs(deadletter.RefusedNotEnded,
+		return Refuse(deadletter.RefusedNotEnded,
 			"tree %d does the same work, and is stalled; retry its dead letters, or rerun that tree with the option replace", live)
 	case live != 0 && (outcomes[live].outcome != "stalled" || slices.Contains(state.Runs, live)):
-		return refuseAs(deadletter.RefusedNotEnded,
+		return Refuse(deadletter.RefusedNotEnded,
 			"tree %d does the same work, and has not ended; wait for it, retry its dead letters, or cancel it first", live)
 	}
 	return nil
 }
 
-func refuseOnceOnly(r Result) error {
-	return refuseAs(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", r.Warnings[0]) // describe puts these first
+// writeInBulk is write for a tree that nobody has looked at. The operation's plan has assessed all its trees together.
+func (d *draft) writeInBulk(ctx context.Context, by jobsql.By) (Result, error) {
+	switch {
+	case d.out.OnceOnly > 0 && !d.RepeatOnceOnly: // describe puts those warnings first
+		return Result{}, Refuse(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", d.out.Warnings[0])
+	case d.DryRun:
+		return d.out, nil
+	}
+	return d.write(ctx, gate.Accepted(d.out.Intent), by)
 }
 
 // Run repeats one tree in tx, which the caller must roll back after an error. Locks: as the function [Run].
@@ -175,16 +182,11 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 		return Result{}, before.Refused
 	}
 	d, err := prepare(ctx, db, tx, root, s.Options)
-	switch {
-	case err != nil:
-		return Result{}, err
-	case d.out.OnceOnly > 0 && !s.RepeatOnceOnly:
-		return Result{}, refuseOnceOnly(d.out)
-	case s.DryRun:
-		return d.out, nil
-	}
-	out, err := d.write(ctx, gate.Accepted(d.out.Intent), by) // the operation's plan has assessed its trees together
 	if err != nil {
+		return Result{}, err
+	}
+	out, err := d.writeInBulk(ctx, by)
+	if err != nil || s.DryRun {
 		return out, err
 	}
 	// The rerun has locked the row of the original, so any concurrent rerun of the same work has committed or is waiting.
@@ -193,7 +195,7 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 		return out, err
 	}
 	if slices.ContainsFunc(after.Runs, func(id tree.ID) bool { return id != out.Tree && !slices.Contains(before.Runs, id) }) {
-		return out, refuseAs(deadletter.RefusedRerun, "another operation has just rerun it")
+		return out, Refuse(deadletter.RefusedRerun, "another operation has just rerun it")
 	}
 	return out, db.ExecTx(ctx, tx, markSQL, int64(after.Runs[0]), s.Bulk)
 }

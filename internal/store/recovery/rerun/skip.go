@@ -1,12 +1,9 @@
 package rerun
 
 import (
-	"context"
 	"errors"
-	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -26,7 +23,7 @@ func markSkipped(jobs []*job, from *job, keys []string) error {
 	}), keys)
 	switch {
 	case errors.Is(err, skipstep.ErrNoStep):
-		return refuseAs(deadletter.RefusedNoSuchJob, "%v", err)
+		return Refuse(deadletter.RefusedNoSuchJob, "%v", err)
 	case err != nil:
 		return refuse("%v", err)
 	}
@@ -73,72 +70,20 @@ func (j *job) repeatsWork() bool { return j.next.action != reuse && j.skippedWit
 // dismissal in this tree, by the kind of the step. That works for the step itself and for its rows, but not for a child of another kind.
 func (j *job) skipKeepsDismissal() bool { return j.skippedWith != nil && j.skippedWith.Kind == j.Kind }
 
-// dismissedSQL finds a dismissed job of the trees $1 that is the step with kind $2 and key $3, or one of its rows. It uses
-// dismissed_jobs_tree, without locks.
-const dismissedSQL = `SELECT root_id FROM {s}.dismissed_jobs WHERE root_id = ANY ($1::bigint[]) AND kind = $2::text
-	AND (child_key = $3::text OR parent_id <> root_id) LIMIT 1`
-
 // endsSkip reports whether an operator skipped this step in the old tree, and it now runs.
 func (j *job) endsSkip() bool {
 	wasNamed := j.skippedByOperator && j.parent != nil && !j.parent.skippedByOperator
 	return wasNamed && j.repeatsWork()
 }
 
-// checkFormerSkips refuses to run a step that the old tree skipped, if it was dismissed in another run, or would lack an approval.
-func checkFormerSkips(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, runs []tree.ID) error {
-	for _, j := range jobs {
-		if !j.endsSkip() {
-			continue
-		}
-		if signal := j.skippedSignal(); signal != nil {
-			return refuse("%v would run without the signal of the skipped step %q; start from that step", j, signal.Key)
-		}
-		var found tree.ID
-		err := pgdb.QueryTx(ctx, tx, db.SQL(dismissedSQL), []any{pgdb.Bigints(runs), j.Kind, j.Key}, pgdb.ScanTxRow(&found))
-		if err != nil {
-			return err
-		}
-		if found != 0 {
-			return refuseAs(deadletter.RefusedDismissed, "an operator dismissed work of the step %q in tree %d; skip that step again", j.Key, found)
-		}
-	}
-	return nil
-}
-
-// skippedSignal returns a signal step before this job that stays skipped by an operator, or nil. All steps between the two were skipped too.
-func (j *job) skippedSignal() *job {
-	before := []*job{j}
-	for i := 0; i < len(before); i++ {
-		for _, s := range j.parent.children {
-			if !s.skippedByOperator || !slices.Contains(before[i].after, s.Key) || slices.Contains(before, s) {
-				continue
-			}
-			if s.needsSignal && s.next.action == reuse {
-				return s
-			}
-			before = append(before, s)
-		}
-	}
-	return nil
-}
-
-// skipSteps ends the successors of the skipped steps.
-func skipSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, by jobsql.By) error {
-	var steps []tree.ID
-	for _, j := range jobs {
-		if j.isSkippedStep() {
-			steps = append(steps, j.next.id)
-		}
-	}
-	return skipstep.ApplyTo(ctx, db, tx, jobs[0].next.id, steps, by)
-}
-
-// checkBranches refuses to repeat steps whose conditions an operator skips.
-func checkBranches(jobs []*job) error {
-	_, lacksCondition := afterSkips(jobs)
+// checkGaps refuses to run steps whose conditions or approvals an operator skips.
+func checkGaps(jobs []*job) error {
 	var keys []string
 	for _, j := range jobs {
-		if lacksCondition(j) {
+		if signal := j.next.lacks.Signal; signal != "" && j.endsSkip() {
+			return refuse("%v would run without the signal of the skipped step %q; start from that step", j, signal)
+		}
+		if j.next.lacks.Condition {
 			keys = append(keys, j.Key)
 		}
 	}
@@ -146,25 +91,4 @@ func checkBranches(jobs []*job) error {
 		return refuse("%v", err)
 	}
 	return nil
-}
-
-// afterSkips returns tests for the jobs that run without the result of a skipped step, and for those whose conditions are all skipped.
-func afterSkips(jobs []*job) (lacksInput, lacksCondition func(*job) bool) {
-	type step struct {
-		parent *job
-		key    string
-	}
-	skipped := map[step]bool{}
-	for _, j := range jobs {
-		if j.isSkippedStep() || (j.skippedByOperator && j.next.action == reuse) {
-			skipped[step{j.parent, j.Key}] = true
-		}
-	}
-	lacksCondition = func(j *job) bool {
-		return j.repeatsWork() && skipstep.LacksCondition(j.conditions, func(key string) bool { return skipped[step{j.parent, key}] })
-	}
-	lacksInput = func(j *job) bool {
-		return j.repeatsWork() && slices.ContainsFunc(j.after, func(key string) bool { return skipped[step{j.parent, key}] })
-	}
-	return lacksInput, lacksCondition
 }

@@ -32,13 +32,13 @@ type liveStep struct {
 
 // passOnNeeds makes the dependents of the steps to skip wait for the repeated work that those steps need. A skipped step ends at once,
 // so they would otherwise run on the old data.
-func (r *Repair) passOnNeeds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {
-	if len(r.Skip) == 0 || len(r.Upstreams) == 0 {
+func (d *draft) passOnNeeds(ctx context.Context) error {
+	if len(d.Skip) == 0 || len(d.upstreams) == 0 {
 		return nil
 	}
 	var running []liveStep
 	skipped := map[string]liveStep{}
-	err := pgdb.QueryTx(ctx, tx, db.SQL(liveStepsSQL), []any{int64(root)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err := pgdb.QueryTx(ctx, d.tx, d.db.SQL(liveStepsSQL), []any{int64(d.out.Tree)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var s liveStep
 		var key, declared string
 		if err := row.Scan(&s.id, &key, &s.after, &declared); err != nil {
@@ -47,8 +47,8 @@ func (r *Repair) passOnNeeds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root 
 		var needs []json.RawMessage
 		err := json.Unmarshal([]byte(declared), &needs)
 		s.needs = pgdb.Column(needs, func(need json.RawMessage) string { return string(need) })
-		if slices.Contains(r.Skip, key) {
-			s.needs = slices.DeleteFunc(s.needs, func(need string) bool { return !r.isRepeated(need) })
+		if slices.Contains(d.Skip, key) {
+			s.needs = slices.DeleteFunc(s.needs, func(need string) bool { return !d.isRepeated(need) })
 			skipped[key] = s
 		} else {
 			running = append(running, s)
@@ -67,16 +67,16 @@ func (r *Repair) passOnNeeds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root 
 		if len(s.needs) == own {
 			continue
 		}
-		if err := db.ExecTx(ctx, tx, setNeedsSQL, int64(s.id), "["+strings.Join(s.needs, ",")+"]"); err != nil {
+		if err := d.db.ExecTx(ctx, d.tx, setNeedsSQL, int64(s.id), "["+strings.Join(s.needs, ",")+"]"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Repair) isRepeated(need string) bool {
+func (d *draft) isRepeated(need string) bool {
 	var of struct{ Schedule string }
-	return json.Unmarshal([]byte(need), &of) == nil && slices.Contains(r.Upstreams, of.Schedule)
+	return json.Unmarshal([]byte(need), &of) == nil && slices.Contains(d.upstreams, of.Schedule)
 }
 
 func appendNew(list, more []string) []string {

@@ -29,19 +29,29 @@ func (j *job) runsOnRequest() bool { return endstate.Decide(j.end, endstate.Reru
 // hasResult reports whether a rerun from another job can reuse the job's result.
 func (j *job) hasResult() bool { return endstate.Decide(j.end, endstate.RerunFrom) == endstate.Reuse }
 
+// checkState reads the states of the old tree, and refuses those that prevent the rerun. The root's action is decided.
+func (d *draft) checkState(ctx context.Context, root *job) (err error) {
+	d.out.Source = root.ID
+	d.state, err = endstate.OfTree(ctx, d.db, d.tx, root.ID)
+	if f := d.state.Obstacle(root.operation(), d.AllowUndone); err == nil && f != nil {
+		return refuseFor(f)
+	}
+	return err
+}
+
 // refuseFor returns the error for a state that prevents a rerun.
 func refuseFor(f *endstate.Fact) error {
 	switch f.State {
 	case endstate.Undoing:
-		return refuseAs(deadletter.RefusedUndoing, "%v; wait for it, or retry it if it is dead", f)
+		return Refuse(deadletter.RefusedUndoing, "%v; wait for it, or retry it if it is dead", f)
 	case endstate.Undone:
-		return refuseAs(deadletter.RefusedUndone, "%v, so no result can be reused; rerun the whole tree", f)
+		return Refuse(deadletter.RefusedUndone, "%v, so no result can be reused; rerun the whole tree", f)
 	case endstate.UndoFailed:
-		return refuseAs(deadletter.RefusedUndoFailed, "%v; check what is left of the work, and then rerun with the option allow-undone", f)
+		return Refuse(deadletter.RefusedUndoFailed, "%v; check what is left of the work, and then rerun with the option allow-undone", f)
 	case endstate.FailureJobRetried:
-		return refuseAs(deadletter.RefusedFailureJob, "%v; wait for it, or cancel it", f)
+		return Refuse(deadletter.RefusedFailureJob, "%v; wait for it, or cancel it", f)
 	default:
-		return refuseAs(deadletter.RefusedRelatedRun, "%v; wait for it, or cancel it", f)
+		return Refuse(deadletter.RefusedRelatedRun, "%v; wait for it, or cancel it", f)
 	}
 }
 
@@ -87,7 +97,7 @@ func lockDeadLetters(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, 
 	var locked int
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids, seqs}, pgdb.ScanTxRow(&locked))
 	if err == nil && locked != len(ids) {
-		return refuseAs(deadletter.RefusedBusy, "another operation is retrying or changing the tree's dead letters; try again")
+		return Refuse(deadletter.RefusedBusy, "another operation is retrying or changing the tree's dead letters; try again")
 	}
 	return err
 }

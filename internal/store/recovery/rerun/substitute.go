@@ -125,7 +125,7 @@ func takePlaces(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root, parent tree.
 // readDescendants returns the jobs below some that are sorted by id, each after its parent. All of them are reused.
 func readDescendants(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, level []*job) (all []*job, err error) {
 	for {
-		parents := slices.DeleteFunc(slices.Clone(level), func(j *job) bool { return j.counted == 0 })
+		parents := those(level, func(j *job) bool { return j.counted > 0 })
 		if len(parents) == 0 {
 			return all, nil
 		}
@@ -138,15 +138,4 @@ func readDescendants(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, level []*job)
 		}
 		all = append(all, level...)
 	}
-}
-
-// readShapes runs a query of shapeColumns, and sorts the jobs by id.
-func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, ids []int64) (jobs []*job, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		j := &job{}
-		jobs = append(jobs, j)
-		return j.scan(row)
-	}))
-	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.ID, b.ID) })
-	return jobs, err
 }
