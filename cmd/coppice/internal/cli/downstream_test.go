@@ -45,7 +45,7 @@ func TestDownstreamRunsOnTheHomeNodeOfACluster(t *testing.T) {
 	require.Contains(t, run("schedule backfill up --period 2025-04-01..2025-04-30 --downstream --dry-run").ok(), "In all: 90 steps in 30 runs")
 	plain := run("tree rerun %d --skip b,c --dry-run", root).ok()
 	require.Contains(t, plain, "It skips b, c.")
-	require.Contains(t, plain, "outdates 1 step of other runs; --downstream")
+	require.Contains(t, plain, "outdates 3 steps of other runs; --downstream")
 	require.Contains(t, run("tree rerun %d --downstream --skip down:b,down:c --dry-run", root).ok(), "down 2025-03-02: a; skips b, c")
 	for _, flags := range []string{"", "--yes --canary 1", "--yes --skip down:d", "--yes --skip b,"} {
 		require.Equal(t, 2, run("tree rerun %d --downstream %s", root, flags).code, flags)
