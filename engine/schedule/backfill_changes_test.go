@@ -55,6 +55,16 @@ func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
 			require.Contains(b.t, b.begin(missing).Warning, "while tree "+root.String()+" is stalled")
 			b.requireWork()
 		},
+		"a backfill counts the jobs that it cancels, and names the work that stays undone": func(b *backfills) {
+			b.runNight(1)
+			root := b.runNight(2, "load")
+			require.Empty(b.t, b.begin(schedule.BackfillOptions{Periods: "2099-03-01", Rerun: true, Skip: "mail", DryRun: true}).Warning)
+			plan := b.begin(schedule.BackfillOptions{Periods: "2099-03-02", Rerun: true, Skip: "mail"})
+			require.EqualValues(b.t, 2, plan.CancelsJobs)
+			require.Regexp(b.t, "are cancelled, with 2 waiting jobs.*work stays undone: mail of 2099-03-02", plan.Warning)
+			b.requireWork("load 02")
+			require.Equal(b.t, 2, b.jobs.QueryInt(`SELECT count(*) FROM coppice.history WHERE root_id = $1 AND state = 'cancelled'`, int64(root)))
+		},
 		"a failed run is left to a retry although a trigger of its day was cancelled": func(b *backfills) {
 			b.runNight(1, "mail")
 			_, err := b.TriggerWith(b.t.Context(), "s", schedule.TriggerOptions{}, ann())

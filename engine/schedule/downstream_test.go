@@ -176,6 +176,14 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			r.requireDone("load1<sum1")
 			require.Empty(r.t, column[string](r.fixture, `SELECT schedule FROM coppice.periods WHERE missing`))
 		},
+		"a skip does not hide a failed step": func(r *repairs) {
+			r.chain()
+			r.failing = "mail1"
+			r.nights(1)
+			r.failing = ""
+			left := r.repair(r.fromLoad("report:mail"), "load1", "sum1").LeftOut[0]
+			r.repair(store.DownstreamSpec{Schedule: "report", Periods: left.Period}, "sum1<mail1 sum1<copy1")
+		},
 		"a period that was given up is left out": func(r *repairs) {
 			r.chain()
 			r.failing = "mail1"

@@ -122,16 +122,15 @@ func (s *locked) selectPeriods(ctx context.Context, b *backfillState, list perio
 			return nil, err
 		}
 	}
-	records, err := s.readRecords(ctx, period.Query{Kind: t.Kind(), Missing: b.Missing}, list)
-	if err != nil {
-		return nil, err
+	var records []period.Record
+	if b.Plan.ByPeriod || past.Past.Periods != nil {
+		if records, err = s.readRecords(ctx, period.Query{Kind: t.Kind(), Missing: b.Missing}, list); err != nil {
+			return nil, err
+		}
 	}
 	found := map[period.Key]period.Period{}
 	for _, r := range records {
-		isSelected := b.Plan.ByPeriod
-		if r.Kind == period.ByTick {
-			isSelected = list.single[r.Start] || past.IsFormerTick(r)
-		}
+		isSelected := r.Kind != period.ByTick || list.single[r.Start] || past.IsFormerTick(r)
 		if isSelected && t.CanName(r.Period) {
 			r.Tick = s.tickFor(r.Period)
 			found[r.Key] = r.Period

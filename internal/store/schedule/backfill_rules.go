@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// verdict is what a backfill does with a period.
+// verdict is what a backfill does with a period. Those that run it come first.
 type verdict int
 
 const (

@@ -84,10 +84,7 @@ func (s *locked) findToGiveUp(ctx context.Context, text string) (records []perio
 // describeGivenUp describes the records with the given keys. A concurrent retry may have taken the others.
 func (s *locked) describeGivenUp(records []period.Record, keys []period.Key) GiveUpResult {
 	out := GiveUpResult{Count: int64(len(keys))}
-	isGivenUp := map[period.Key]bool{}
-	for _, key := range keys {
-		isGivenUp[key] = true
-	}
+	isGivenUp := pgdb.SetOf(keys)
 	t := s.timeline()
 	var all []stretch
 	for _, r := range records {

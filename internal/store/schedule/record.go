@@ -57,7 +57,7 @@ func (s *locked) ranUnrecorded(p period.Period) bool {
 		return false
 	}
 	ran := time.UnixMicro(s.coveredBefore[next])
-	return !s.timing.cron.Next(ran.Add(-time.Nanosecond)).Equal(ran) && s.calendar().At(ran).Start.Equal(p.Start)
+	return !s.timeline().isTick(ran) && s.calendar().At(ran).Start.Equal(p.Start)
 }
 
 // noteNotStarted records that the ticks of r are skipped or queued. A trigger or a backfill that does not start changes no period.
@@ -104,7 +104,7 @@ func (s *locked) notePassedOver(old *timing) {
 	from, _ := s.calendar().Span(start, start)
 	upcoming := s.calendar().At(s.timing.cron.Next(s.cursor)).Start
 	for _, p := range s.calendar().Latest(latest(from, s.Start), s.cursor, period.MaxRecords) {
-		if p.Position > 0 || !p.Start.Before(upcoming) || (!s.End.IsZero() && p.Tick.After(s.End)) {
+		if p.Position > 0 || !p.Start.Before(upcoming) || !s.isInBounds(p.Tick) {
 			continue
 		}
 		if tick, exact := before.TickOf(p.Key); exact && !tick.Before(oldNext) {
@@ -174,7 +174,7 @@ func (s *locked) recordOf(ctx context.Context, r *run) (period.Run, error) {
 		record.Period = period.NewCalendar(nil, nil).Of(r.ScheduledAt)
 	case r.Cause != CauseTrigger:
 		record.Period = s.calendar().Of(r.ScheduledAt)
-		if r.State == RunQueued && !s.timing.cron.Next(record.Tick.Add(-time.Nanosecond)).Equal(record.Tick) { // a tick of an earlier expression
+		if r.State == RunQueued && !s.timeline().isTick(record.Tick) { // a tick of an earlier expression
 			record.Position = max(record.Position-1, 0)
 		}
 	default:

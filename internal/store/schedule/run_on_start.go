@@ -107,7 +107,7 @@ func (s *step) takeStart(d *Declarations, start *pendingStart, age time.Duration
 // runOnStart triggers the schedule if the process has just started. The run is recorded as a trigger, because older releases
 // would take any other cause for a tick.
 func (s *step) runOnStart(ctx context.Context) error {
-	if s.processStart.IsZero() || s.now.Before(s.Start) || (!s.End.IsZero() && s.now.After(s.End)) {
+	if s.processStart.IsZero() || !s.isInBounds(s.now) {
 		return nil
 	}
 	// A run of the current definition since the process started makes another unnecessary. It may be that of a due tick, of

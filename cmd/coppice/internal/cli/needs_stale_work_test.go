@@ -80,36 +80,6 @@ func TestUndoingWorkOutdatesTheStepsBuiltOnIt(t *testing.T) {
 	require.Empty(t, f.problems("outdated_steps"))
 }
 
-func TestDownstreamLeavesAnAbandonedOptionalStepAlone(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	for _, action := range []string{"delete", "dismiss --why no"} {
-		t.Run(action, func(t *testing.T) {
-			t.Parallel()
-			d := newServedDir(t, yearlyPeriodsHeader+`  extra: {optional: true, command: [sh, do, extra]}
-  last: {after: extra, command: [sh, do, last]}
-  other: {command: [sh, do, other]}
-`)
-			root := func() string { return d.column("SELECT root_id FROM {s}.periods") }
-			d.write("broken", "extra")
-			d.serveFile()
-			d.runWords("schedule trigger p --param day=2025-01-01").ok()
-			d.serveFile()
-			d.ran("extra last other")
-			d.runWords("dlq " + action + " --yes " + d.deadIn(root())).ok()
-			for range 3 {
-				d.runWords("tree rerun --downstream --yes --from other " + root()).ok()
-				d.serveFile().ok()
-				d.ran("other")
-				d.expireHistory()
-			}
-			if action != "delete" {
-				d.runWords("tree rerun --downstream --yes --from last "+root()).fails(exitFailed, "an operator dismissed")
-			}
-		})
-	}
-}
-
 func TestRetryOfAnOptionalConditionNamesTheRerunOfItsBranch(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 const stallingPipeline = `name: sales
@@ -21,22 +20,6 @@ steps:
   load: {after: fetch, script: 'false'}
   report: {after: load, script: 'true'}
 `
-
-func TestABackfillCountsTheJobsThatItCancels(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	d := newServedDir(t, stallingPipeline)
-	d.do("schedule create nights --job %s", d.path("p.yaml"))
-	const backfill = "schedule backfill nights --rerun --from 2024-03-01 --to "
-	require.NotContains(t, d.runWords(backfill+"2024-03-02 --yes").err, "warning")
-	d.serveFile()
-
-	plan := readJSON[view.ScheduleBackfill](d.runWords(backfill + "2024-03-03 --dry-run --json"))
-	require.EqualValues(t, 4, plan.CancelsJobs)
-	require.Contains(t, d.runWords(backfill+"2024-03-01 --yes").err, "are cancelled, with 2 waiting jobs")
-	d.serveFile()
-	require.Equal(t, "2", d.column(`SELECT count(*) FROM {s}.history WHERE state = 'cancelled'`))
-}
 
 func TestARefusedEditSuggestsOnlyParamsThatTheFileStillHas(t *testing.T) {
 	testspeed.Slow(t)

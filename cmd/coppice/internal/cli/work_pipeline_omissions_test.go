@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,36 +17,6 @@ func (d *pipelineDir) runAndServe(command string) string {
 	printed := got.ok() + got.err
 	d.serveFile()
 	return printed
-}
-
-func TestASkipDoesNotHideAFailedStepDownstream(t *testing.T) {
-	t.Parallel()
-	d := newServedDir(t, yearlyPeriodsHeader+`  score: {needs: [previous], command: [sh, do, score]}
-  send: {after: score, script: 'test ! -s down; sh do "send$day"'}
-`)
-	d.serveFile()
-	d.runAndServe("schedule trigger p --param day=2024-01-01")
-	d.write("down", "yes")
-	d.runAndServe("schedule trigger p --param day=2025-01-01")
-	d.write("down", "")
-	d.ran("score score send2024-01-01")
-
-	for day, failed := range map[string]bool{"2024-01-01": false, "2025-01-01": true} {
-		root := d.column("SELECT root_id FROM {s}.periods WHERE value = '" + day + "'")
-		backfill := "schedule backfill p --rerun --period " + day
-		for _, command := range []string{"tree rerun --replace " + root, "tree rerun --downstream " + root, backfill, backfill + " --downstream"} {
-			got := d.runWords(command + " --skip send --dry-run")
-			require.Equal(t, failed, regexp.MustCompile(`work stays undone.*send`).MatchString(got.ok()+got.err), "%s\n%s", command, got.out)
-		}
-	}
-
-	plan := d.runAndServe("schedule backfill p --period 2024-01-01 --rerun --downstream --skip send --yes")
-	d.ran("score")
-	require.Equal(t, "p:send", d.column("SELECT kind FROM {s}.dead_jobs"))
-	advice := regexp.MustCompile(`schedule backfill p --period 2025-01-01 --downstream`).FindString(plan)
-	require.NotEmpty(t, advice, plan)
-	d.runAndServe(advice + " --yes")
-	d.ran("score send2025-01-01")
 }
 
 func TestBackfillNamesTheRunsOfItsPeriodsWithOtherParams(t *testing.T) {
