@@ -1,4 +1,4 @@
--- Coppice schema version 126, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 127, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3469,6 +3469,11 @@ BEGIN
     RETURN;
   ELSIF j.copy_of IS NOT NULL THEN
     SELECT * INTO source FROM period_steps WHERE root_id = run.rerun_of AND job_id = j.copy_of AND state = j.state;
+    IF NOT FOUND AND j.state = 'completed' THEN -- a repair may take the result that stands from any run of the period
+      SELECT s.* INTO source FROM period_runs o
+      CROSS JOIN LATERAL (SELECT * FROM period_steps WHERE root_id = o.root_id AND job_id = j.copy_of AND state = j.state OFFSET 0) s
+      WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+    END IF;
     j.dead := greatest(j.dead, source.failed_children); -- the copy of a dead child is cancelled, but its work is still missing
     IF FOUND AND j.state = 'completed' AND NOT j.has_result THEN -- the copy may be of a job that had expired
       j.has_result := coalesce(source.has_result, NOT EXISTS (SELECT FROM history WHERE id = j.copy_of));
@@ -3562,12 +3567,11 @@ $$$$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
-  was_missing boolean;
   current_root bigint;
   stands period_runs;
   lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id, p.state = 'skipped', p.missing OR p.given_up_at IS NOT NULL INTO previous, lost_tick, was_missing FROM periods p
+  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -3610,7 +3614,7 @@ BEGIN
       operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
   current_root := previous;
-  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') AND NOT was_missing THEN
+  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') THEN
     stands := _run_that_stands(run, of_root.started_at);
   END IF;
   IF stands.root_id IS NOT NULL THEN
@@ -4339,6 +4343,7 @@ LANGUAGE plpgsql AS
 $$$$ DECLARE
   step record;
   before need_steps;
+  later_work jsonb; -- by the id of a copy: the job that has completed its step since
 BEGIN
   FOR step IN
     SELECT id, coalesce(child_key, kind) AS name, meta ->> 'coppice.needs' AS declared, blocked,
@@ -4351,7 +4356,12 @@ BEGIN
   LOOP
     before := NULL;
     IF NOT step.blocked THEN
-      SELECT * INTO before FROM need_steps WHERE root_id = source AND name = step.name ORDER BY job_id + 0 OFFSET step.nth - 1 LIMIT 1;
+      IF later_work IS NULL THEN
+        SELECT coalesce(jsonb_object_agg((s.step).job_id, (s.done).job_id), '{}') INTO later_work
+        FROM standing_steps(schema_name, ARRAY[root], NULL) s WHERE (s.step).state = 'completed' AND (s.done).root_id <> root;
+      END IF;
+      SELECT * INTO before FROM need_steps WHERE job_id = coalesce((later_work ->> step.id::text)::bigint,
+        (SELECT job_id FROM need_steps WHERE root_id = source AND name = step.name ORDER BY job_id + 0 OFFSET step.nth - 1 LIMIT 1));
     END IF;
     INSERT INTO need_steps (job_id, root_id, name, declared, released_at, resolved, resolved_for)
     VALUES (step.id, root, step.name, step.declared, before.released_at, before.released_at IS NOT NULL, before.resolved_for) ON CONFLICT DO NOTHING;
@@ -4969,7 +4979,11 @@ BEGIN
     SELECT r.undone, o.* FROM period_runs r CROSS JOIN LATERAL (
       SELECT array_agg(o.root_id) AS runs, array_agg(o.root_id) FILTER (WHERE o.undone) AS undone_runs,
         coalesce(max(o.root_id) FILTER (WHERE o.cause = 'tick' AND o.rerun_of IS NULL AND o.root_id <= r.root_id), 0) AS tick_run
-      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)) o
+      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)
+        AND CASE WHEN o.root_id = r.root_id THEN true
+          WHEN coalesce(o.maybe_same OR r.maybe_same, 'insert' IN (o.cause, r.cause) AND (SELECT cron = '@manual' FROM schedules WHERE name = r.schedule))
+            THEN (SELECT original_id FROM reruns WHERE root_id = o.root_id) = (SELECT original_id FROM reruns WHERE root_id = r.root_id)
+          ELSE true END) o
     WHERE r.root_id = u.root OFFSET 0) p
   CROSS JOIN LATERAL (
     SELECT s AS own, CASE WHEN s.state = 'completed' THEN s END AS done, NULL::period_steps AS failed FROM period_steps s
@@ -5009,6 +5023,7 @@ $$$$ BEGIN
     FROM steps d CROSS JOIN LATERAL (SELECT json_array_elements_text((d.step).dependencies::json) UNION SELECT unnest((d.step).conditions)) n(name)
     CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions) AS skipped) c
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
+    UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
   ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
@@ -5025,29 +5040,12 @@ END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._changed_inputs FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._run_that_stands(run "${COPPICE_SCHEMA:-coppice}".period_runs, root_started_at timestamptz) RETURNS "${COPPICE_SCHEMA:-coppice}".period_runs
 LANGUAGE plpgsql AS
-$$$$ DECLARE
-  earlier period_runs;
-BEGIN
-  IF (run.cause = 'tick' AND run.rerun_of IS NULL) OR root_started_at IS NOT NULL THEN
-    RETURN NULL;
-  ELSIF NOT EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
+$$$$ BEGIN
+  IF root_started_at IS NULL AND EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
       UNION ALL SELECT actor FROM audit WHERE root_id = run.root_id AND action = 'cancel') a WHERE actor <> 'coppice') THEN
-    RETURN NULL;
-  ELSIF EXISTS (SELECT FROM rerun_bulks b WHERE id = (SELECT bulk_id FROM rerun_outcomes WHERE root_id = run.root_id) AND filter::jsonb ? 'downstream'
-      AND (finished_at IS NULL OR EXISTS (SELECT FROM need_edges e WHERE (e.upstream, e.starts_at) = (run.schedule, run.starts_at)
-        AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT root_id FROM jobs WHERE id = e.job_id)) = b.id)
-        OR EXISTS (SELECT FROM need_checks c WHERE c.root_id <> run.root_id -- a new run has no edges until a releaser has seen it
-          AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT id FROM jobs WHERE id = c.root_id)) = b.id))) THEN
-    RETURN NULL; -- the rest of its repair would run at once, on the work that it was to replace
+    RETURN run_before_repeat((current_schemas(false))[2], run);
   END IF;
-  SELECT * INTO earlier FROM (
-    SELECT * FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind)
-      AND o.root_id <> run.root_id UNION ALL SELECT run.*) o
-  WHERE o.state <> 'cancelled' OR o.other_children OR o.undone
-    OR (SELECT f.undoes AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = o.root_id)
-    OR (SELECT bool_or(num_nonnulls(ran_in, started_at) > 0 OR state = 'dismissed') FROM period_steps WHERE root_id = o.root_id AND NOT reused)
-  ORDER BY o.root_id = run.root_id DESC, coalesce(o.ended_at, o.started_at) DESC LIMIT 1;
-  RETURN CASE WHEN earlier.state IN ('completed', 'running') THEN earlier END;
+  RETURN NULL;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._run_that_stands FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_changed_inputs(changed "${COPPICE_SCHEMA:-coppice}".period_runs, root bigint, previous bigint) RETURNS void
@@ -5126,4 +5124,39 @@ DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_unrepeated;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_dependents;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 126; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 127; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".run_before_repeat(schema_name text, run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS "${COPPICE_SCHEMA:-coppice}".period_runs
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  earlier record;
+BEGIN
+  run.state := 'cancelled';
+  IF run.cause = 'tick' AND run.rerun_of IS NULL THEN
+    RETURN NULL;
+  ELSIF EXISTS (SELECT FROM rerun_bulks b WHERE id = (SELECT bulk_id FROM rerun_outcomes WHERE root_id = run.root_id) AND filter::jsonb ? 'downstream'
+      AND (finished_at IS NULL OR EXISTS (SELECT FROM need_edges e WHERE (e.upstream, e.starts_at) = (run.schedule, run.starts_at)
+        AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT root_id FROM jobs WHERE id = e.job_id)) = b.id)
+        OR EXISTS (SELECT FROM need_checks c WHERE c.root_id <> run.root_id -- a new run has no edges until a releaser has seen it
+          AND (SELECT bulk_id FROM rerun_outcomes WHERE root_id = (SELECT id FROM jobs WHERE id = c.root_id)) = b.id))) THEN
+    RETURN NULL; -- the rest of its repair would run at once, on the work that it was to replace
+  END IF;
+  SELECT * INTO earlier FROM (
+    SELECT * FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind)
+      AND o.root_id <> run.root_id UNION ALL SELECT run.*) o
+  WHERE o.state <> 'cancelled' OR o.other_children OR o.undone
+    OR (SELECT f.undoes AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = o.root_id)
+    OR (SELECT bool_or(num_nonnulls(ran_in, started_at) > 0 OR state = 'dismissed') FROM period_steps WHERE root_id = o.root_id AND NOT reused)
+  ORDER BY o.root_id = run.root_id DESC, coalesce(o.ended_at, o.started_at) DESC LIMIT 1;
+  IF earlier.state IN ('completed', 'running') AND NOT (SELECT missing OR given_up_at IS NOT NULL FROM periods p
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind)) THEN
+    RETURN earlier;
+  ELSIF earlier.state = 'cancelled' AND earlier.cause IN ('tick', 'backfill') AND NOT earlier.undone AND (
+      SELECT bool_and(state <> 'skipped') AND bool_or(NOT reused AND name IN (
+        SELECT name FROM period_steps WHERE root_id = earlier.root_id AND state = 'completed'))
+      FROM period_steps WHERE root_id = run.root_id AND root_id <> earlier.root_id) THEN
+    RETURN earlier; -- the period stays missing, but a backfill that continues it will not repeat the completed steps
+  END IF;
+  RETURN NULL;
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".run_before_repeat TO PUBLIC;

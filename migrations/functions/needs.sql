@@ -233,12 +233,13 @@ BEGIN
 END $$;
 
 -- Lists the steps with needs of a new run, and reports whether it has any. One that does not start afresh takes over the edges that it
--- had in the run source. Any other is blocked, if it is not already. It uses the primary keys and the indexes of trees.
+-- had in the run source, or in the later run whose work stands. Any other is blocked, if it is not already. It uses the primary keys and the indexes of trees.
 CREATE FUNCTION coppice._add_need_steps(schema_name text, root bigint, source bigint) RETURNS boolean
 LANGUAGE plpgsql AS
 $$ DECLARE
   step record;
   before need_steps;
+  later_work jsonb; -- by the id of a copy: the job that has completed its step since
 BEGIN
   FOR step IN
     SELECT id, coalesce(child_key, kind) AS name, meta ->> 'coppice.needs' AS declared, blocked,
@@ -251,7 +252,12 @@ BEGIN
   LOOP
     before := NULL;
     IF NOT step.blocked THEN
-      SELECT * INTO before FROM need_steps WHERE root_id = source AND name = step.name ORDER BY job_id + 0 OFFSET step.nth - 1 LIMIT 1;
+      IF later_work IS NULL THEN
+        SELECT coalesce(jsonb_object_agg((s.step).job_id, (s.done).job_id), '{}') INTO later_work
+        FROM standing_steps(schema_name, ARRAY[root], NULL) s WHERE (s.step).state = 'completed' AND (s.done).root_id <> root;
+      END IF;
+      SELECT * INTO before FROM need_steps WHERE job_id = coalesce((later_work ->> step.id::text)::bigint,
+        (SELECT job_id FROM need_steps WHERE root_id = source AND name = step.name ORDER BY job_id + 0 OFFSET step.nth - 1 LIMIT 1));
     END IF;
     INSERT INTO need_steps (job_id, root_id, name, declared, released_at, resolved, resolved_for)
     VALUES (step.id, root, step.name, step.declared, before.released_at, before.released_at IS NOT NULL, before.resolved_for) ON CONFLICT DO NOTHING;

@@ -41,7 +41,7 @@ $$ BEGIN
 END $$;
 
 -- Brings the row of a step up to date. change has what is known if the job has left no history. The run must be locked. It uses the
--- primary keys, history_id and history_tree.
+-- primary keys, period_runs_period, history_id and history_tree.
 CREATE FUNCTION coppice._record_step(run coppice.period_runs, job bigint, change coppice.period_changes) RETURNS void
 LANGUAGE plpgsql AS
 $$ DECLARE
@@ -68,6 +68,11 @@ BEGIN
     RETURN;
   ELSIF j.copy_of IS NOT NULL THEN
     SELECT * INTO source FROM period_steps WHERE root_id = run.rerun_of AND job_id = j.copy_of AND state = j.state;
+    IF NOT FOUND AND j.state = 'completed' THEN -- a repair may take the result that stands from any run of the period
+      SELECT s.* INTO source FROM period_runs o
+      CROSS JOIN LATERAL (SELECT * FROM period_steps WHERE root_id = o.root_id AND job_id = j.copy_of AND state = j.state OFFSET 0) s
+      WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+    END IF;
     j.dead := greatest(j.dead, source.failed_children); -- the copy of a dead child is cancelled, but its work is still missing
     IF FOUND AND j.state = 'completed' AND NOT j.has_result THEN -- the copy may be of a job that had expired
       j.has_result := coalesce(source.has_result, NOT EXISTS (SELECT FROM history WHERE id = j.copy_of));
@@ -166,12 +171,11 @@ $$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
-  was_missing boolean;
   current_root bigint;
   stands period_runs;
   lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id, p.state = 'skipped', p.missing OR p.given_up_at IS NOT NULL INTO previous, lost_tick, was_missing FROM periods p
+  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -214,7 +218,7 @@ BEGIN
       operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
   current_root := previous;
-  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') AND NOT was_missing THEN
+  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') THEN
     stands := _run_that_stands(run, of_root.started_at);
   END IF;
   IF stands.root_id IS NOT NULL THEN

@@ -6,7 +6,8 @@
 -- Says what stands of each step of the given runs, or only of the named step. step is its row in that run, and done is the row of its
 -- last completion in any run of the period. A reused copy has the times of its original, so it replaces nothing. changed_at is when
 -- the work last changed, and changed_in the run that did that. Runs from before the period's tick do not count once the tick has
--- come, because the period was not over. Steps that share a name are told apart by their order. It uses the primary keys and
+-- come, because the period was not over. A run that only may be the same work, such as one of a day's uploads, shares its steps with its
+-- own reruns alone. Steps that share a name are told apart by their order. It uses the primary keys and
 -- period_runs_period, without locks.
 CREATE FUNCTION coppice.standing_steps(schema_name text, roots bigint[], only_step text)
 RETURNS TABLE (step coppice.period_steps, done coppice.period_steps, standing text, changed_at timestamptz, changed_in bigint)
@@ -25,7 +26,11 @@ BEGIN
     SELECT r.undone, o.* FROM period_runs r CROSS JOIN LATERAL (
       SELECT array_agg(o.root_id) AS runs, array_agg(o.root_id) FILTER (WHERE o.undone) AS undone_runs,
         coalesce(max(o.root_id) FILTER (WHERE o.cause = 'tick' AND o.rerun_of IS NULL AND o.root_id <= r.root_id), 0) AS tick_run
-      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)) o
+      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)
+        AND CASE WHEN o.root_id = r.root_id THEN true
+          WHEN coalesce(o.maybe_same OR r.maybe_same, 'insert' IN (o.cause, r.cause) AND (SELECT cron = '@manual' FROM schedules WHERE name = r.schedule))
+            THEN (SELECT original_id FROM reruns WHERE root_id = o.root_id) = (SELECT original_id FROM reruns WHERE root_id = r.root_id)
+          ELSE true END) o
     WHERE r.root_id = u.root OFFSET 0) p
   CROSS JOIN LATERAL (
     SELECT s AS own, CASE WHEN s.state = 'completed' THEN s END AS done, NULL::period_steps AS failed FROM period_steps s
@@ -59,7 +64,8 @@ $$ BEGIN
 END $$;
 
 -- Lists the steps of a run whose inputs in that run, by after or if, have changed since the step's work began. Work from before
--- the upgrade has no ran_in, and outdates nothing. It uses the primary keys and history_id.
+-- the upgrade has no ran_in, and outdates nothing. A doubtful step that was skipped meets needs, like any skipped step. It is listed
+-- as its own input, so that all that is built on it inherits the doubt. It uses the primary keys and history_id.
 CREATE FUNCTION coppice._changed_inputs(run coppice.period_runs) RETURNS TABLE (job bigint, inputs text[])
 LANGUAGE plpgsql AS
 $$ BEGIN
@@ -70,6 +76,7 @@ $$ BEGIN
     FROM steps d CROSS JOIN LATERAL (SELECT json_array_elements_text((d.step).dependencies::json) UNION SELECT unnest((d.step).conditions)) n(name)
     CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions) AS skipped) c
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
+    UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
   ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
@@ -84,18 +91,17 @@ $$ BEGIN
   GROUP BY 1;
 END $$;
 
--- Returns the run that a period goes back to when an operator cancels its current run before that has done anything. The work then
--- stands as it did before. After a deadline the repeat is still wanted, so the period becomes missing. The run of a tick repeats nothing,
--- since earlier runs came too soon. The period must be locked. It uses the primary keys, period_runs_period, history_id and audit_tree.
-CREATE FUNCTION coppice._run_that_stands(run coppice.period_runs, root_started_at timestamptz) RETURNS coppice.period_runs
-LANGUAGE plpgsql AS
+-- Returns the run that a period goes back to if an operator cancels its current run, of which no live job has started. The work then
+-- stands as it did before. The run of a tick repeats nothing, since earlier runs came too soon. Both the plan of a cancellation and its
+-- commit ask here. It uses the primary keys and period_runs_period, without locks.
+CREATE FUNCTION coppice.run_before_repeat(schema_name text, run coppice.period_runs) RETURNS coppice.period_runs
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
 $$ DECLARE
-  earlier period_runs;
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  earlier record;
 BEGIN
-  IF (run.cause = 'tick' AND run.rerun_of IS NULL) OR root_started_at IS NOT NULL THEN
-    RETURN NULL;
-  ELSIF NOT EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
-      UNION ALL SELECT actor FROM audit WHERE root_id = run.root_id AND action = 'cancel') a WHERE actor <> 'coppice') THEN
+  run.state := 'cancelled';
+  IF run.cause = 'tick' AND run.rerun_of IS NULL THEN
     RETURN NULL;
   ELSIF EXISTS (SELECT FROM rerun_bulks b WHERE id = (SELECT bulk_id FROM rerun_outcomes WHERE root_id = run.root_id) AND filter::jsonb ? 'downstream'
       AND (finished_at IS NULL OR EXISTS (SELECT FROM need_edges e WHERE (e.upstream, e.starts_at) = (run.schedule, run.starts_at)
@@ -111,7 +117,28 @@ BEGIN
     OR (SELECT f.undoes AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = o.root_id)
     OR (SELECT bool_or(num_nonnulls(ran_in, started_at) > 0 OR state = 'dismissed') FROM period_steps WHERE root_id = o.root_id AND NOT reused)
   ORDER BY o.root_id = run.root_id DESC, coalesce(o.ended_at, o.started_at) DESC LIMIT 1;
-  RETURN CASE WHEN earlier.state IN ('completed', 'running') THEN earlier END;
+  IF earlier.state IN ('completed', 'running') AND NOT (SELECT missing OR given_up_at IS NOT NULL FROM periods p
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind)) THEN
+    RETURN earlier;
+  ELSIF earlier.state = 'cancelled' AND earlier.cause IN ('tick', 'backfill') AND NOT earlier.undone AND (
+      SELECT bool_and(state <> 'skipped') AND bool_or(NOT reused AND name IN (
+        SELECT name FROM period_steps WHERE root_id = earlier.root_id AND state = 'completed'))
+      FROM period_steps WHERE root_id = run.root_id AND root_id <> earlier.root_id) THEN
+    RETURN earlier; -- the period stays missing, but a backfill that continues it will not repeat the completed steps
+  END IF;
+  RETURN NULL;
+END $$;
+
+-- Applies run_before_repeat to a run that has been cancelled. After a deadline the repeat is still wanted, so the period becomes
+-- missing instead. The period must be locked. It uses history_id and audit_tree.
+CREATE FUNCTION coppice._run_that_stands(run coppice.period_runs, root_started_at timestamptz) RETURNS coppice.period_runs
+LANGUAGE plpgsql AS
+$$ BEGIN
+  IF root_started_at IS NULL AND EXISTS (SELECT FROM (SELECT actor FROM history WHERE id = run.root_id
+      UNION ALL SELECT actor FROM audit WHERE root_id = run.root_id AND action = 'cancel') a WHERE actor <> 'coppice') THEN
+    RETURN run_before_repeat((current_schemas(false))[2], run);
+  END IF;
+  RETURN NULL;
 END $$;
 
 -- Keeps the notes on the steps of a period's current run true, after the run changed has changed. previous was the current run before.

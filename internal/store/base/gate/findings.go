@@ -103,7 +103,10 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	const usesOutdated = "%s would run on outdated work: %s"
 	own := c.selected()
 	isKept := func(input string) bool { return c.actions[input] == Reuse && own.step(input).State == period.Completed }
-	if steps, inputs := c.inputsThat(func(input string) bool { return isKept(input) && c.isOutdated(input) }); len(steps) > 0 {
+	isOutdated := func(input string) bool {
+		return (isKept(input) || c.actions[input] == ReuseLatest) && c.isOutdated(input)
+	}
+	if steps, inputs := c.inputsThat(isOutdated); len(steps) > 0 {
 		remedy := c.outdated[inputs[0]]
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))
 	}

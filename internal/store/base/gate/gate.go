@@ -45,11 +45,12 @@ type Action int
 
 // The actions.
 const (
-	Run     Action = iota // the step runs, or a job below it does
-	Reuse                 // it stays as it is in the selected tree
-	Skip                  // it is left out, and the steps after it run without its result
-	Expired               // it is reused, but its result is no longer stored
-	Settle                // it ends now without running, by a signal or an operator's result
+	Run         Action = iota // the step runs, or a job below it does
+	Reuse                     // it stays as it is in the selected tree
+	ReuseLatest               // it gets the result that stands, from another tree of the period
+	Skip                      // it is left out, and the steps after it run without its result
+	Expired                   // it is reused, but its result is no longer stored
+	Settle                    // it ends now without running, by a signal or an operator's result
 )
 
 // Step is a child of a run's root. The name "" is the root itself.

@@ -10,6 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
+// DefaultRetention is how long the records of periods are kept, unless an operator changes that.
+const DefaultRetention = 400 * 24 * time.Hour
+
 // purgeLimit is how many rows one statement of [Purge] examines.
 const purgeLimit = 5_000
 

@@ -54,7 +54,7 @@ const Withdrawn = `CASE WHEN r.state <> 'cancelled' OR r.other_children THEN fal
 	WHEN coalesce((SELECT bool_or(num_nonnulls(s.ran_in, s.started_at) > 0) FROM {s}.period_steps s WHERE s.root_id = r.root_id AND NOT s.reused),
 		(SELECT h.started_at IS NOT NULL FROM {s}.history h WHERE h.id = r.root_id LIMIT 1), true) THEN false
 	ELSE r.rerun_of IS NOT NULL OR (r.cause <> 'tick' AND EXISTS (
-		SELECT FROM {s}.period_runs p WHERE ` + periodOfRun + ` AND p.state = 'completed' AND p.ended_at < r.ended_at OFFSET 0)) END`
+		SELECT FROM {s}.period_runs p WHERE ` + periodOfRun + ` AND p.state IN ('completed', 'cancelled') AND p.ended_at < r.ended_at OFFSET 0)) END`
 
 // Reverted is true if the period of such a run has gone back to an earlier one. It also uses periods_pkey.
 const Reverted = `(` + Withdrawn + ` AND r.root_id > (SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `))`

@@ -42,7 +42,7 @@ const leaveSQL = `WITH own AS (
 	) INSERT INTO {s}.period_changes (root_id, job_id, event) SELECT other, other, 'retried' FROM own WHERE other IS NOT NULL
 	ON CONFLICT DO NOTHING`
 
-// Move takes a run from its period, and records it anew. Its root must be locked.
+// Move takes a run from its period, and records it again. Its root must be locked.
 func Move(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
 	if err := db.ExecTx(ctx, tx, leaveSQL, int64(r.Root)); err != nil {
 		return err

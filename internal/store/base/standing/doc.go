@@ -6,9 +6,10 @@
 //
 //  1. Its last real completion stands, in whichever tree: steps.go.
 //  2. It is outdated if an input has changed since, or is itself outdated: outdated.go, with the reads in outdated_read.go.
+//     The SQL functions need_state and _changed_inputs find the changes.
 //  3. It is pending from the moment that it is asked for: pending.go.
 //  4. An operator's decision belongs to it, and not to one of its jobs: decisions.go.
-//  5. One problem gets one next command, which has been checked: advice.go.
+//  5. One problem gets one next command, which has been checked: advice.go. The check needs the planner, so package waits makes it.
 //
 // same_work.go says which runs are a period's work at all. maybe_same.go lists those that only may be, and possibly_outdated.go
 // finds what was built on their periods.

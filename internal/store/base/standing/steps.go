@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -46,7 +47,8 @@ type Work struct {
 // hasEdgesOf reports whether the needs of a job say what the step's work was built on. A run that ended without starting the step has
 // used nothing, so the job that did the work still counts.
 func (s *Work) hasEdgesOf(job tree.ID) bool {
-	return job == s.Job || (job == s.DoneJob && s.State == Completed && s.Recorded != period.Skipped)
+	isEarlierWork := s.State == Completed && s.Recorded != period.Skipped
+	return job == s.Job || (job == s.DoneJob && isEarlierWork)
 }
 
 // stepsSQL reads the steps of the runs $1. It uses the primary keys and period_runs_period, without locks.
@@ -92,4 +94,18 @@ func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (s
 	}))
 	slices.SortFunc(steps, func(a, b *Work) int { return cmp.Compare(a.Job, b.Job) })
 	return steps, err
+}
+
+// revertsToSQL uses the primary keys and jobs_tree, without locks. A cancellation starts the undo job of a run that has one.
+const revertsToSQL = `SELECT e.root_id
+	FROM {s}.period_runs r JOIN {s}.periods p USING (schedule, starts_at, position, kind, root_id), {s}.run_before_repeat({name}, r) e
+	WHERE r.root_id = $1::bigint AND r.state = 'running' AND e.state <> 'cancelled'
+		AND (SELECT started_at IS NULL AND meta ->> '` + reserved.OnFailureUndoes + `' IS NULL FROM {s}.jobs WHERE id = $1::bigint)
+		AND NOT EXISTS (SELECT FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (started_at IS NOT NULL OR completed > 0))`
+
+// RevertsTo returns the earlier run that a period goes back to if an operator cancels its current run now. It returns 0
+// if the period would be left unfinished.
+func RevertsTo(ctx context.Context, db *pgdb.DB, root tree.ID) (earlier tree.ID, err error) {
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(revertsToSQL), []any{int64(root)}, pgdb.ScanTxRow(&earlier))
+	return earlier, err
 }

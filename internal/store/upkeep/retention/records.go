@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -62,7 +63,7 @@ const cutoff = `now() - $2::bigint * interval '1 microsecond'`
 const (
 	DefaultAudit   = 400 * 24 * time.Hour
 	DefaultErrors  = 30 * 24 * time.Hour
-	DefaultPeriods = 400 * 24 * time.Hour
+	DefaultPeriods = period.DefaultRetention
 	DefaultIdle    = 30 * 24 * time.Hour
 )
 
