@@ -128,18 +128,6 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			rerunAll()
 			r.requireDone("pay1<mail1")
 		},
-		"an input runs too if the tree has an older result of it than the period": func(r *repairs) {
-			r.results = []string{"fetch"}
-			r.nights(1)
-			first := r.tree("s", 1)
-			for _, from := range []string{"fetch", "load"} {
-				r.succeeds(r.client.Store().RerunTree(r.t.Context(), first, store.RerunOptions{FromKey: from}, ann()))
-				r.work()
-			}
-			r.done = nil
-			require.Empty(r.t, r.repair(ofDays("s", 1, 1), "fetch1<load1").Findings())
-			r.plan(ofDays("s", 1, 1), "")
-		},
 		"after a rerun that was cancelled before it started": func(r *repairs) {
 			r.chain()
 			r.nights(1)
@@ -248,6 +236,49 @@ func TestRerunsOfAllSortsHaveTheSameFindings(t *testing.T) {
 			spec.Strict = true
 			_, err := r.client.Store().PlanDownstream(r.t.Context(), spec)
 			require.ErrorContains(r.t, err, "left out: 1 tree")
+		},
+	})
+}
+
+func TestARepairTakesTheResultThatStands(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	// The second tree fetches again, and the third loads from a copy of the first tree's fetch. A row is added to the fetch that stands.
+	loadOldFetch := func(r *repairs) (latest int64) {
+		r.results = []string{"fetch"}
+		r.pipeline("report", "sum s:fetch")
+		r.nights(1)
+		first := r.tree("s", 1)
+		r.repair(store.DownstreamSpec{Tree: first, FromKey: "fetch"}, "fetch1<load1 sum1")
+		latest = column[int64](r.fixture, `UPDATE coppice.history SET result = '"new"', completed = 1
+			WHERE root_id = $1 AND child_key = 'fetch' RETURNING id`, int64(r.tree("s", 1)))[0]
+		r.exec(`INSERT INTO coppice.history SELECT c.* FROM coppice.history h, jsonb_populate_record(h, jsonb_build_object(
+			'id', nextval('coppice.job_ids'), 'parent_id', h.id, 'child_key', 'row', 'completed', 0)) c WHERE h.id = $1`, latest)
+		r.succeeds(r.client.Store().RerunTree(r.t.Context(), first, store.RerunOptions{FromKey: "load"}, ann()))
+		r.work()
+		r.done = nil
+		return latest
+	}
+	requireRepair := func(r *repairs, steps string, copied ...string) {
+		require.Empty(r.t, r.repair(ofDays("s", 1, 1), steps).Findings())
+		require.ElementsMatch(r.t, copied,
+			column[string](r.fixture, `SELECT child_key FROM coppice.history WHERE root_id = $1 AND result::text = '"new"'`, int64(r.tree("s", 1))))
+		require.Zero(r.t, r.jobs.QueryInt(`SELECT count(*) FROM coppice.period_steps WHERE ran_in IS NULL`), "each copy knows its origin")
+		r.plan(ofDays("s", 1, 1), "")
+	}
+	repairScenarios(t, map[string]func(*repairs){
+		"into a copied tree": func(r *repairs) {
+			loadOldFetch(r)
+			requireRepair(r, "load1", "fetch", "row")
+		},
+		"into a rebuilt tree": func(r *repairs) {
+			loadOldFetch(r)
+			r.exec(`DELETE FROM coppice.history WHERE root_id = $1`, int64(r.tree("s", 1)))
+			requireRepair(r, "load1", "fetch")
+		},
+		"unless it has expired": func(r *repairs) {
+			r.exec(`DELETE FROM coppice.history WHERE $1 IN (id, parent_id)`, loadOldFetch(r))
+			requireRepair(r, "fetch1<load1 sum1")
 		},
 	})
 }

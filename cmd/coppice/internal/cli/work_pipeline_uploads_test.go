@@ -5,6 +5,8 @@ package cli
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -22,4 +24,25 @@ func TestAnotherUploadDoesNotSkipAnAlert(t *testing.T) {
 	d.do("dlq retry --queue alerts --yes")
 	d.serveFile().ok()
 	d.ran("alert")
+}
+
+func TestUploadsOfOneDayDoNotOutdateEachOther(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, "name: p\nparams: {day: {date: 0d}}\nsteps:\n  extract: {script: sh do extract && echo 1}\n"+
+		"  load: {after: extract, command: [sh, do, load]}\n")
+	d.serveFile()
+	for _, repair := range []string{"dlq retry --tree ", "tree rerun --from load --replace --downstream "} {
+		for _, broken := range []string{"load\n", ""} {
+			d.write("broken", broken)
+			d.insertRun()
+			d.serveFile()
+			d.ran("extract load")
+		}
+		d.do(repair + d.column("SELECT root_id FROM {s}.dead_jobs") + " --yes")
+		d.serveFile().ok()
+		d.ran("load")
+		require.Empty(t, d.outdatedSteps())
+		require.Equal(t, "0", d.column("SELECT count(*) FROM {s}.jobs"), "the failed upload is no longer stalled")
+	}
 }

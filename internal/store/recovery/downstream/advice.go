@@ -45,12 +45,12 @@ func CheckRepair(ctx context.Context, db *pgdb.DB, queues []string, root tree.ID
 func (r *reader) tryRepair(ctx context.Context, run *run) (deadletter.Refusal, error) {
 	run.reset()
 	for _, s := range run.steps {
-		if s.outdated && !s.isSkipped() {
+		if s.Outdated && !s.isSkipped() {
 			s.start(rerun.WhyOutdated)
 		}
 	}
 	run.decide()
-	if !slices.ContainsFunc(run.steps, func(s *step) bool { return s.outdated && s.Runs() }) {
+	if !slices.ContainsFunc(run.steps, func(s *step) bool { return s.Outdated && s.Runs() }) {
 		return deadletter.Refusal{Because: deadletter.RefusedNotRepeatable, Detail: "an operator has dismissed or completed that work"}, nil
 	}
 	_, err := r.checkRun(ctx, run)

@@ -126,7 +126,7 @@ func (p *planner) findOutdated(ctx context.Context) error {
 		}
 	}
 	for _, s := range p.examined {
-		reach(s, s.outdated)
+		reach(s, s.Outdated)
 	}
 	for len(next) > 0 {
 		level := next

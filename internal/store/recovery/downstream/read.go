@@ -20,18 +20,22 @@ import (
 )
 
 // key names a period among those of all schedules. A run whose other params differ from those of its tick has no period, and is known by
-// its latest rerun. It has needs, but nothing needs it.
+// its latest rerun. It has needs, but nothing needs it. An earlier upload of a day has a period, but is known by its latest rerun too,
+// because the period's current run is other work.
 type key struct {
 	schedule string
 	period.Key
-	latest tree.ID // only without a period
+	latest tree.ID // 0: the period's current run
 }
 
 func (k key) hasPeriod() bool { return k.Kind != "" }
 
 // keyColumns is the key of row r of period_runs. It uses the indexes of reruns.
 const keyColumns = `r.schedule, coalesce(r.starts_at, '0001-01-01 00:00Z'), coalesce(r.position, 0), coalesce(r.kind, ''),
-	CASE WHEN r.kind IS NULL THEN ` + period.LatestRerun + ` ELSE 0 END`
+	coalesce(CASE WHEN r.kind IS NULL THEN ` + period.LatestRerun + ` WHEN ` + period.MaybeSame + ` THEN (
+		SELECT ` + period.LatestRerun + ` FROM {s}.periods p WHERE (schedule, starts_at, position, kind) = (r.schedule, r.starts_at, r.position, r.kind)
+			AND p.root_id <> r.root_id AND ((SELECT original_id FROM {s}.reruns WHERE root_id = p.root_id)
+				= (SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id)) IS NOT TRUE) END, 0)`
 
 // scan reads keyColumns, followed by more.
 func (k *key) scan(row pgdb.RowScanner, more ...any) error {
@@ -169,12 +173,13 @@ func (r *reader) readTrees(ctx context.Context, roots ...tree.ID) (map[tree.ID]n
 
 // runsSQL reads the records of periods, or else of the trees $5, and lists their runs that have decisions. It uses the primary keys and
 // period_runs_period.
-const runsSQL = `SELECT u.n, coalesce(p.value, r.named_value, ''), coalesce(p.tick, r.tick), coalesce(p.root_id, r.root_id, 0), coalesce(p.state, r.state),
+const runsSQL = `SELECT u.n, coalesce(p.value, r.named_value, ''), coalesce(p.tick, r.tick), coalesce(r.root_id, p.root_id, 0),
+		CASE WHEN r.root_id <> p.root_id THEN r.state ELSE coalesce(p.state, r.state) END,
 		p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick), r.partial IS TRUE, r.undo_failed IS TRUE, r.undone IS TRUE,
 		(SELECT p.tick < start_at OR p.tick > end_at FROM {s}.schedules WHERE name = u.schedule) IS TRUE, m.steps, coalesce(m.bulk, 0), d.trees,
 		CASE WHEN r.kind IS NULL AND (r.dismissed OR r.operator_completed) THEN ARRAY[r.root_id] ELSE d.decided END
 	FROM ` + keysSQL + ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p ON true
-	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = coalesce(p.root_id, ($5::bigint[])[u.n]) OFFSET 0) r ON true
+	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = coalesce(nullif(($5::bigint[])[u.n], 0), p.root_id) OFFSET 0) r ON true
 	CROSS JOIN LATERAL (SELECT array_agg(root_id) FILTER (WHERE dismissed OR operator_completed) AS decided, count(*) AS trees
 		FROM {s}.period_runs WHERE ` + isPeriod + `) d
 	CROSS JOIN LATERAL (SELECT array_agg(step) AS steps, max(bulk_id) AS bulk FROM {s}.need_repeats WHERE ` + isPeriod + `) m
@@ -240,7 +245,8 @@ const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused
 		d.outdated IS TRUE OR ` + standing.RepairsWithinRun + `, d.waived IS TRUE, p.started_at,
 		coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
-	CROSS JOIN LATERAL (SELECT bool_or(` + needs.Outdated + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
+	CROSS JOIN LATERAL (SELECT bool_or(` + needs.Outdated + `) AS outdated,
+			bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
 		FROM {s}.need_steps s CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e WHERE s.job_id = p.job_id) d
 	ORDER BY u.n, p.job_id`
 
@@ -270,7 +276,7 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 		s.Presence = rerun.Expired // unless its job is found
 		var hadResult *bool
 		var declared string
-		err := row.Scan(&n, &s.Job, &s.Name, &s.state, &s.ByOperator, &s.reused, &s.HasChildren, &hadResult, &s.outdated, &s.waived,
+		err := row.Scan(&n, &s.Job, &s.Name, &s.state, &s.ByOperator, &s.reused, &s.HasChildren, &hadResult, &s.Outdated, &s.waived,
 			&s.startedAt, &declared)
 		if err != nil {
 			return err
@@ -327,6 +333,10 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 	})
 }
 
+// storedResultsSQL lists those of the jobs $1 whose results are stored in the queues $2. It uses history_id.
+const storedResultsSQL = `SELECT id FROM unnest($1::bigint[]) AS u(id)
+	WHERE (SELECT result IS NOT NULL AND (queue = ANY ($2::text[])) IS NOT FALSE FROM {s}.history h WHERE h.id = u.id LIMIT 1)`
+
 // markSuperseded finds the completed steps that are not the work that stands, as after the rerun of an older tree of the period.
 // Most periods have had only one tree, and need no look.
 func (r *reader) markSuperseded(ctx context.Context, runs []*run, byID map[tree.ID]*step) error {
@@ -335,13 +345,22 @@ func (r *reader) markSuperseded(ctx context.Context, runs []*run, byID map[tree.
 		return nil
 	}
 	found, err := standing.ReadSteps(ctx, r.db, r.tx, pgdb.Column(repeated, func(run *run) tree.ID { return run.root }))
+	byLatest := map[int64]*step{}
 	for _, w := range found {
 		if s := byID[w.Job]; s != nil && w.Recorded == period.Completed {
 			isOlder := w.DoneJob != 0 && w.DoneJob != w.Job // which matters only if it passes on a result
 			s.Superseded = w.State == standing.Doubtful || (isOlder && s.Output != rerun.NoOutput)
+			if s.Superseded && w.State == standing.Completed {
+				byLatest[int64(w.DoneJob)] = s
+			}
 		}
 	}
-	return err
+	if err != nil || len(byLatest) == 0 {
+		return err
+	}
+	var id int64
+	scan := pgdb.ScanEach([]any{&id}, func() { byLatest[id].Latest = tree.ID(id) })
+	return pgdb.QueryTx(ctx, r.tx, r.db.SQL(storedResultsSQL), []any{pgdb.SortedKeys(byLatest), r.queues}, scan)
 }
 
 // user is a step of a current run that needs another step.

@@ -72,9 +72,7 @@ func (r *run) backfill(flags string) string {
 // isBeyondBackfill reports whether a backfill would not start the period over, even with the option rerun. No advice may suggest one
 // then: it would do nothing, and give the same advice again.
 func (r *run) isBeyondBackfill() bool {
-	isRespected := func(s *step) bool {
-		return s.WasSkipped() && slices.ContainsFunc(r.decisions, func(d standing.Decision) bool { return d.Covers(s.Name, s.state) })
-	}
+	isRespected := func(s *step) bool { return s.WasSkipped() && s.hasDecision() }
 	isWithheld := r.isDecided() || slices.ContainsFunc(r.steps, isRespected)
 	return isWithheld || r.undoFailed || r.outOfBounds
 }

@@ -1,6 +1,7 @@
 package downstream
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Operation is a bulk operation that carries out a plan.
@@ -75,13 +75,10 @@ func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned 
 		return out, err
 	}
 	reader := newReader(db, tx, o.Options, o.Queues)
-	k := key{schedule: planned.Schedule, Key: planned.Period.Key}
-	if k.hasPeriod() {
+	found, err := reader.readTrees(ctx, planned.Tree)
+	k := cmp.Or(found[planned.Tree].key, key{schedule: planned.Schedule, Key: planned.Period.Key}) // the period may have no tree yet
+	if err == nil {
 		err = reader.read(ctx, []key{k})
-	} else {
-		var found map[tree.ID]namedTree
-		found, err = reader.readTrees(ctx, planned.Tree)
-		k = found[planned.Tree].key
 	}
 	if err != nil {
 		return out, err
@@ -132,7 +129,7 @@ func (o Operation) follow(r *run, planned Run) {
 
 // predates reports whether a step still has the work that an operation set out to repeat, although its period has got another tree.
 func (s *step) predates(operation time.Time) bool {
-	isUpToDate := s.state == period.Completed && !s.outdated && !s.lacksNeed
+	isUpToDate := s.state == period.Completed && !s.Outdated && !s.lacksNeed
 	switch {
 	case isUpToDate && s.startedAt != nil && s.startedAt.After(operation):
 		return false // another operation has repeated it, perhaps in a tree before this one

@@ -73,7 +73,6 @@ type step struct {
 
 	reused    bool // it is the copy of a step of an earlier tree
 	lacksNeed bool // the definition has given it a further one
-	outdated  bool // directly, and not only through an outdated input
 	waived    bool
 }
 
@@ -97,10 +96,14 @@ func (s *step) end() endstate.State {
 // hasStarted is false for a step that will wait for the new run of what it needs.
 func (s *step) hasStarted() bool {
 	isWaiting := s.End == endstate.Live && s.Unstarted
-	return s.Presence != rerun.Added && (!isWaiting || s.outdated)
+	return s.Presence != rerun.Added && (!isWaiting || s.Outdated)
 }
 
 func (s *step) isSkipped() bool { return slices.Contains(s.run.skip, s.Name) }
+
+func (s *step) hasDecision() bool {
+	return slices.ContainsFunc(s.run.decisions, func(d standing.Decision) bool { return d.Covers(s.Name, s.state) })
+}
 
 func (s *step) isRemoved() bool { return s.Name != "" && !s.run.definition.has(s.Name) }
 
@@ -195,7 +198,7 @@ func (s *step) start(why rerun.Why) bool {
 		return false
 	}
 	s.Start = why
-	s.Continues = s.run.scope == restOfRun && !s.IsDone() && !s.outdated
+	s.Continues = s.run.scope == restOfRun && !s.IsDone() && !s.Outdated
 	return true
 }
 
@@ -224,6 +227,10 @@ func (r *run) decide() (added []*step) {
 		}
 		if parent.Extent != rerun.IfAffected { // the operator has named the run, and not this step
 			facts.Start = ""
+		}
+		// A step that keeps its progress would mix two results, and a decision is recorded in the tree that it was made in.
+		if r.from != 0 || r.scope == restOfRun || s.hasDecision() {
+			facts.Latest = 0
 		}
 		return facts
 	})
@@ -263,6 +270,8 @@ func (r *run) intent() gate.Intent {
 			action = gate.Run
 		case s.Skipped:
 			action = gate.Skip
+		case s.TakesLatest:
+			action = gate.ReuseLatest
 		case s.Presence == rerun.Added: // the new tree lacks it, just as a copy would
 			intent.FromDefinition = false
 			continue

@@ -129,7 +129,10 @@ var runSQL = sync.OnceValue(func() string {
 // insert writes the successors, and returns the new root.
 func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (tree.ID, error) {
 	root := jobs[0]
-	kept := those(jobs, func(j *job) bool { return j.next.action != omit })
+	kept, err := withLatest(ctx, db, tx, those(jobs, func(j *job) bool { return j.next.action != omit }))
+	if err != nil {
+		return 0, err
+	}
 	if err := assignIDs(ctx, db, tx, kept); err != nil {
 		return 0, err
 	}

@@ -56,6 +56,7 @@ const (
 // Step is what the planner knows of one child.
 type Step struct {
 	Job               tree.ID // 0: the old tree lacks it
+	Latest            tree.ID // if it is superseded, the job of another tree whose result can take its place; 0: none
 	Name              string
 	After, Conditions []string
 	End               endstate.State
@@ -68,6 +69,7 @@ type Step struct {
 	Essential   bool // it is a signal step or adds its siblings, so no parent can do without it
 	HasChildren bool
 	Superseded  bool // another tree has repeated it since, or begun to, so a step that read this result would be outdated at once
+	Outdated    bool // directly, and not only through an outdated input
 	Unstarted   bool // it is still waiting, or was when it ended
 	Finalized   bool // the parent has finished the round that the step belongs to
 
@@ -100,11 +102,12 @@ type Parent struct {
 
 // Decision is what the new tree does with a step. The zero value reuses it.
 type Decision struct {
-	Why      Why
-	Skipped  bool // it would run, but for the option Skip
-	Restarts bool // it loses its progress, such as its completed rows
-	Dropped  bool // a rebuilt tree lacks it
-	Lacks    Gaps // only if it runs
+	Why         Why
+	Skipped     bool // it would run, but for the option Skip
+	Restarts    bool // it loses its progress, such as its completed rows
+	Dropped     bool // a rebuilt tree lacks it
+	TakesLatest bool // unless it runs, the new tree has a copy of the job Latest instead of its own
+	Lacks       Gaps // only if it runs
 }
 
 // Gaps is what a step would run without, because an operator skips other steps now, or did so in the old tree.
@@ -166,7 +169,8 @@ type planner struct {
 	unchecked  []int // steps that run, and whose inputs have yet to be looked at
 }
 
-// Plan returns a decision for each step, and whether the parent needs a new tree for them. It takes linear time.
+// Plan returns a decision for each step, and whether the parent needs a new tree for them. It takes linear time, and one more
+// pass for each result that it takes from another tree.
 func Plan(parent Parent) (decisions []Decision, replaced bool) {
 	p := planner{Parent: parent, decisions: make([]Decision, len(parent.Steps)), named: map[string][]int{}, dependents: map[string][]int{}}
 	for i, s := range p.Steps {
@@ -258,7 +262,7 @@ func (p *planner) addRest() {
 		case o == unfinished:
 			p.repeat(i, WhyUnfinished)
 		case o == done && s.lacksResult() && p.ReadsResults:
-			p.repeat(i, WhyInput)
+			p.provide(i, WhyInput)
 		}
 	}
 	p.addInputs()
@@ -276,11 +280,41 @@ func (p *planner) addInputs() {
 		for _, name := range slices.Concat(s.After, s.Conditions) {
 			for _, in := range p.named[name] {
 				if why := p.whyInputRuns(s, &p.Steps[in]); why != "" {
-					p.repeat(in, why)
+					p.provide(in, why)
 				}
 			}
 		}
 	}
+}
+
+// provide runs an input that cannot be used as it is, unless another tree of the period has the result that stands.
+//
+// Suppose that tree 20 ran load on a copy of an old fetch, although tree 17 had fetched again. Its repair takes the fetch of tree 17. The
+// new tree then no longer shows which steps had read the old one, so all of those run now. The inputs of fetch must be the latest too,
+// or it would seem to have been built on old ones.
+func (p *planner) provide(i int, why Why) {
+	s := &p.Steps[i]
+	if s.Latest == 0 || s.Skip {
+		p.repeat(i, why)
+		return
+	}
+	if p.decisions[i].TakesLatest {
+		return
+	}
+	p.decisions[i].TakesLatest = true
+	for n := range p.Steps {
+		other := &p.Steps[n]
+		if other.reads(s) && (other.Outdated || !other.IsDone()) {
+			p.decisions[n].Restarts = true
+			p.repeat(n, WhyAfter)
+		} else if s.reads(other) && other.Superseded {
+			p.provide(n, why)
+		}
+	}
+}
+
+func (s *Step) reads(input *Step) bool {
+	return slices.Contains(s.After, input.Name) || slices.Contains(s.Conditions, input.Name)
 }
 
 // whyInputRuns returns why a step that runs cannot use one of its inputs as it is, or "" if it can.

@@ -17,7 +17,7 @@ func parseStep(text string) rerun.Step {
 	has := func(word string) bool { return slices.Contains(words, word) }
 	s := rerun.Step{
 		Name: words[0], End: endstate.Completed, Optional: has("optional"), Skip: has("skip"), Unstarted: has("unstarted"), HasChildren: has("rows"),
-		ByOperator: has("operator"), NeedsSignal: has("signal"),
+		ByOperator: has("operator"), NeedsSignal: has("signal"), Outdated: has("outdated"), Superseded: has("old"),
 	}
 	presences := map[string]rerun.Presence{"expired": rerun.Expired, "added": rerun.Added, "removed": rerun.Removed}
 	for _, word := range words[1:] {
@@ -29,6 +29,8 @@ func parseStep(text string) rerun.Step {
 			s.Conditions = append(s.Conditions, word[1:])
 		case word == "start":
 			s.Start = rerun.WhySelected
+		case word == "latest":
+			s.Latest = 1
 		case word == "lost":
 			s.Output = rerun.OutputLost
 		case word == "live", slices.Contains(endstate.States(), endstate.State(word)):
@@ -68,6 +70,10 @@ func TestPlanDecidesEachStep(t *testing.T) {
 		{"or may have been undone", rerun.Parent{Extent: rerun.All}, "a" + byHand, "selected"},
 		{"lost inputs run", rebuilt, "a lost, b <a, c lost, d <a ?c start, e lost", "input after input selected reuse"},
 		{"unless they are skipped", rebuilt, "a lost skip, b <a, c <a start", "skip reuse selected"},
+		{"an old input gives way to the latest", completed, "a old latest, b <a start, c <a, d old latest", "latest selected reuse reuse"},
+		{"and all that has read it runs", stalled, "a old latest, b <a start, c ?a outdated, d <a dead", "latest selected after after"},
+		{"its own inputs do too", completed, "a old latest, b <a old latest, c <b start", "latest latest selected"},
+		{"or run, if the latest has expired", completed, "a old, b <a old latest, c <b start", "input after selected"},
 		{"the root may read them", rerun.Parent{ReadsResults: true}, "a start, b lost", "selected input"},
 		{"a new step runs only if needed", rebuilt, "a added, b <a start, c added, d removed", "input selected drop drop"},
 		{"a deleted optional step stays undone", rebuilt, "a dead optional expired, b <a start", "drop selected"},
@@ -87,6 +93,8 @@ func TestPlanDecidesEachStep(t *testing.T) {
 				got = append(got, string(d.Why))
 			case d.Skipped:
 				got = append(got, "skip")
+			case d.TakesLatest:
+				got = append(got, "latest")
 			case d.Dropped:
 				got = append(got, "drop")
 			default:

@@ -42,9 +42,10 @@ type job struct {
 	needsSignal, stalled, terminating, optional     bool
 	inSchedule                                      bool // only of a root
 
-	skippedWith *job // the step that the option Skip names: the job itself or an ancestor; nil: none
-	requested   bool // it is a step that a repair starts over
-	replaced    bool // it is a dead letter that the option Replace cancels
+	skippedWith *job    // the step that the option Skip names: the job itself or an ancestor; nil: none
+	latest      tree.ID // if it is reused, the job of another run that is copied in its place; 0: none
+	requested   bool    // it is a step that a repair starts over
+	replaced    bool    // it is a dead letter that the option Replace cancels
 
 	parent   *job // nil for the root
 	children []*job

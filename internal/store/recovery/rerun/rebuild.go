@@ -35,7 +35,11 @@ type recordedStep struct {
 // reused lists the steps whose outcomes a rebuilt tree takes from the record.
 func (r *Repair) reused() (steps []recordedStep) {
 	for _, s := range r.Steps {
-		if s.Decision == (Decision{}) && s.Job != 0 {
+		if s.TakesLatest {
+			s.Job = s.Latest
+			s.Output = OutputStored
+		}
+		if s.Why == "" && !s.Dropped && s.Job != 0 {
 			steps = append(steps, recordedStep{0, s.Job, s.Name, s.End == endstate.Skipped, s.ByOperator, s.Output == OutputStored})
 		}
 	}

@@ -126,6 +126,9 @@ func (r *Repair) request(root, named *job) *job {
 	}
 	for _, s := range r.Steps {
 		j := byID(root.children, s.Job)
+		if j != nil && s.TakesLatest {
+			j.latest = s.Latest
+		}
 		if j == nil || j == named.step() || !s.startsOver() {
 			continue
 		}
@@ -201,7 +204,7 @@ func checkLostResults(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job)
 		readsIt := func(j *job) bool {
 			return j.repeatsWork() && (slices.Contains(j.after, lost.Key) || slices.Contains(j.conditions, lost.Key))
 		}
-		if lost.runs() || slices.ContainsFunc(steps, readsIt) {
+		if lost.runs() || (lost.latest == 0 && slices.ContainsFunc(steps, readsIt)) {
 			return refuse("the result of %v has expired, and a repeated job reads it; start from that step", lost)
 		}
 	}

@@ -3,6 +3,7 @@ package rerun
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -122,6 +123,31 @@ func takePlaces(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root, parent tree.
 	return jobs, nil
 }
 
+// withLatest replaces the reused steps that take the results of other runs, together with their descendants.
+func withLatest(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) ([]*job, error) {
+	for _, old := range those(jobs, func(j *job) bool { return j.latest != 0 && j.next.action == reuse }) {
+		found, err := readShapes(ctx, db, tx, finishedSQL, []int64{int64(old.latest)})
+		if err != nil || len(found) == 0 {
+			return nil, cmp.Or(err, refuseChanged())
+		}
+		j := found[0]
+		j.parent = old.parent
+		j.depth = old.depth
+		j.next.action = reuse
+		if j.hasInputs || old.hasInputs { // the other run may have had another definition
+			after, _ := json.Marshal(append([]string{}, old.after...)) // strings always encode
+			j.next.after = string(after)
+		}
+		below, err := readDescendants(ctx, db, tx, found)
+		if err != nil {
+			return nil, err
+		}
+		jobs[slices.Index(jobs, old)] = j
+		jobs = append(slices.DeleteFunc(jobs, func(j *job) bool { return j.step() == old }), below...)
+	}
+	return jobs, nil
+}
+
 // readDescendants returns the jobs below some that are sorted by id, each after its parent. All of them are reused.
 func readDescendants(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, level []*job) (all []*job, err error) {
 	for {
@@ -134,6 +160,7 @@ func readDescendants(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, level []*job)
 		}
 		for _, j := range level {
 			j.parent, j.next.action = byID(parents, j.parentID), reuse
+			j.depth = j.parent.depth + 1
 			j.parent.children = append(j.parent.children, j)
 		}
 		all = append(all, level...)
