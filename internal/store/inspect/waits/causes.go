@@ -186,6 +186,9 @@ func (u *unmetRow) describeEnded() cause {
 func (u *unmetRow) describeUnstarted() cause {
 	show := []string{"schedule", "show", u.Schedule}
 	switch {
+	case u.requiredParam != "": // every run then has other params than its period
+		return ofPeriod(becauseSignal, "cannot meet a need while its param "+u.requiredParam+" has no default",
+			"schedule", "waive", u.Schedule, "--period", u.Period, "--why", "REASON")
 	case u.manual:
 		return ofPeriod(becauseSignal, "waits for a trigger", u.start(false)...)
 	case u.backfilling:

@@ -104,7 +104,24 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 		}
 		f.Command = n.waiveCommand(named...)
 	}
+	if n.hasBackfill {
+		f.awaitBackfill()
+	}
 	return f
+}
+
+// awaitBackfill replaces the advice to start a backfill, since a schedule has only one at a time. If the cause blocks the schedule's
+// own runs, the one in progress may never end.
+func (f *Finding) awaitBackfill() {
+	backfill := []string{"schedule", "backfill", f.Schedule}
+	if len(f.Command) < len(backfill) || !slices.Equal(f.Command[:len(backfill)], backfill) {
+		return
+	}
+	f.Text += "; the backfill in progress must end before " + quote(f.Command...)
+	f.Command = []string{"schedule", "show", f.Schedule}
+	if slices.Contains(f.Steps.Names, f.Schedule) {
+		f.Command = append(backfill, "--cancel")
+	}
 }
 
 func quote(command ...string) string {

@@ -17,6 +17,8 @@ type node struct {
 
 	cause cause // why it does not go on, unless that is only what it waits for
 
+	hasBackfill bool // its schedule has one in progress
+
 	waitsFor, neededBy []link
 
 	// findCause sets these.
@@ -139,7 +141,7 @@ func (g *graph) neededNode(u unmetRow) *node {
 	if g.byJob[u.Tree] == g.hidden {
 		return g.hidden
 	}
-	n := g.add(&node{StepRef: u.StepRef, cause: u.describe(g.partial)})
+	n := g.add(&node{StepRef: u.StepRef, cause: u.describe(g.partial), hasBackfill: u.hasBackfill})
 	if n.cause.wholePeriod {
 		n.Step = ""
 		n.Job = n.Tree

@@ -103,6 +103,9 @@ func (o *outdated) originOf(source *standing.OutdatedStep, in *standing.Input) o
 		found.way = acceptGivenUp
 	case source.StaysSkipped():
 		found.way = acceptSkip
+		if source.State == standing.Doubtful {
+			found.detail = string(source.State)
+		}
 	case found.upstream == "" || remedy.reason != "":
 		found.way = repairRun
 		found.detail = fmt.Sprint(source.Schedule, remedy)
@@ -185,6 +188,9 @@ func (o *outdated) finding(g *outdatedGroup) Finding {
 		return f
 	case acceptSkip:
 		f.Text = fmt.Sprintf("%s, which has outdated %s, because %s was skipped", g.event(), f.Steps.Text, source)
+		if g.detail == string(standing.Doubtful) {
+			f.Text = fmt.Sprintf("%s was skipped after a repeat of it had failed, and may be half overwritten; that has outdated %s", source, f.Steps.Text)
+		}
 		if source.ByOperator {
 			f.Text += "; accept that, or repeat it with " + quote(source.Repair().Command()...)
 		}
@@ -192,8 +198,9 @@ func (o *outdated) finding(g *outdatedGroup) Finding {
 		if periods := g.periods(); len(g.inputs) > 1 && o.acceptsOnly(g, periods) {
 			f.Command = []string{"schedule", "waive", g.upstream, "--period", strings.Join(firstArguments(periods), ","), "--outdated", "--why", "REASON"}
 		}
-		// Within one run, a skip is what its operator or its file asked for.
-		f.Failed = slices.ContainsFunc(g.inputs, func(in *standing.Input) bool { return in.Edge != nil })
+		// Within one run, a skip is what its operator or its file asked for. Nobody asked for other runs to use doubtful work.
+		spreadsDoubt := source.State == standing.Doubtful && f.Steps.Runs > len(g.periods())
+		f.Failed = spreadsDoubt || slices.ContainsFunc(g.inputs, func(in *standing.Input) bool { return in.Edge != nil })
 		return f
 	case repairUpstream:
 		periods := g.periods()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
@@ -127,6 +128,8 @@ type unmetRow struct {
 	removed, paused, overdue, manual    bool
 	due, handled, backfilling, declared bool // declared: the schedule's definition has the step
 	neverRan                            bool // if it has no record
+	hasBackfill                         bool // an unfinished one, which rules out another
+	requiredParam                       string
 	param                               string
 }
 
@@ -139,9 +142,9 @@ const joinUpstream = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p
 // upstreamColumns is the [tree.StepRef] of what edge e needs.
 const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CASE WHEN e.step = '' THEN up.root_id END, us.job_id, 0), coalesce(up.root_id, 0)`
 
-// neverRan is true if the period of edge e would have a record had it run: it is within the default retention of records, and later than
+// neverRan is true if the period of edge e would have a record had it run: it is within the default retention of records, $3, and later than
 // all that schedule c has forgotten or ran before it kept records.
-const neverRan = `(e.kind <> 'tick' AND e.tick > now() - interval '400 days' AND e.starts_at > coalesce(c.expired_through, '-infinity')
+const neverRan = `(e.kind <> 'tick' AND e.tick > now() - $3::interval AND e.starts_at > coalesce(c.expired_through, '-infinity')
 	AND extract(epoch FROM e.tick) * 1e6 > ALL (coalesce(c.covered_before, '{}'))) IS TRUE`
 
 // unmetSQL reads the edges of the blocked jobs $1 by the primary keys. Many steps need the same, so it examines only one edge of each
@@ -155,9 +158,11 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 		THEN ` + stalledAhead + ` END, 0),
 	c.queues, c.removed_at IS NOT NULL, c.paused_at IS NOT NULL, c.overdue IS TRUE, (c.cron = '@manual') IS TRUE,
 	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE, ` + neverRan + `,
+	c.backfill ->> 'started_at' IS NOT NULL AND c.backfill ->> 'finished_at' IS NULL,
 	(c.backfill ->> 'finished_at' IS NULL AND e.tick BETWEEN (c.backfill ->> 'from')::timestamptz AND (c.backfill ->> 'to')::timestamptz) IS TRUE,
 	us.job_id IS NOT NULL OR e.step = '' OR strpos(coalesce(c.job::text, ''), to_json(e.step)::text) > 0,
 	coalesce((SELECT d ->> 'name' FROM json_array_elements(c.params) d WHERE c.cron = '@manual' AND coalesce(d ->> 'date', d ->> 'time') <> '' LIMIT 1), ''),
+	coalesce((SELECT d ->> 'name' FROM json_array_elements(c.params) d WHERE num_nonnulls(d ->> 'default', d ->> 'date', d ->> 'time') = 0 LIMIT 1), ''),
 	coalesce(o.upstream, ''), coalesce(o.value, ''), (SELECT queues FROM {s}.schedules WHERE name = o.upstream AND removed_at IS NULL),
 	` + obstacleColumns + `
 FROM (SELECT array_agg(job_id) AS jobs, min(ARRAY[job_id, number]) AS sample FROM (
@@ -182,8 +187,8 @@ func (u *unmetRow) targets() []any {
 	return append([]any{
 		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp,
 		&u.request.Source, &u.request.Bulk, &u.request.Paused,
-		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.neverRan, &u.backfilling,
-		&u.declared, &u.param, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
+		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.neverRan, &u.hasBackfill, &u.backfilling,
+		&u.declared, &u.param, &u.requiredParam, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
 	}, u.run.targets()...)
 }
 
@@ -257,7 +262,7 @@ func (s *snapshot) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots 
 		return nil, err
 	}
 	var u unmetRow
-	err = pgdb.QueryTx(ctx, tx, db.SQL(unmetSQL), args, pgdb.ScanEach(u.targets(), func() {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(unmetSQL), append(args, period.DefaultRetention), pgdb.ScanEach(u.targets(), func() {
 		s.unmet = append(s.unmet, u)
 		needed = append(needed, u.Tree, u.ahead)
 	}))
