@@ -63,7 +63,7 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		p.Result.Pipelines = counts.Pipelines
 	}
 	if r.Bulk == store.BulkCancel {
-		if p.Result.Blocks, err = s.blockedByLive(ctx, p.Result); err != nil {
+		if err := s.planCancelledNeeds(ctx, &p.Result); err != nil {
 			return nil, err
 		}
 	}

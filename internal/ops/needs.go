@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	records "github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -84,15 +85,25 @@ func (s *Session) blockedByDead(ctx context.Context, f dlq.Filter) (*tree.Blocks
 	})
 }
 
-// blockedByLive counts the steps that wait for the step or run that an action selects.
-func (s *Session) blockedByLive(ctx context.Context, a view.JobAction) (*tree.Blocks, error) {
+// planCancelledNeeds adds to the plan of a cancellation what becomes of the steps that wait for the selected step or run.
+func (s *Session) planCancelledNeeds(ctx context.Context, a *view.JobAction) error {
 	runs, err := records.OfTrees(ctx, s.db(), s.db().Autocommit(), []tree.ID{a.Tree})
 	if len(runs) == 0 {
-		return nil, err
+		return err
 	}
-	return s.Waits().BlockedBy(ctx, func(ref tree.StepRef) bool {
-		return ref.Job == a.Job || (ref.Tree == a.Tree && (a.Scope == store.ScopeTree || a.Job == a.Tree))
-	})
+	isWhole := a.Scope == store.ScopeTree || a.Job == a.Tree
+	if isWhole {
+		if a.RevertsTo, err = standing.RevertsTo(ctx, s.db(), a.Tree); err != nil {
+			return err
+		}
+	}
+	waiting, err := s.Waits().BlockedBy(ctx, func(ref tree.StepRef) bool { return ref.Job == a.Job || (ref.Tree == a.Tree && isWhole) })
+	if a.RevertsTo != 0 {
+		a.Releases = waiting
+	} else {
+		a.Blocks = waiting
+	}
+	return err
 }
 
 // BlockedByPeriods counts the steps that wait for a list of a schedule's periods, which may be empty.

@@ -172,3 +172,78 @@ func TestDismissingAnOptionalStepOutdatesNothing(t *testing.T) {
 	d.runWords("dlq dismiss --all --why no --yes").ok()
 	require.Empty(t, d.outdatedSteps())
 }
+
+func TestThePlanOfACancellationSaysWhetherItReleasesSteps(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "fetch", "load fetch")
+	f.define("report", "total orders:load")
+	good := f.start("orders", 1)
+	f.drain("orders")
+	for _, started := range []bool{false, true} {
+		f.runWords(fmt.Sprint("tree rerun --yes ", good)).ok()
+		f.start("report", 1)
+		f.release()
+		plan := fmt.Sprintf("goes back to tree %d, and 1 step in 1 run of report will use that older work", good)
+		if started {
+			f.jobs.CompleteNext(f.worker, "orders", 1)
+			plan = "leaves 1 step in 1 run of report without what they need"
+		}
+		cancel := "tree cancel " + f.jobs.QueryText(`SELECT root_id::text FROM coppice.periods WHERE schedule = 'orders'`)
+		require.Contains(t, f.runWords(cancel+" --dry-run").ok(), plan)
+		f.runWords(cancel + " --yes").ok()
+		f.drain("report")
+		require.Equal(t, started, f.jobs.QueryText(`SELECT state FROM coppice.periods WHERE schedule = 'report'`) == "running")
+	}
+}
+
+func TestASkipDoesNotHideAFailedRepeat(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load")
+	good := f.start("orders", 1)
+	f.drain("orders")
+	f.runWords(fmt.Sprint("tree rerun --yes ", good)).ok()
+	f.jobs.Kill(f.worker, "orders", 1)
+	f.runWords("tree rerun --skip load --replace --yes " + f.jobs.QueryText(`SELECT root_id::text FROM coppice.periods`)).ok()
+	f.drain("orders")
+	require.False(t, f.problems("outdated_steps")[0].NeedsAttention, "nothing is built on it yet")
+
+	f.schedule("trigger report --param day=2025-03-01 --strict --yes").fails(exitFailed, "outdated work")
+	f.start("report", 1)
+	f.drain("report")
+	problem := f.problems("outdated_steps")[0]
+	require.True(t, problem.NeedsAttention)
+	require.Contains(t, problem.Text, "may be half overwritten; that has outdated 2 steps")
+	f.follow(problem.Command)
+	require.Empty(t, f.problems("outdated_steps"))
+}
+
+func TestStatusSuggestsNoRunThatCannotHelp(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load")
+	f.start("orders", 1)
+	f.start("report", 1)
+	f.drain("orders", "report")
+
+	const day = `{"name": "day", "date": "-1d"}`
+	const redefine = `SELECT set_config('coppice.knows_schedule_params', 'on', true), set_config('coppice.knows_schema', '9999', true);
+		UPDATE {s}.schedules SET cron = '@manual', params = '[` + day + `, %s]' WHERE name = 'orders'`
+	f.exec(fmt.Sprintf(redefine, `{"name": "mode", "default": "usual"}`))
+	f.schedule("trigger orders --param day=2025-03-01 --param mode=full --yes").ok()
+	f.jobs.Kill(f.worker, "orders", 1)
+	require.Contains(t, f.problems("possibly_outdated")[0].Command, "retry", "a rerun would use the half-written work")
+
+	f.exec(fmt.Sprintf(redefine, `{"name": "mode"}`))
+	f.start("report", 2)
+	f.release()
+	problem := f.problems("blocked_steps")[0]
+	require.Contains(t, problem.Text, "its param mode has no default")
+	f.follow(problem.Command)
+}

@@ -8,6 +8,8 @@ type Preview = Schema["FailurePreview"];
 export interface FailurePlan {
   failing?: number;
   blocks?: Schema["Blocks"];
+  reverts_to?: Schema["JobAction"]["reverts_to"];
+  releases?: Schema["Blocks"];
   failure_jobs?: Preview;
   failure_jobs_left?: Preview;
 }
@@ -19,6 +21,13 @@ function describe({ jobs, undos, first }: Preview) {
   const counts = [undos > 0 && plural(undos, "undo job"), jobs > undos && plural(jobs - undos, "failure job")].filter(Boolean);
   const names = first.slice(0, shown).map((f) => `${f.kind}${f.job ? ` #${f.job}` : ""} in queue ${f.queue} for tree #${f.tree}`);
   return `${counts.join(" and ")}: ${names.join(", ")}${jobs > names.length ? ", …" : "."}`;
+}
+
+/** Says that cancelling a repeat that has not started gives its period back to the earlier run. */
+export function RevertNotice({ plan }: { plan?: FailurePlan }) {
+  if (!plan?.reverts_to) return null;
+  const released = plan.releases ? `, and ${plan.releases.text} will use that older work` : "";
+  return <Notice tone="warn">{`No step has started, so the period goes back to tree #${plan.reverts_to}${released}.`}</Notice>;
 }
 
 /** Warns that an action leaves steps waiting for work that will not be done. */

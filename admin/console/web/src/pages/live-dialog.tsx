@@ -9,7 +9,7 @@ import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
-import { FailureJobsNotice, UnmetNeedsNotice, type FailurePlan } from "./failure-jobs";
+import { FailureJobsNotice, RevertNotice, UnmetNeedsNotice, type FailurePlan } from "./failure-jobs";
 import { Lifts, type Lifting } from "./lifts";
 import { useDestination } from "./move";
 
@@ -161,6 +161,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
       <Lifts plan={preview.data} what="hold" />
       <Standalone kinds={preview.data?.childless_kinds} filter={target.filter} />
       <UnmetNeedsNotice blocks={preview.data?.blocks} />
+      <RevertNotice plan={preview.data} />
       <FailureJobsNotice plan={preview.data} />
       {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
       <FinalizersNotice above={finalizers} cancelled={false} />

@@ -199,8 +199,19 @@ func describeSelection(change ops.JobChange, r view.JobAction) string {
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
 	return fmt.Sprintf("%s: %s: %s", describeChange(change, selection), human.Plural(r.Reached.Jobs, "live job"),
-		describeStates(r.Reached)+describeAbove(r.Above)+describeFailing(r.Failing)+app.DescribeBlocks(r.Blocks)+
+		describeStates(r.Reached)+describeAbove(r.Above)+describeFailing(r.Failing)+app.DescribeBlocks(r.Blocks)+describeRevert(r)+
 			app.DescribeFailureJobs(r.FailureJobs)+app.DescribeLeftBehind(r.FailureJobsLeft))
+}
+
+func describeRevert(r view.JobAction) string {
+	if r.RevertsTo == 0 {
+		return ""
+	}
+	text := "; no step has started, so the period goes back to tree " + r.RevertsTo.String()
+	if r.Releases != nil {
+		text += ", and " + r.Releases.Text + " will use that older work"
+	}
+	return text
 }
 
 // describeChange says what an action would do to a selection.
