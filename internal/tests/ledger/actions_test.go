@@ -63,7 +63,7 @@ func (g *generator) causeFailure() {
 	g.line("break", g.programOf(p))
 	g.startWork(p)
 	if g.chance(0.85) {
-		g.do("mend")
+		g.do("fix")
 	}
 }
 

@@ -7,7 +7,7 @@
 //
 // # Properties
 //
-// At the end of a scenario, the test mends every step, lifts its holds and pauses, answers the signals, and requires that:
+// At the end of a scenario, the test fixes every step, lifts its holds and pauses, answers the signals, and requires that:
 //
 //  1. If the status reports nothing, no output is absent or older than its inputs. What is fresh is not called outdated.
 //  2. Apart from further attempts, a step runs only if a tick or a plan named it. What a plan named runs, or a reason is reported.
@@ -37,7 +37,7 @@
 //	outage                                  two days pass at once
 //	expire                                  the history of the trees that have ended expires
 //	restart                                 replaces the worker, which interrupts its programs
-//	break PIPELINE:STEP, mend               the step fails, until all are mended
+//	break PIPELINE:STEP, fix                the step fails, until all are fixed
 //	flip PIPELINE:STEP                      its result becomes false, or true again
 //	gate PIPELINE:STEP, open                it keeps running, until all gates open
 //	lift                                    opens the gates, and ends all holds and pauses
@@ -54,7 +54,7 @@
 //
 //	COPPICE_LEDGER_SEEDS    how many seeds TestNewSeeds runs
 //	COPPICE_SEED            the first of them; by default a random one
-//	COPPICE_LEDGER_SCRIPT   the scripts that TestSavedScripts replays, as a pattern of absolute paths
+//	COPPICE_LEDGER_SCRIPT   the scripts that TestSavedScripts replays, as a pattern of absolute paths; by default those in testdata
 //	COPPICE_LEDGER_REDUCE   how long to reduce each failure; by default 2m
 //	COPPICE_TEST_COMMAND    the absolute path of another coppice binary, such as a release, which is tested on its own schema
 package ledger

@@ -64,7 +64,8 @@ func TestNewSeeds(t *testing.T) { //nolint:tparallel // its own seeds use all pr
 func TestSavedScripts(t *testing.T) {
 	pattern := os.Getenv("COPPICE_LEDGER_SCRIPT")
 	if pattern == "" {
-		t.Skip("make test-ledger SCRIPT=FILE runs this test")
+		testspeed.Slow(t)
+		pattern = "testdata/*.txt"
 	}
 	paths, err := filepath.Glob(pattern)
 	require.NoError(t, err)

@@ -21,7 +21,8 @@ func (s *scenario) allow(r run) {
 
 func (s *scenario) allowStep(u unit) {
 	r := s.record(u)
-	r.permits = append(r.permits, &permit{at: s.next(), needless: s.following && r.output != nil && s.isFresh(u)})
+	isCurrent := r.output != nil && s.isFresh(u) && !s.isPossiblyStale(u)
+	r.permits = append(r.permits, &permit{at: s.next(), needless: s.following && isCurrent})
 }
 
 // promise notes that a plan has named a step, which therefore may run and must run.

@@ -39,7 +39,7 @@ const maxAdvice = 40
 
 // judge removes every obstacle, follows the advice until the status is clean, and compares that status with the ledger.
 func (s *scenario) judge() {
-	s.logf("  everything is mended, lifted and answered")
+	s.logf("  everything is fixed, lifted and answered")
 	clear(s.broken)
 	for _, kind := range s.droppedKinds() {
 		s.step(kind).dropped = false
@@ -54,7 +54,7 @@ func (s *scenario) judge() {
 	defer func() { s.following = false }()
 	tried := map[string]int{}
 	for range maxAdvice {
-		s.answerSignals()
+		s.finishRequestedWork()
 		status := s.call("status", "--strict")
 		s.logf("  $ coppice status --strict")
 		s.logOutput(status.stdout)
@@ -67,6 +67,19 @@ func (s *scenario) judge() {
 		s.followAdvice(status.stdout, tried)
 	}
 	s.fail(adviceEnds, "it has not after %d commands", maxAdvice)
+}
+
+// finishRequestedWork answers the signals, and waits for the bulk operations. On a busy machine an operation can lose a turn to a lock,
+// which looks like rest. With every obstacle removed, it must end.
+func (s *scenario) finishRequestedWork() {
+	s.await("the end of the bulk operations", func() bool {
+		s.answerSignals()
+		isOpen := s.activity().BulkOpen
+		if isOpen {
+			s.work()
+		}
+		return !isOpen
+	})
 }
 
 func (s *scenario) waitingSignals() []*job {

@@ -167,7 +167,7 @@ func (s *scenario) do(line string) bool {
 		s.startWorker()
 	case "break":
 		s.broken[words[1]] = true
-	case "mend":
+	case "fix":
 		clear(s.broken)
 	case "flip":
 		s.flipped[words[1]] = !s.flipped[words[1]]

@@ -252,6 +252,15 @@ func (s *scenario) isFresh(u unit) bool {
 	})
 }
 
+// isPossiblyStale reports whether a unit is built on work that has since run with other params, which may have replaced the data.
+func (s *scenario) isPossiblyStale(u unit) bool {
+	e := s.record(u).output
+	return e != nil && slices.ContainsFunc(s.inputs(u), func(input unit) bool {
+		other := s.record(unit{run{input.pipeline, input.period, otherMode}, input.step})
+		return (input.run != u.run && other.touchedAt > e.since) || s.isPossiblyStale(input)
+	})
+}
+
 func (s *scenario) hasMissed(e *execution, input unit) bool {
 	return e != nil && e.reads[input] != s.record(input).output
 }
