@@ -247,3 +247,22 @@ func TestStatusSuggestsNoRunThatCannotHelp(t *testing.T) {
 	require.Contains(t, problem.Text, "its param mode has no default")
 	f.follow(problem.Command)
 }
+
+func TestTheAdviceKeepsTheSkipOfALastStep(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load", "mail total")
+	rerun := fmt.Sprint("tree rerun --yes ", f.start("orders", 1))
+	f.start("report", 1)
+	for _, command := range []string{rerun + " --downstream --skip report:mail", rerun} {
+		f.drain("orders", "report")
+		f.runWords(command).ok()
+	}
+	f.drain("orders")
+	f.follow(f.problems("outdated_steps")[0].Command)
+	f.drain("report")
+	require.Equal(t, "1", f.jobs.QueryText(`SELECT count(*)::text FROM coppice.history WHERE child_key = 'mail' AND NOT skipped`))
+	f.run("status", "--strict").ok()
+}

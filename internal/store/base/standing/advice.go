@@ -2,6 +2,7 @@ package standing
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -36,6 +37,26 @@ func (o *Outdated) RepairOf(runs []tree.ID) (all tree.Remedy, ok bool) {
 		all = one
 	}
 	return all, all.Action != ""
+}
+
+// SkipsToKeep returns the steps, as PIPELINE:STEP, that the repair of some runs should skip again. An operator has repaired Monday without
+// its mail, and Monday is wrong once more: the advice must not send that mail after all. A skip applies to every period of a repair, so
+// the step must have been skipped in all of the runs. Nor may anything be built on it, which would then stay outdated.
+func (o *Outdated) SkipsToKeep(runs []tree.ID) []string {
+	wanted := pgdb.SetOf(runs)
+	keeps := map[string]bool{}
+	for _, s := range o.Steps {
+		if wanted[s.Tree] {
+			name := s.Schedule + ":" + s.Step
+			elsewhere, seen := keeps[name]
+			isSpared := s.ByOperator && s.Recorded == period.Skipped && s.Inherited != nil
+			isLast := len(o.uses[s.Work]) == 0
+			if elsewhere || !seen {
+				keeps[name] = isSpared && isLast
+			}
+		}
+	}
+	return pgdb.Without(slices.Sorted(maps.Keys(keeps)), func(name string) bool { return !keeps[name] })
 }
 
 // StaysSkipped reports whether the advice is to leave the step as it is. An operator has skipped it, as with a mail that must not be

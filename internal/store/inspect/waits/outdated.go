@@ -208,6 +208,9 @@ func (o *outdated) finding(g *outdatedGroup) Finding {
 			periods = []string{periods[0] + ".." + periods[len(periods)-1]}
 		}
 		f.Command = repairCommand(g.upstream, strings.Join(periods, ","))
+		for _, step := range o.SkipsToKeep(pgdb.Column(g.steps, func(s tree.StepRef) tree.ID { return s.Tree })) {
+			f.Command = append(f.Command, "--skip", step)
+		}
 	case repairRun: // a range would also continue the cancelled runs in between
 		repair := source.Repair()
 		repair.Periods = firstArguments(pgdb.SortedUnique(pgdb.Column(g.inputs, func(in *standing.Input) string { return in.User.Period })))
