@@ -76,6 +76,9 @@ func (s *scenario) rest() {
 		}
 		if now.SchedulerPolls {
 			s.runScheduler()
+			if s.exec(`SELECT FROM coppice.schedule_waits`) > 0 { // a turn releases such a run only after the commit that shows its end
+				s.runScheduler()
+			}
 			now = s.awaitWorker()
 		}
 		return now.State == before

@@ -37,6 +37,7 @@ type Work struct {
 	GivenUp           bool         // its period
 	Inputs            []string     // the steps of its own run that it comes after, or has as conditions
 
+	unstarted      bool // the current run has cancelled it before it began
 	conditions     []string
 	changedInputs  []string // the inputs that have changed since its work began
 	changedAt      *time.Time
@@ -48,12 +49,16 @@ type Work struct {
 // used nothing, so the job that did the work still counts.
 func (s *Work) hasEdgesOf(job tree.ID) bool {
 	isEarlierWork := s.State == Completed && s.Recorded != period.Skipped
-	return job == s.Job || (job == s.DoneJob && isEarlierWork)
+	if job == s.Job {
+		return !s.unstarted
+	}
+	return job == s.DoneJob && isEarlierWork
 }
 
 // stepsSQL reads the steps of the runs $1. It uses the primary keys and period_runs_period, without locks.
 const stepsSQL = `SELECT (step).root_id, (step).job_id, (step).name, standing, coalesce((done).job_id, 0), coalesce((done).root_id, 0), (step).state,
-	(step).by_operator, coalesce((step).dependencies, '[]'), (step).conditions, (step).outdated_by, (step).outdated_at, (step).accepted_inputs, (step).accepted_at
+	(step).by_operator, coalesce((step).dependencies, '[]'), (step).conditions, (step).outdated_by, (step).outdated_at, (step).accepted_inputs, (step).accepted_at,
+	(step).state = 'cancelled' AND (step).children = 0 AND num_nonnulls((step).started_at, (step).ran_in) = 0
 	FROM {s}.standing_steps({name}, $1::bigint[], NULL)`
 
 // periodsOfRunsSQL uses the primary keys, without locks.
@@ -76,7 +81,7 @@ func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (s
 		s := &Work{}
 		var after string
 		err := row.Scan((*int64)(&s.Tree), (*int64)(&s.Job), &s.Step, (*string)(&s.State), (*int64)(&s.DoneJob), (*int64)(&s.DoneTree),
-			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt)
+			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt, &s.unstarted)
 		if s.Inputs = parsed[after]; err == nil && s.Inputs == nil {
 			err = json.Unmarshal([]byte(after), &s.Inputs)
 			parsed[after] = s.Inputs
