@@ -156,6 +156,20 @@ func (s *scenario) allowInPendingRuns(p *pipeline, name string) {
 	}
 }
 
+// keepSkips extends the operator's skips to the backfill that finishes their run. schedules.md: "An unfinished run's skipped steps stay
+// skipped, unless you pass `--rerun` without `--missing`."
+func (s *scenario) keepSkips(r run) {
+	latest := find(s.trees(r.pipeline, r.period), func(j *job) bool { return j.unit.run == r })
+	if latest == nil || latest.State == "completed" {
+		return
+	}
+	for _, u := range filter(s.unitsOf(r), func(u unit) bool { return s.record(u).skippedAt > 0 }) {
+		if j := s.stepIn(latest.ID, u.step); j != nil && j.Skipped {
+			s.skip(u, 0)
+		}
+	}
+}
+
 // afterGivingUp returns the commands that complete the operator's own decisions. The help of "schedule give-up" says: "A failed run
 // keeps its dead letters until you dismiss them, but a retry by filter leaves them out".
 func (s *scenario) afterGivingUp() (commands []commandLine) {

@@ -256,6 +256,9 @@ func (s *scenario) noteBackfill(name string, plan backfillPlan) {
 				s.allowStep(u)
 			}
 		}
+		if !plan.Rerun || plan.Missing {
+			s.keepSkips(run{name, period, usualMode})
+		}
 		for _, skipped := range plan.Skip {
 			s.skip(unit{run{name, period, usualMode}, skipped}, 0)
 		}
