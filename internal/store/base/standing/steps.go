@@ -46,11 +46,11 @@ type Work struct {
 }
 
 // hasEdgesOf reports whether the needs of a job say what the step's work was built on. A run that ended without starting the step has
-// used nothing, so the job that did the work still counts.
+// used nothing, so the job that did the work still counts. A dismissed job has left no work that a repair could bring up to date.
 func (s *Work) hasEdgesOf(job tree.ID) bool {
 	isEarlierWork := s.State == Completed && s.Recorded != period.Skipped
 	if job == s.Job {
-		return !s.unstarted
+		return !s.unstarted && s.Recorded != period.Dismissed
 	}
 	return job == s.DoneJob && isEarlierWork
 }
