@@ -99,7 +99,7 @@ func (s *Session) planCancelledNeeds(ctx context.Context, a *view.JobAction) err
 	}
 	waiting, err := s.Waits().BlockedBy(ctx, func(ref tree.StepRef) bool { return ref.Job == a.Job || (ref.Tree == a.Tree && isWhole) })
 	if a.RevertsTo != 0 {
-		a.Releases = waiting
+		a.Unblocks = waiting
 	} else {
 		a.Blocks = waiting
 	}

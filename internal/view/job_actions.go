@@ -32,7 +32,7 @@ type JobAction struct {
 	Blocks *tree.Blocks `json:"blocks,omitempty"` // for a cancellation: steps that wait for the jobs through needs
 
 	RevertsTo tree.ID      `json:"reverts_to,omitempty"` // for the cancellation of a repeat that has not started: the tree that its period goes back to
-	Releases  *tree.Blocks `json:"releases,omitempty"`   // steps that wait for the repeat, and will use the work of that tree instead
+	Unblocks  *tree.Blocks `json:"unblocks,omitempty"`   // steps that wait for the repeat, and will use the work of that tree instead
 }
 
 // Reach counts the live jobs that an action selects, by state.

@@ -9,7 +9,7 @@ export interface FailurePlan {
   failing?: number;
   blocks?: Schema["Blocks"];
   reverts_to?: Schema["JobAction"]["reverts_to"];
-  releases?: Schema["Blocks"];
+  unblocks?: Schema["Blocks"];
   failure_jobs?: Preview;
   failure_jobs_left?: Preview;
 }
@@ -24,9 +24,9 @@ function describe({ jobs, undos, first }: Preview) {
 }
 
 /** Says that cancelling a repeat that has not started gives its period back to the earlier run. */
-export function RevertNotice({ plan }: { plan?: FailurePlan }) {
+export function RevertNotice({ plan }: { plan?: FailurePlan | null }) {
   if (!plan?.reverts_to) return null;
-  const released = plan.releases ? `, and ${plan.releases.text} will use that older work` : "";
+  const released = plan.unblocks ? `, and ${plan.unblocks.text} will use that older work` : "";
   return <Notice tone="warn">{`No step has started, so the period goes back to tree #${plan.reverts_to}${released}.`}</Notice>;
 }
 

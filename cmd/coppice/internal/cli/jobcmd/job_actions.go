@@ -208,8 +208,8 @@ func describeRevert(r view.JobAction) string {
 		return ""
 	}
 	text := "; no step has started, so the period goes back to tree " + r.RevertsTo.String()
-	if r.Releases != nil {
-		text += ", and " + r.Releases.Text + " will use that older work"
+	if r.Unblocks != nil {
+		text += ", and " + r.Unblocks.Text + " will use that older work"
 	}
 	return text
 }
