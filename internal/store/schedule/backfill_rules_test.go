@@ -30,7 +30,8 @@ func TestWhichPeriodsABackfillAsksFor(t *testing.T) {
 	} {
 		for i, b := range options {
 			c := &BackfillPeriod{record: period.Record{State: state}}
-			require.Equal(t, want[i], c.isWanted(b, true), "%q with the options %d", state, i)
+			got := c.isWanted(b, true)
+			require.Equal(t, want[i], got, "%q with the options %d", state, i)
 		}
 	}
 }

@@ -157,7 +157,7 @@ func (s *scenario) allowInPendingRuns(p *pipeline, name string) {
 }
 
 // keepSkips extends the operator's skips to the backfill that finishes their run. schedules.md: "An unfinished run's skipped steps stay
-// skipped, unless you pass `--rerun` without `--missing`."
+// skipped, unless you pass `--rerun` without `--missing`".
 func (s *scenario) keepSkips(r run) {
 	latest := find(s.trees(r.pipeline, r.period), func(j *job) bool { return j.unit.run == r })
 	if latest == nil || latest.State == "completed" {

@@ -39,7 +39,7 @@ func TestUploadsOfOneDayDoNotOutdateEachOther(t *testing.T) {
 			d.serveFile()
 			d.ran("extract load")
 		}
-		d.do(repair + d.column("SELECT root_id FROM {s}.dead_jobs") + " --yes")
+		d.do("%s%s --yes", repair, d.column("SELECT root_id FROM {s}.dead_jobs"))
 		d.serveFile().ok()
 		d.ran("load")
 		require.Empty(t, d.outdatedSteps())
