@@ -2,8 +2,11 @@ package standing
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -13,8 +16,269 @@ import (
 // Rule 5: one problem gets one next command, and that command must change something.
 //
 // If export:copy is outdated because report:sum is, then repeating the copy would only use the old sum again. So the advice on any
-// outdated step starts at its source. If a repair would leave the source as it is, the advice is to accept it. Package waits groups
-// the steps into problems, and has the planner check each repair before it suggests it (outdated_advice.go).
+// outdated step starts at its source, and all steps with the same origin are one problem. If a repair would leave the source as it is,
+// the advice is to accept it. Only the planner knows that for certain, so package waits has it check each repair, and reports a refusal
+// to [Problem.Refused]. That package also reads the facts, and puts the problems into words.
+
+// MaxArguments is how many jobs or periods a suggested command names.
+const MaxArguments = 31
+
+// Way is how an operator deals with an origin.
+type Way int
+
+// The ways.
+const (
+	RepairUpstream Way = iota // repeat all that was built on the changed work
+	RepairRun                 // select the outdated run itself, because a repair from upstream would leave it out
+	ResumeRepair              // a paused operation is going to repeat it
+	AcceptSkip                // it was skipped in the run that would have brought it up to date
+	AcceptGivenUp             // its period was given up, but other periods were built on it
+	AcceptStep                // the step that it inherits from is out of reach
+)
+
+// Run is what the advice needs to know of a run with outdated steps.
+type Run struct {
+	Obstacles
+
+	Shown      bool     // its schedule has not been removed, and the reader may see it
+	Planned    []string // the steps that a backfill, a trigger or a bulk operation is going to repeat; "" is all of them
+	PausedBulk int64    // that operation, if it is paused
+}
+
+func (r Run) plans(step string) bool {
+	return slices.Contains(r.Planned, step) || slices.Contains(r.Planned, "")
+}
+
+// origin identifies a problem.
+type origin struct {
+	Way      Way
+	Upstream string // the schedule of the changed work; "": it is hidden or deleted
+	detail   string // separates those that take different commands
+}
+
+// Problem is the outdated steps that have one origin.
+type Problem struct {
+	origin
+
+	Inputs  []*Input // those that have changed
+	Steps   []tree.StepRef
+	Source  *OutdatedStep // the user of the first input
+	Detour  Detour        // of its run
+	Command []string
+}
+
+// Problems groups the outdated steps by origin, and gives each group its command. It leaves out the steps that a running operation is
+// going to repeat. known has the schedules that the reader may name.
+func (o *Outdated) Problems(runs map[tree.ID]Run, known map[string]bool) (problems []*Problem) {
+	isUnderRepair := func(s *OutdatedStep) bool { return runs[s.Tree].plans(s.Step) && runs[s.Tree].PausedBulk == 0 }
+	bySource := map[*OutdatedStep][]tree.StepRef{}
+	for _, s := range pgdb.Without(o.Steps, isUnderRepair) {
+		if runs[s.Tree].Shown && !s.IsLeftToItsRun() && !isUnderRepair(s.Source) {
+			bySource[s.Source] = append(bySource[s.Source], s.StepRef)
+		}
+	}
+	byOrigin := map[origin]*Problem{}
+	for _, source := range pgdb.Without(o.Steps, func(s *OutdatedStep) bool { return bySource[s] == nil }) {
+		counted := map[origin]bool{}
+		for _, in := range source.Changed {
+			key := originOf(source, runs[source.Tree], in.Schedule, known)
+			if byOrigin[key] == nil {
+				byOrigin[key] = &Problem{origin: key, Source: source, Detour: runs[source.Tree].Detour(source.Tree, source.Start != nil)}
+				problems = append(problems, byOrigin[key])
+			}
+			p := byOrigin[key]
+			p.Inputs = append(p.Inputs, in)
+			if !counted[key] {
+				p.Steps = append(p.Steps, bySource[source]...)
+			}
+			counted[key] = true
+		}
+	}
+	for _, p := range problems {
+		p.Command = o.commandOf(p, runs[p.Source.Tree])
+	}
+	return problems
+}
+
+// originOf decides how to deal with a step whose input in the schedule upstream has changed.
+func originOf(source *OutdatedStep, run Run, upstream string, known map[string]bool) origin {
+	var found origin
+	if known[upstream] {
+		found.Upstream = upstream
+	}
+	switch detour := run.Detour(source.Tree, source.Start != nil); {
+	case !run.Shown:
+		return origin{Way: AcceptStep}
+	case run.plans(source.Step):
+		found.Way = ResumeRepair
+		found.detail = strconv.FormatInt(run.PausedBulk, 10)
+	case source.GivenUp:
+		found.Way = AcceptGivenUp
+	case source.StaysSkipped():
+		found.Way = AcceptSkip
+		found.detail = strconv.FormatBool(source.State == Doubtful)
+	case found.Upstream == "" || detour.Reason != "":
+		found.Way = RepairRun
+		found.detail = fmt.Sprint(source.Schedule, detour)
+		if source.Start == nil { // each such run takes its own command
+			found.detail += " " + source.Tree.String()
+		}
+	}
+	return found
+}
+
+// commandOf returns the next command for a problem. run is that of its source.
+func (o *Outdated) commandOf(p *Problem, run Run) []string {
+	periods := p.Periods()
+	switch p.Way {
+	case RepairUpstream:
+		if len(periods) > MaxArguments {
+			periods = []string{periods[0] + ".." + periods[len(periods)-1]}
+		}
+		repair := RepairFrom(p.Upstream, periods...)
+		repair.Skip = o.skipsToKeep(p.runs())
+		return repair.Command()
+	case RepairRun: // a range would also continue the cancelled runs in between
+		repair := p.Source.Repair()
+		repair.Periods = firstArguments(pgdb.SortedUnique(pgdb.Column(p.Inputs, func(in *Input) string { return in.User.Period })))
+		return p.Detour.Command(repair)
+	case ResumeRepair:
+		return []string{"bulk", "resume", strconv.FormatInt(run.PausedBulk, 10)}
+	case AcceptStep:
+		return acceptCommand(p.Steps[0].Job)
+	case AcceptSkip:
+		if len(p.Inputs) > 1 && o.acceptsOnly(p, periods) {
+			return []string{"schedule", "waive", p.Upstream, "--period", strings.Join(firstArguments(periods), ","), "--outdated", "--why", "REASON"}
+		}
+	case AcceptGivenUp:
+	}
+	return acceptCommand(p.Source.Job)
+}
+
+// acceptsOnly reports whether accepting the problem's periods would accept no step that can still be repaired.
+func (o *Outdated) acceptsOnly(p *Problem, periods []string) bool {
+	own := pgdb.SetOf(p.Inputs)
+	isOther := func(in *Input) bool {
+		return in.Schedule == p.Upstream && !own[in] && slices.Contains(periods, in.Period)
+	}
+	return p.Upstream != "" && !slices.ContainsFunc(o.Steps, func(s *OutdatedStep) bool { return slices.ContainsFunc(s.Changed, isOther) })
+}
+
+func firstArguments(periods []string) []string { return periods[:min(len(periods), MaxArguments)] }
+
+func acceptCommand(job tree.ID) []string {
+	return []string{"schedule", "waive", "--job", job.String(), "--outdated", "--why", "REASON"}
+}
+
+// Periods returns those of the changed inputs, in ascending order.
+func (p *Problem) Periods() []string {
+	return pgdb.SortedUnique(pgdb.Column(p.Inputs, func(in *Input) string { return in.Period }))
+}
+
+func (p *Problem) runs() map[tree.ID]bool {
+	return pgdb.SetOf(pgdb.Column(p.Steps, func(s tree.StepRef) tree.ID { return s.Tree }))
+}
+
+// IsNote reports whether the problem needs no attention. Within one run, a skip is what its operator or its file asked for. But nobody
+// asked for other runs to use doubtful work.
+func (p *Problem) IsNote() bool {
+	if p.Way != AcceptSkip || slices.ContainsFunc(p.Inputs, func(in *Input) bool { return in.Edge != nil }) {
+		return false
+	}
+	return p.Source.State != Doubtful || len(p.runs()) <= len(p.Periods())
+}
+
+// maxChecked is how many runs of one origin are planned to check its advice.
+const maxChecked = 5
+
+// RunsToCheck returns the runs whose repair must be planned before the command is suggested. One that it would repeat is enough: the
+// runs that it leaves out are all that remains afterward, and get their own advice then.
+func (p *Problem) RunsToCheck() []tree.ID {
+	isRepair := p.Way == RepairUpstream || p.Way == RepairRun
+	if !isRepair || p.Detour.Reason != "" {
+		return nil
+	}
+	roots := slices.Compact(pgdb.Column(p.Inputs, func(in *Input) tree.ID { return in.User.Tree }))
+	return roots[:min(len(roots), maxChecked)]
+}
+
+// Refusal is what the planner says of a run that a plain repair would leave out.
+type Refusal struct {
+	Skip     []string // with these steps skipped, it would be repaired after all
+	OnceOnly bool     // the repair would repeat once-only effects
+}
+
+// Refused replaces the command of a problem whose repair would change nothing. r is about the run of its source.
+func (p *Problem) Refused(r Refusal) {
+	repair := p.Source.Repair()
+	repair.Skip = r.Skip
+	switch {
+	case r.Skip != nil:
+		p.Command = repair.Command()
+	case r.OnceOnly:
+		p.Command = append(repair.Command(), "--repeat-once-only", "--dry-run")
+	default:
+		p.Command = acceptCommand(p.Source.Job)
+	}
+}
+
+// Obstacles is what the record shows of the reasons for which a repair that starts upstream would leave a run out.
+type Obstacles struct {
+	Cancelled, Undone, UndoFailed, HasDismissed, OperatorCompleted bool
+
+	DeadUndo       tree.ID // a dead letter in the tree of its undo job; 0: none
+	DismissedSteps []string
+}
+
+// Detour says how to repair a run that has obstacles.
+type Detour struct {
+	Reason  string   // "": it has none
+	Instead []string // the command, if that is not a repair which selects the run itself
+	flags   []string // of such a repair
+}
+
+// Detour suggests only a dry run where the repair would overrule an operator, or repeat work that may not have been undone.
+func (o Obstacles) Detour(root tree.ID, hasPeriod bool) Detour {
+	switch {
+	case o.DeadUndo != 0:
+		return Detour{Reason: "the undo job " + o.DeadUndo.String() + " has failed", Instead: []string{"dlq", "retry", o.DeadUndo.String()}}
+	case o.UndoFailed:
+		return Detour{
+			Reason:  "the undo of tree " + root.String() + " did not complete",
+			Instead: []string{"tree", "rerun", root.String(), "--allow-undone", "--downstream", "--dry-run"},
+		}
+	case o.Undone && (o.HasDismissed || o.OperatorCompleted): // a backfill withholds the run, and its plan says what else to do
+		return Detour{Reason: "their work was undone, and an operator has dismissed or completed a job there", flags: []string{"--dry-run"}}
+	case o.Undone && !hasPeriod:
+		return Detour{Reason: "their work was undone", Instead: []string{"tree", "rerun", root.String(), "--downstream"}}
+	case o.Undone:
+		return Detour{Reason: "their work was undone"}
+	case o.Cancelled && o.HasDismissed:
+		var flags []string
+		for _, step := range o.DismissedSteps {
+			flags = append(flags, "--skip", step)
+		}
+		return Detour{Reason: "an operator has dismissed a job there", flags: append(flags, "--dry-run")}
+	case o.OperatorCompleted:
+		return Detour{Reason: "an operator has completed a job there, which may run again", flags: []string{"--repeat-once-only", "--dry-run"}}
+	case o.Cancelled:
+		return Detour{Reason: "their cancelled work would continue"}
+	}
+	return Detour{}
+}
+
+// Command adapts a repair that selects the run itself.
+func (d Detour) Command(repair tree.Remedy) []string {
+	if d.Instead != nil {
+		return d.Instead
+	}
+	return slices.Concat(repair.Command(), d.flags)
+}
+
+// RepairFrom returns the action that repeats what is outdated in some periods of a schedule, or downstream of them.
+func RepairFrom(schedule string, periods ...string) tree.Remedy {
+	return tree.Remedy{Action: tree.RemedyBackfill, Schedule: schedule, Periods: periods, Downstream: true}
+}
 
 // Repair returns the action that brings the step up to date, together with all that was built on its source.
 func (s *OutdatedStep) Repair() tree.Remedy {
@@ -22,7 +286,7 @@ func (s *OutdatedStep) Repair() tree.Remedy {
 	if source.Start == nil || source.StaysSkipped() { // a backfill may not select it
 		return tree.Remedy{Action: tree.RemedyRerun, Tree: source.Tree, From: source.Job.String(), Downstream: true}
 	}
-	return tree.Remedy{Action: tree.RemedyBackfill, Schedule: source.Schedule, Periods: []string{source.Period}, Downstream: true}
+	return RepairFrom(source.Schedule, source.Period)
 }
 
 // RepairOf returns the backfill that brings all outdated steps of some runs up to date, if one does.
@@ -39,11 +303,10 @@ func (o *Outdated) RepairOf(runs []tree.ID) (all tree.Remedy, ok bool) {
 	return all, all.Action != ""
 }
 
-// SkipsToKeep returns the steps, as PIPELINE:STEP, that the repair of some runs should skip again. An operator has repaired Monday without
+// skipsToKeep returns the steps, as PIPELINE:STEP, that the repair of some runs should skip again. An operator has repaired Monday without
 // its mail, and Monday is wrong once more: the advice must not send that mail after all. A skip applies to every period of a repair, so
 // the step must have been skipped in all of the runs. Nor may anything be built on it, which would then stay outdated.
-func (o *Outdated) SkipsToKeep(runs []tree.ID) []string {
-	wanted := pgdb.SetOf(runs)
+func (o *Outdated) skipsToKeep(wanted map[tree.ID]bool) []string {
 	keeps := map[string]bool{}
 	for _, s := range o.Steps {
 		if wanted[s.Tree] {

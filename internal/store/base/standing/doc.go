@@ -9,7 +9,7 @@
 //     The SQL functions need_state and _changed_inputs find the changes.
 //  3. It is pending from the moment that it is asked for: pending.go.
 //  4. An operator's decision belongs to it, and not to one of its jobs: decisions.go.
-//  5. One problem gets one next command, which has been checked: advice.go. The check needs the planner, so package waits makes it.
+//  5. One problem gets one next command, which has been checked: advice.go.
 //
 // same_work.go says which runs are a period's work at all. maybe_same.go lists those that only may be, and possibly_outdated.go
 // finds what was built on their periods.

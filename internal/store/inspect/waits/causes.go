@@ -162,19 +162,20 @@ func (u *unmetRow) describeRequest() cause {
 
 // describeEnded explains a need that the run of its period has not met, and will not meet.
 func (u *unmetRow) describeEnded() cause {
-	remedy := u.run.remedy(u.Tree, true)
+	detour := u.run.Detour(u.Tree, true)
 	switch {
-	case u.outdatedBy == hiddenRef(), u.outdatedBy.Schedule != "" && remedy.reason != "":
-		return ofStep(becauseOutdated, "is outdated", remedy.command(repairCommand(u.Schedule, u.Period))...)
+	case u.outdatedBy == hiddenRef(), u.outdatedBy.Schedule != "" && detour.Reason != "":
+		return ofStep(becauseOutdated, "is outdated", detour.Command(standing.RepairFrom(u.Schedule, u.Period))...)
 	case u.outdatedBy.Schedule != "":
-		return ofStep(becauseOutdated, "was built on an old run of "+u.outdatedBy.String(), repairCommand(u.outdatedBy.Schedule, u.outdatedBy.Period)...)
+		repair := standing.RepairFrom(u.outdatedBy.Schedule, u.outdatedBy.Period)
+		return ofStep(becauseOutdated, "was built on an old run of "+u.outdatedBy.String(), repair.Command()...)
 	case u.state == "ended":
 		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
 	case u.Job == 0:
 		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
 	case u.run.UndoFailed, u.run.DeadUndo != 0:
-		return ofPeriod(becauseCancelled, "was to be undone, but "+remedy.reason, remedy.instead...)
-	case u.run.RunUndone:
+		return ofPeriod(becauseCancelled, "was to be undone, but "+detour.Reason, detour.Instead...)
+	case u.run.Undone:
 		return u.runnable(becauseCancelled, "was undone")
 	case u.state == "cancelled":
 		return u.runnable(becauseCancelled, "was cancelled")

@@ -2,6 +2,7 @@
 //
 //   - read.go reads the unfinished steps and their unmet needs in one snapshot, and graph.go searches them.
 //   - causes.go describes what a chain of waits ends in, and how to resolve that.
-//   - steps.go answers for a job or a run, findings.go and outdated.go for the status, and declared.go for a definition.
+//   - steps.go answers for a job or a run, findings.go for the status, and declared.go for a definition.
+//   - outdated.go reads the outdated steps, and outdated_advice.go words the advice that package standing gives on them.
 //   - waive.go selects the needs that an operator waives.
 package waits

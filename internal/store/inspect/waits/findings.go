@@ -7,14 +7,12 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// maxArguments is how many jobs or periods a suggested command names.
-const maxArguments = 31
 
 // Finding is one cause, in all its periods, with the steps that it blocks or has outdated.
 type Finding struct {
@@ -60,7 +58,7 @@ func (r Reader) listPeriods(ctx context.Context, n *node, periods []string) []st
 			periods = ranges
 		}
 	}
-	return periods[:min(len(periods), maxArguments)]
+	return periods[:min(len(periods), standing.MaxArguments)]
 }
 
 func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Blocks) Finding {
@@ -90,7 +88,7 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 		if n.job == nil { // the command names the undo job, which the whole group shares
 			break
 		}
-		for _, other := range group[1:min(len(group), maxArguments)] {
+		for _, other := range group[1:min(len(group), standing.MaxArguments)] {
 			f.Command = append(f.Command, other.causeRef().Job.String())
 		}
 	}

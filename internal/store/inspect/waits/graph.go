@@ -134,7 +134,7 @@ func (g *graph) neededNode(u unmetRow) *node {
 	if u.stepState == "unlisted" { // the whole run counts; a full record does not list every step
 		u.Job = u.Tree
 	}
-	mayComplete := u.request.Bulk == 0 && u.state != "cancelled" && !u.run.RunUndone // a retry refuses the dead letters of such runs
+	mayComplete := u.request.Bulk == 0 && u.state != "cancelled" && !u.run.Undone // a retry refuses the dead letters of such runs
 	if n := g.byJob[u.Job]; n != nil && (mayComplete || n == g.hidden) {
 		return n
 	}

@@ -1,9 +1,9 @@
 package waits
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -32,35 +32,102 @@ func (o *outdated) readRequests(ctx context.Context) error {
 	}))
 }
 
-// maxChecked is how many runs of one origin are planned to check its advice.
-const maxChecked = 5
-
-// checked replaces the advice to repair a group if that repair would change nothing. One run that it would repeat is enough to keep the
-// advice: the runs that it leaves out are all that remains afterward, and get their own advice then.
-func (o *outdated) checked(ctx context.Context, g *outdatedGroup, f Finding) Finding {
-	source := o.Find(g.inputs[0].User.Job)
-	isPlain := g.way == repairUpstream || (g.way == repairRun && o.runs[source.Tree].remedy(source.Tree, true).reason == "")
-	if !isPlain {
-		return f
+// Outdated returns one finding for each origin of outdated steps, unless a running operation is going to repeat them.
+func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
+	o, err := r.readOutdated(ctx)
+	if err != nil {
+		return nil, err
 	}
-	roots := slices.Compact(pgdb.Column(g.inputs, func(in *standing.Input) tree.ID { return in.User.Tree }))
-	var refused []downstream.Outlook
-	for _, root := range roots[:min(len(roots), maxChecked)] {
+	if err := o.readRequests(ctx); err != nil {
+		return nil, err
+	}
+	for _, p := range o.problems() {
+		f := Finding{StepRef: p.Steps[0], Queue: o.runs[p.Steps[0].Tree].queues[0], Failed: !p.IsNote(), Steps: count(p.Steps, o.Partial)}
+		f.Text = o.sentence(p, f.Steps.Text)
+		if p.Way == standing.RepairUpstream || p.Way == standing.RepairRun {
+			f.Schedule = cmp.Or(p.Upstream, f.Schedule)
+		}
+		if outlook, refused := o.check(ctx, p.RunsToCheck()); refused {
+			p.Refused(standing.Refusal{Skip: outlook.Skip, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly})
+			f.Text = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", event(p), f.Steps.Text, p.Source, outlook.Refusal.Detail)
+		}
+		f.Command = p.Command
+		found = append(found, f)
+	}
+	return found, nil
+}
+
+func (o *outdated) problems() []*standing.Problem {
+	known := map[string]bool{}
+	for name, queues := range o.queues {
+		known[name] = queues != nil && !o.hides(name)
+	}
+	runs := map[tree.ID]standing.Run{}
+	for _, s := range o.Steps {
+		r := o.runs[s.Tree]
+		runs[s.Tree] = standing.Run{Obstacles: r.Obstacles, Shown: r.queues != nil && known[s.Schedule], Planned: r.planned, PausedBulk: r.paused}
+	}
+	return o.Problems(runs, known)
+}
+
+// check plans the repair of some runs. If it would leave out all of them, it returns the outlook of the first.
+func (o *outdated) check(ctx context.Context, roots []tree.ID) (first downstream.Outlook, refused bool) {
+	for _, root := range roots {
 		outlook, err := downstream.CheckRepair(ctx, o.reader.DB, o.reader.Queues, root)
 		if err != nil || outlook.Refusal.Because == "" { // the status must not fail with the plan, whose command will show the error
-			return f
+			return first, false
 		}
-		refused = append(refused, outlook)
+		if root == roots[0] {
+			first = outlook
+		}
 	}
-	f.Text = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", g.event(), f.Steps.Text, source, refused[0].Refusal.Detail)
-	repair := source.Repair()
-	switch repair.Skip = refused[0].Skip; {
-	case repair.Skip != nil:
-		f.Command = repair.Command()
-	case refused[0].Refusal.Because == deadletter.RefusedOnceOnly:
-		f.Command = append(repair.Command(), "--repeat-once-only", "--dry-run")
-	default:
-		f.Command = acceptCommand(source.Job)
+	return first, len(roots) > 0
+}
+
+// sentence describes a problem. steps counts its steps.
+func (o *outdated) sentence(p *standing.Problem, steps string) string {
+	source := p.Source
+	text := event(p) + ", which has outdated " + steps
+	switch p.Way {
+	case standing.ResumeRepair:
+		return fmt.Sprintf("bulk operation %d is paused, which leaves %s outdated", o.runs[source.Tree].paused, steps)
+	case standing.AcceptStep:
+		return "work in other queues or in a removed schedule is outdated, and with it " + steps + "; have that work repaired, or accept each step"
+	case standing.AcceptGivenUp:
+		return fmt.Sprintf("%s through %s; that period was given up, so no repair reaches them", text, source)
+	case standing.AcceptSkip:
+		text += fmt.Sprintf(", because %s was skipped", source)
+		if source.State == standing.Doubtful {
+			text = fmt.Sprintf("%s was skipped after a repeat of it had failed, and may be half overwritten; that has outdated %s", source, steps)
+		}
+		if source.ByOperator {
+			text += "; accept that, or repeat it with " + quote(source.Repair().Command()...)
+		}
+	case standing.RepairUpstream, standing.RepairRun:
+		if p.Detour.Reason != "" {
+			text += " (" + p.Detour.Reason + ")"
+		}
+		if p.Upstream != "" {
+			text += "; repeat them, or accept them with " + quote("schedule", "waive", p.Upstream, "--outdated", "--why", "REASON")
+		}
 	}
-	return f
+	return text
+}
+
+// event says what has happened to the problem's inputs.
+func event(p *standing.Problem) string {
+	cause := tree.StepRef{Schedule: p.Upstream, Step: p.Inputs[0].Step}
+	event := " was undone"
+	for _, in := range p.Inputs {
+		if in.Step != cause.Step {
+			cause.Step = ""
+		}
+		if !in.Undone {
+			event = " has a new run"
+		}
+	}
+	if p.Upstream == "" {
+		return "a needed step" + event
+	}
+	return inPeriods(cause, p.Periods()) + event
 }

@@ -191,13 +191,8 @@ func (o *outdated) describe(into *tree.StepNeeds, s *standing.OutdatedStep, list
 	into.MoreNeeds += len(all) - len(into.Needs)
 	into.Outdated = true
 	if source := s.Source; !o.hides(source.Schedule) {
-		into.Repair = o.runs[source.Tree].remedy(source.Tree, source.Start != nil).command(s.Repair().Command())
+		into.Repair = o.runs[source.Tree].Detour(source.Tree, source.Start != nil).Command(s.Repair())
 	}
-}
-
-// repairCommand repeats what is outdated in some periods of a schedule, or downstream of them.
-func repairCommand(schedule, periods string) []string {
-	return []string{"schedule", "backfill", schedule, "--period", periods, "--downstream"}
 }
 
 // InRun reports whether a job's metadata names a schedule. Other jobs have no part in needs, and cost no query.
