@@ -84,6 +84,42 @@ func TestFindingsAfterACancellation(t *testing.T) {
 	})
 }
 
+func TestAStrictRerunSeesRequestsFurtherUpstream(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const aboutToOutdate = `^outdated_input: export:copy for 2099-03-02 .* about to outdate: report:sum for 2099-03-02$`
+	// Each request is for the second day, and waits behind a repeat of the first.
+	repeatFirstDay := func(r *repairs) {
+		r.pipeline("export", "copy report:sum")
+		r.repeatSlowly(ofLoad)
+	}
+	repairScenarios(t, map[string]func(*repairs){
+		"a backfill, until the step between is asked for too": func(r *repairs) {
+			repeatFirstDay(r)
+			require.Regexp(r.t, aboutToOutdate, r.strictRerun(r.tree("export", 2)))
+			require.Empty(r.t, r.strictRerun(r.tree("report", 2)), "it would wait")
+			r.repeatMarch("report", 2, 2, "")
+			require.Empty(r.t, r.strictRerun(r.tree("export", 2)))
+		},
+		"a queued trigger": func(r *repairs) {
+			repeatFirstDay(r)
+			r.succeeds(r.CancelBackfill(r.t.Context(), "s", ann()))
+			require.Empty(r.t, r.strictRerun(r.tree("export", 2)))
+			r.triggerMarch("s", 2, "")
+			require.Regexp(r.t, aboutToOutdate, r.strictRerun(r.tree("export", 2)))
+		},
+		"a bulk rerun, for the steps that it repeats": func(r *repairs) {
+			r.chain()
+			r.nights(1, 2)
+			id := r.startRerunOfS("tidy")
+			require.Empty(r.t, r.strictRerun(r.tree("export", 2)))
+			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.startRerunOfS("fetch")
+			require.Regexp(r.t, aboutToOutdate, r.strictRerun(r.tree("export", 2)))
+		},
+	})
+}
+
 func TestFindingsOfAnEncryptedSchedule(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

@@ -23,6 +23,8 @@ type runCase struct {
 
 	outdated      map[string]tree.Remedy    // the steps of the period that are outdated, with their repairs
 	outdatedNeeds map[string][]outdatedNeed // by the step that has the need
+	foreseen      map[string]bool           // the steps of the period that a request is about to outdate
+	foreseenNeeds map[string][]outdatedNeed // likewise, or it is about to repeat them and the step would not wait
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided
@@ -54,6 +56,7 @@ type run struct {
 	root, original tree.ID // a tree and its reruns have the same original
 	maybeSame      bool    // it only may be the period's work
 	upload         bool    // that is because it was inserted into a schedule without ticks
+	regular        bool    // a tick has started it, so it waits for no request
 	state          period.State
 	startedAt      time.Time
 	endedAt        time.Time

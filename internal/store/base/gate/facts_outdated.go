@@ -18,36 +18,71 @@ type place struct {
 	period.Key
 }
 
-// readOutdated finds the outdated steps of each period, and those that its running steps need (rule 2).
+// staleStep is a step that is outdated, or is about to be.
+type staleStep struct {
+	standing.Foreseen
+	repair tree.Remedy // it has no action if the step is not outdated yet
+}
+
+func (s staleStep) isOutdated() bool { return s.repair.Action != "" }
+
+// readStale returns such steps by their runs.
+func (r *reader) readStale(ctx context.Context) (map[tree.ID][]staleStep, error) {
+	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
+	if err != nil {
+		return nil, err
+	}
+	byTree := map[tree.ID][]staleStep{}
+	for _, s := range outdated.Steps {
+		byTree[s.Tree] = append(byTree[s.Tree], staleStep{standing.Foreseen{Work: s.Work}, s.Repair()})
+	}
+	backfills := pgdb.Without(r.cases, func(c *runCase) bool { return c.Path != Backfill }) // a schedule has one backfill
+	foreseen, err := standing.ReadForeseen(ctx, r.db, r.tx, pgdb.SortedUnique(pgdb.Column(backfills, func(c *runCase) string { return c.Schedule })))
+	for _, s := range foreseen {
+		if outdated.Find(s.Job) == nil {
+			byTree[s.Tree] = append(byTree[s.Tree], staleStep{Foreseen: s})
+		}
+	}
+	return byTree, err
+}
+
+// readOutdated finds the stale steps of each period, and those that its running steps need (rule 2).
 func (r *reader) readOutdated(ctx context.Context) error {
 	if !slices.ContainsFunc(r.cases, (*runCase).buildsOnEarlierWork) {
 		return nil
 	}
-	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
-	if err != nil || len(outdated.Steps) == 0 {
+	byTree, err := r.readStale(ctx)
+	if err != nil || len(byTree) == 0 {
 		return err
-	}
-	byTree := map[tree.ID][]*standing.OutdatedStep{}
-	for _, s := range outdated.Steps {
-		byTree[s.Tree] = append(byTree[s.Tree], s)
 	}
 	for _, c := range r.cases {
 		current := c.record.Root
 		if c.Period.Kind == "" {
 			current = c.Tree
 		}
-		c.outdated = map[string]tree.Remedy{}
-		c.outdatedNeeds = map[string][]outdatedNeed{}
-		for _, s := range byTree[current] {
-			c.outdated[s.Step] = s.Repair()
-		}
+		c.addStale(byTree[current])
 	}
 	return r.readOutdatedNeeds(ctx, byTree)
 }
 
-// neededPeriod is a period with outdated steps that the action leaves as they are.
+// addStale notes the stale steps of the case's own period. A request to repeat one of them has the finding pending instead.
+func (c *runCase) addStale(steps []staleStep) {
+	c.outdated = map[string]tree.Remedy{}
+	c.outdatedNeeds = map[string][]outdatedNeed{}
+	c.foreseen = map[string]bool{}
+	c.foreseenNeeds = map[string][]outdatedNeed{}
+	for _, s := range steps {
+		if s.isOutdated() {
+			c.outdated[s.Step] = s.repair
+		} else {
+			c.foreseen[s.Step] = !s.Requested
+		}
+	}
+}
+
+// neededPeriod is a period with stale steps that the action leaves as they are.
 type neededPeriod struct {
-	steps     []*standing.OutdatedStep
+	steps     []staleStep
 	requested bool // an earlier request is going to run it again
 }
 
@@ -56,7 +91,7 @@ type neededPeriod struct {
 const unrepairedSQL = `SELECT job_id FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[])
 	AND state <> 'skipped' AND (unrepaired OR state <> 'completed')`
 
-func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*standing.OutdatedStep) error {
+func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]staleStep) error {
 	byPlace := map[place][]*runCase{}
 	var declared []needs.Declared
 	for _, c := range r.cases {
@@ -75,7 +110,7 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	var runs []period.Run
 	isLeft := map[[2]string]bool{} // by schedule and step, where "" is any
 	for root, run := range byRoot {
-		byTree[root] = pgdb.Without(byTree[root], func(s *standing.OutdatedStep) bool { return !staysAsInput(s, byPlace[place{run.Schedule, run.Key}]) })
+		byTree[root] = pgdb.Without(byTree[root], func(s staleStep) bool { return !staysAsInput(s.Work, byPlace[place{run.Schedule, run.Key}]) })
 		for _, s := range byTree[root] {
 			isLeft[[2]string{run.Schedule, s.Step}] = true
 		}
@@ -116,21 +151,28 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]*st
 	})
 }
 
-// staysAsInput reports whether others could build on an outdated step, given the cases of its period. A skipped step meets needs even
+// staysAsInput reports whether others could build on a stale step, given the cases of its period. A skipped step meets needs even
 // if its work is doubtful.
-func staysAsInput(s *standing.OutdatedStep, cases []*runCase) bool {
+func staysAsInput(s *standing.Work, cases []*runCase) bool {
 	isRepeated := slices.ContainsFunc(cases, func(c *runCase) bool { return c.actions[s.Step] == Run })
 	return !isRepeated && (s.State == standing.Completed || s.Recorded == period.Skipped)
 }
 
-// addOutdatedNeed notes the outdated steps that a need names. A repair waits for an earlier request instead (rule 3).
+// addOutdatedNeed notes the stale steps that a need names, unless the step waits for an earlier request instead (rule 3). A new tree
+// does. One that goes on may be older than the request, so outdated work is reported all the same.
 func (c *runCase) addOutdatedNeed(d needs.Declared, p neededPeriod, unrepaired map[int64]bool) {
-	if p.requested && slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
-		return
-	}
+	isNew := !c.Path.isInPlace()
+	awaitsRequests := isNew || !c.selected().regular
 	for _, s := range p.steps {
-		if d.Need.Step == "" || d.Need.Step == s.Step {
-			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], outdatedNeed{s.StepRef, s.Repair(), unrepaired[int64(s.Job)]})
+		need := outdatedNeed{s.StepRef, s.repair, unrepaired[int64(s.Job)]}
+		switch {
+		case d.Need.Step != "" && d.Need.Step != s.Step:
+		case s.isOutdated() && p.requested && isNew:
+		case s.isOutdated():
+			c.outdatedNeeds[d.Step] = append(c.outdatedNeeds[d.Step], need)
+		case need.unmet, s.Requested && awaitsRequests:
+		default:
+			c.foreseenNeeds[d.Step] = append(c.foreseenNeeds[d.Step], need)
 		}
 	}
 }

@@ -102,17 +102,13 @@ func (c *runCase) inputsThat(match func(input string) bool) (steps, inputs []str
 func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	const usesOutdated = "%s would run on outdated work: %s"
 	own := c.selected()
-	isKept := func(input string) bool { return c.actions[input] == Reuse && own.step(input).State == period.Completed }
-	isOutdated := func(input string) bool {
-		return (isKept(input) || c.actions[input] == ReuseLatest) && c.isOutdated(input)
-	}
-	if steps, inputs := c.inputsThat(isOutdated); len(steps) > 0 {
+	if steps, inputs := c.inputsThat(func(input string) bool { return c.usesOldWork(input) && c.isOutdated(input) }); len(steps) > 0 {
 		remedy := c.outdated[inputs[0]]
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))
 	}
 	for _, r := range slices.Backward(c.runs) {
 		steps, inputs := c.inputsThat(func(input string) bool {
-			return isKept(input) && r.step(input).didWork() && r.step(input).EndedAt.After(own.step(input).EndedAt)
+			return c.isKept(input) && r.step(input).didWork() && r.step(input).EndedAt.After(own.step(input).EndedAt)
 		})
 		if len(steps) > 0 && c.isSameWork(r) {
 			found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, inspect(r),
@@ -125,7 +121,30 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 			found = append(found, c.findingOfNeeds(usesOutdated, s.Name, needed))
 		}
 	}
+	return append(found, c.foreseenInputs()...)
+}
+
+// foreseenInputs finds the steps that would be outdated once the earlier requests have had their turn. The remedy is to wait for those.
+func (c *runCase) foreseenInputs() (found []tree.Finding) {
+	const usesForeseen = "%s would run on work that a requested repeat is about to outdate: %s"
+	if steps, inputs := c.inputsThat(func(input string) bool { return c.usesOldWork(input) && c.foreseen[input] }); len(steps) > 0 {
+		found = append(found, c.finding(tree.FindingOutdatedInput, c.selected(), steps, tree.Remedy{}, usesForeseen, c.name(steps...), c.name(inputs...)))
+	}
+	for _, s := range c.running() {
+		if needed := c.foreseenNeeds[s.Name]; len(needed) > 0 && len(c.outdatedNeeds[s.Name]) == 0 {
+			found = append(found, c.findingOfNeeds(usesForeseen, s.Name, needed))
+		}
+	}
 	return found
+}
+
+// isKept reports whether a completed step stays as it is in the selected tree.
+func (c *runCase) isKept(step string) bool {
+	return c.actions[step] == Reuse && c.selected().step(step).State == period.Completed
+}
+
+func (c *runCase) usesOldWork(step string) bool {
+	return c.isKept(step) || c.actions[step] == ReuseLatest
 }
 
 func (c *runCase) isOutdated(step string) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -166,6 +167,17 @@ func TestFindings(t *testing.T) {
 	needsOutdated := func(c *runCase) {
 		c.outdatedNeeds = map[string][]outdatedNeed{"mail": {{StepRef: tree.StepRef{Schedule: "orders", Step: "copy"}}}}
 	}
+	foreseen := func(step string, requested bool) []staleStep {
+		return []staleStep{{Foreseen: standing.Foreseen{Work: &standing.Work{StepRef: tree.StepRef{Step: step}}, Requested: requested}}}
+	}
+	foreseenSum := func(c *runCase) { c.addStale(foreseen("sum", false)) }
+	needsForeseen := func(requested bool) fact {
+		return func(c *runCase) {
+			c.addStale(nil)
+			c.addOutdatedNeed(needs.Declared{Step: "sum"}, neededPeriod{steps: foreseen("copy", requested)}, nil)
+		}
+	}
+	regular := func(c *runCase) { c.runs[0].regular = true }
 	asked := func(source standing.PendingSource, bulk int64) fact {
 		return func(c *runCase) { c.requests = []standing.PendingWork{{Source: source, Bulk: bulk}} }
 	}
@@ -217,6 +229,13 @@ func TestFindings(t *testing.T) {
 		{"its repair", intends(Rerun, 10, "sum", "mail"), []fact{good, outdated("sum")}, ""},
 		{"an outdated need of a released step", intends(Complete, 10, "=sum"), []fact{failed, needsOutdated}, "outdated_input mail copy"},
 		{"an input that was repeated elsewhere", intends(Rerun, 10, "mail"), []fact{good, withoutMail}, "outdated_input mail"},
+
+		{"an input that is about to be outdated", intends(Rerun, 10, "mail"), []fact{good, foreseenSum}, "outdated_input mail"},
+		{"unless it runs too", intends(Rerun, 10, "sum", "mail"), []fact{good, foreseenSum}, ""},
+		{"a need that is about to be outdated", intends(Rerun, 10, "sum"), []fact{good, needsForeseen(false)}, "outdated_input sum copy"},
+		{"a rerun waits for a requested need", intends(Rerun, 10, "sum"), []fact{good, regular, needsForeseen(true)}, ""},
+		{"so does the retry of a repair", intends(Retry, 10, "sum"), []fact{failed, needsForeseen(true)}, ""},
+		{"but not that of a tick", intends(Retry, 10, "sum"), []fact{failed, regular, needsForeseen(true)}, "outdated_input sum copy"},
 
 		{"a skipped input", intends(Backfill, 10, "-load"), []fact{good}, "absent_input sum"},
 		{"an input that stays skipped", intends(Rerun, 10, "sum"), []fact{ran(10, "completed skipped ok ok")}, "absent_input sum"},

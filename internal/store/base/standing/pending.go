@@ -1,7 +1,9 @@
 package standing
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -76,6 +78,65 @@ func ReadPending(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedules []strin
 	var w PendingWork
 	targets := []any{&i, &w.Source, &w.Tree, &w.Idle, &w.Bulk, &w.Paused}
 	return found, pgdb.QueryTx(ctx, tx, db.SQL(pendingSQL), args, pgdb.ScanEach(targets, func() { found[i] = append(found[i], w) }))
+}
+
+// requestedStepsSQL lists the steps of current runs that a request is going to repeat, with an empty name for a run without steps. To ask
+// about every period would take too long, so it first narrows them down by the source. A backfill without the option rerun repeats
+// no completed step, and those of the schedules $1 do not count. It reads all of schedules_pkey, schedule_runs_pkey and rerun_bulks_open,
+// and uses the other primary keys, without locks.
+const requestedStepsSQL = `SELECT DISTINCT r.root_id, r.step FROM (
+		SELECT 'backfill', p.root_id FROM {s}.schedules c CROSS JOIN LATERAL (SELECT root_id FROM {s}.periods WHERE schedule = c.name
+			AND starts_at BETWEEN (c.backfill #>> '{plan,remaining,0,first,Start}')::timestamptz
+				AND (c.backfill #>> '{plan,remaining,-1,last,Start}')::timestamptz OFFSET 0) p
+		WHERE c.name > '' AND (c.backfill ->> 'rerun')::boolean AND (c.name = ANY ($1::text[])) IS NOT TRUE
+		UNION SELECT 'trigger', p.root_id FROM {s}.schedule_runs t
+		CROSS JOIN LATERAL (SELECT root_id FROM {s}.periods WHERE schedule = t.schedule AND value = t.period_value OFFSET 0) p
+		WHERE t.schedule > '' AND t.cause = 'trigger' AND t.state IN ('requested', 'queued')
+		UNION SELECT 'bulk_rerun', unnest(l.ids) FROM {s}.rerun_bulks b
+		CROSS JOIN LATERAL (SELECT ids FROM {s}.job_bulk_entries WHERE bulk_id = b.id OFFSET 0) l
+		WHERE b.id > 0 AND b.finished_at IS NULL AND NOT b.filter::jsonb ? 'downstream') AS asked(source, root)
+	CROSS JOIN LATERAL (SELECT root_id, schedule AS upstream, starts_at, position, kind, value, coalesce(s.name, '') AS step FROM {s}.period_runs r
+		LEFT JOIN LATERAL (SELECT name FROM {s}.period_steps WHERE root_id = r.root_id OFFSET 0) s ON true WHERE root_id = asked.root OFFSET 0) r
+	WHERE (SELECT true FROM jsonb_populate_record(NULL::{s}.need_edges, to_jsonb(r)) e, ` + Requests + ` q WHERE q.source = asked.source LIMIT 1)`
+
+// Foreseen is work that stands now, but that a request is going to repeat or to outdate.
+type Foreseen struct {
+	*Work
+	Requested bool // it is to be repeated itself, so later repairs wait for it
+}
+
+// ReadForeseen applies rule 2 to the repeats that have no tree yet, and returns the steps in the order of their jobs.
+//
+// Suppose that a backfill has yet to reach Monday's orders. Monday's report is not outdated so far, and nobody has asked to repeat it, so
+// a rerun of the export that needs it would start at once, on figures that are about to be replaced. A downstream repair does not
+// count, because it has asked for all that it outdates. Nor do the backfills of the schedules in own, which the caller is carrying out.
+func ReadForeseen(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, own []string) ([]Foreseen, error) {
+	var repeated []stepName
+	var s stepName
+	err := pgdb.QueryTx(ctx, tx, db.SQL(requestedStepsSQL), []any{own}, pgdb.ScanEach([]any{&s.root, &s.name}, func() {
+		repeated = append(repeated, s, stepName{root: s.root})
+	}))
+	if err != nil || repeated == nil {
+		return nil, err
+	}
+	x := newSearch(db, tx)
+	if err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root })); err != nil {
+		return nil, err
+	}
+	starts := slices.Concat(pgdb.Column(repeated, func(s stepName) []*Work { return x.named[s] })...)
+	if err := x.eachEdge(ctx, usersSQL, usersArgs(repeated, false), func(_ tree.ID, in *Input) { starts = append(starts, in.User) }); err != nil {
+		return nil, err
+	}
+	if err := x.follow(ctx, starts); err != nil {
+		return nil, err
+	}
+	var found []Foreseen
+	isRepeated := pgdb.SetOf(repeated)
+	for s := range x.uses {
+		found = append(found, Foreseen{s, isRepeated[stepName{s.Tree, s.Step}]})
+	}
+	slices.SortFunc(found, func(a, b Foreseen) int { return cmp.Compare(a.Job, b.Job) })
+	return found, nil
 }
 
 // WatchesRequest is true for a row of need_checks that is there only because its run waits for a request. A request can end without
