@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -118,6 +119,38 @@ func TestAStrictRerunSeesRequestsFurtherUpstream(t *testing.T) {
 			require.Regexp(r.t, aboutToOutdate, r.strictRerun(r.tree("export", 2)))
 		},
 	})
+}
+
+func TestANeedWhoseRecordHasExpiredIsAFinding(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	repairScenarios(t, map[string]func(*repairs){
+		"until its period is asked for": func(r *repairs) {
+			r.chain()
+			r.nights(1, 2)
+			r.expirePeriods(`schedule = 's' AND value = '2099-03-01'`)
+			require.Regexp(r.t, `^absent_input: report:sum .* has expired: s:load for 2099-03-01$`, r.strictRerun(r.tree("report", 1)))
+			require.Empty(r.t, r.strictRerun(r.tree("report", 2)))
+			r.repeatMarch("s", 1, 1, "")
+			require.Empty(r.t, r.strictRerun(r.tree("report", 1)))
+		},
+		"but the first period on record has no previous one": func(r *repairs) {
+			r.pipeline("a", "total previous")
+			r.nights(1, 2, 3)
+			r.expirePeriods(`schedule = 'a' AND value = '2099-03-02'`)
+			require.Contains(r.t, r.strictRerun(r.tree("a", 3)), "has expired: a:total for 2099-03-02")
+			r.expirePeriods(`schedule = 'a' AND value = '2099-03-01'`)
+			require.Empty(r.t, r.strictRerun(r.tree("a", 3)))
+		},
+	})
+}
+
+// expirePeriods ages the periods that meet a condition beyond the retention, and purges.
+func (r *repairs) expirePeriods(condition string) {
+	r.t.Helper()
+	r.exec(`UPDATE coppice.periods SET changed_at = now() - interval '31 days' WHERE ` + condition)
+	_, _, err := period.Purge(r.t.Context(), pgdb.Of(r.client.Store()), 30*day)
+	require.NoError(r.t, err)
 }
 
 func TestFindingsOfAnEncryptedSchedule(t *testing.T) {

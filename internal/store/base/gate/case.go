@@ -25,6 +25,7 @@ type runCase struct {
 	outdatedNeeds map[string][]outdatedNeed // by the step that has the need
 	foreseen      map[string]bool           // the steps of the period that a request is about to outdate
 	foreseenNeeds map[string][]outdatedNeed // likewise, or it is about to repeat them and the step would not wait
+	expiredNeeds  map[string][]tree.StepRef // the needed work whose record has expired
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided

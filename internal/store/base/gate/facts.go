@@ -40,6 +40,9 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	for _, c := range r.cases {
 		c.completeSteps()
 	}
+	if err := r.readExpiredNeeds(ctx); err != nil {
+		return nil, err
+	}
 	return r.cases, r.readOutdated(ctx)
 }
 

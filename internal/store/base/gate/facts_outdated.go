@@ -142,10 +142,10 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]sta
 			requested: slices.ContainsFunc(pending[i], func(w standing.PendingWork) bool { return w.Source != standing.PendingRun }),
 		}
 	}
-	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, key period.Key) {
+	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, p period.Period) {
 		for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
 			if c.Period.Value == d.Period.Value { // the runs with other params share the empty key
-				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, key}], unrepaired)
+				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, p.Key}], unrepaired)
 			}
 		}
 	})

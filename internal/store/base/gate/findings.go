@@ -183,8 +183,8 @@ func (c *runCase) findingOfNeeds(format, step string, needed []outdatedNeed) tre
 	return f
 }
 
-// absentInputs finds the steps that would get no result from an input. The file itself allows that after a false condition or the
-// death of an optional step, so those do not count.
+// absentInputs finds the steps that would get no result from an input, or whose need has expired. The file itself allows the first
+// after a false condition or the death of an optional step, so those do not count.
 func (c *runCase) absentInputs() (found []tree.Finding) {
 	own := c.selected()
 	report := func(why string, match func(input string) bool) {
@@ -199,6 +199,14 @@ func (c *runCase) absentInputs() (found []tree.Finding) {
 		return c.actions[input] == Skip || (c.actions[input] == Reuse && wasSkipped)
 	})
 	report("expired", func(input string) bool { return c.actions[input] == Expired })
+	for _, s := range c.running() {
+		if needed := c.expiredNeeds[s.Name]; len(needed) > 0 {
+			f := c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
+				"%s would wait until you repeat or waive what it needs, whose record has expired: %s", c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
+			f.Steps = append(f.Steps, needed...)
+			found = append(found, f)
+		}
+	}
 	return found
 }
 

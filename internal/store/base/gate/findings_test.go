@@ -177,6 +177,7 @@ func TestFindings(t *testing.T) {
 			c.addOutdatedNeed(needs.Declared{Step: "sum"}, neededPeriod{steps: foreseen("copy", requested)}, nil)
 		}
 	}
+	expiredNeed := func(c *runCase) { c.addExpiredNeed("sum", tree.StepRef{Step: "copy"}) }
 	regular := func(c *runCase) { c.runs[0].regular = true }
 	asked := func(source standing.PendingSource, bulk int64) fact {
 		return func(c *runCase) { c.requests = []standing.PendingWork{{Source: source, Bulk: bulk}} }
@@ -241,6 +242,8 @@ func TestFindings(t *testing.T) {
 		{"an input that stays skipped", intends(Rerun, 10, "sum"), []fact{ran(10, "completed skipped ok ok")}, "absent_input sum"},
 		{"a false condition", intends(Rerun, 10, "sum"), []fact{ran(10, "completed if-false ok ok")}, ""},
 		{"an expired input", intends(Downstream, 10, "?sum", "mail"), []fact{good}, "absent_input mail"},
+		{"an expired need", intends(Rerun, 10, "sum"), []fact{good, expiredNeed}, "absent_input sum copy"},
+		{"of a step that is reused", intends(Rerun, 10, "mail"), []fact{good, expiredNeed}, ""},
 
 		{"a trigger of a finished day", trigger, []fact{good}, "done_elsewhere load sum mail"},
 		{"a trigger with other params", trigger, []fact{good, otherParams}, "done_elsewhere load sum mail"},

@@ -16,7 +16,7 @@ type Declared struct {
 }
 
 // EachCovered calls visit with each period that the needs would cover now. It takes no locks.
-func EachCovered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, declared []Declared, visit func(Declared, period.Key)) error {
+func EachCovered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, declared []Declared, visit func(Declared, period.Period)) error {
 	steps := pgdb.Column(declared, func(d Declared) step {
 		return step{schedule: d.Schedule, period: d.Period, needs: []tree.Need{d.Need}}
 	})
@@ -27,7 +27,8 @@ func EachCovered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, declared []Declar
 	for i, d := range declared {
 		periods, _ := all.periods(&steps[i], d.Need, d.Need.Schedule) // a need that cannot be met covers none
 		for _, p := range periods {
-			visit(d, p.Key)
+			p.Start = p.Start.UTC() // so that keys can be compared
+			visit(d, p)
 		}
 	}
 	return nil

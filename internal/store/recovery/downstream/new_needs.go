@@ -84,9 +84,8 @@ func (r *reader) readOlderUsers(ctx context.Context, steps []*step) error {
 	if err != nil || older == nil {
 		return err
 	}
-	return needs.EachCovered(ctx, r.db, r.tx, older, func(d needs.Declared, covered period.Key) {
-		covered.Start = covered.Start.UTC()
-		w := work{key{schedule: d.Need.Schedule, Key: covered}, d.Need.Step}
+	return needs.EachCovered(ctx, r.db, r.tx, older, func(d needs.Declared, covered period.Period) {
+		w := work{key{schedule: d.Need.Schedule, Key: covered.Key}, d.Need.Step}
 		r.users[w] = append(r.users[w], user{key: key{schedule: d.Schedule, Key: d.Period.Key}, step: d.Step, released: true})
 	})
 }
