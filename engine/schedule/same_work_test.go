@@ -66,6 +66,18 @@ func TestARunThatOnlyMayBeTheSameWorkSupersedesNothing(t *testing.T) {
 			f.jobs.RequireState(tree.Ready, first, triggered, last)
 			f.jobs.RequireState(tree.Dead, replaced)
 		},
+		"a backfill of the day of failed uploads": func(f *feeds) {
+			f.moveCron("s", schedule.Manual)
+			f.travel(march(1, 9))
+			f.trigger("", "eu")
+			triggered := f.failNext("load")
+			uploads := []tree.ID{f.failUpload(), f.failUpload()}
+			f.succeeds(f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{Periods: "2099-03-01", Rerun: true}, ann()))
+			f.complete("load mail pipeline:s")
+			f.retryQueue(dlq.Options{})
+			f.jobs.RequireState(tree.Ready, uploads...)
+			f.jobs.RequireState(tree.Dead, triggered)
+		},
 		"uploads that an older release has recorded": func(f *feeds) {
 			f.moveCron("s", schedule.Manual)
 			uploads := []tree.ID{f.failUpload(), f.failUpload()}

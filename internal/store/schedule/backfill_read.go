@@ -81,11 +81,12 @@ func (s *locked) readRuns(ctx context.Context, kind period.Kind, from, to time.T
 }
 
 // addRuns adds the trees of the period, given oldest first. If the period's own record has expired, the last tree stands in for it.
+// An upload only may be the period's work, so a new run does not supersede it. Otherwise a failed one would never be retried.
 func (c *BackfillPeriod) addRuns(runs []period.Run) {
 	c.runs = runs
 	for _, r := range runs {
 		isReplaced := slices.ContainsFunc(runs, func(later period.Run) bool { return later.RerunOf == r.Root })
-		if !isReplaced || r.Root == c.record.Root {
+		if !r.MaybeSame && (!isReplaced || r.Root == c.record.Root) {
 			c.Trees = append(c.Trees, r.Root)
 		}
 	}
