@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 )
@@ -62,7 +62,7 @@ func (r *Reaper) purgePeriods(ctx context.Context) (removed int64, more bool, er
 	if err != nil {
 		return 0, false, err
 	}
-	return period.Purge(ctx, r.db, keep)
+	return standing.Purge(ctx, r.db, keep)
 }
 
 // purgeLocalRuns skips the runs that a process has opened, even if it has no worker yet.

@@ -9,8 +9,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -149,7 +149,7 @@ func TestANeedWhoseRecordHasExpiredIsAFinding(t *testing.T) {
 func (r *repairs) expirePeriods(condition string) {
 	r.t.Helper()
 	r.exec(`UPDATE coppice.periods SET changed_at = now() - interval '31 days' WHERE ` + condition)
-	_, _, err := period.Purge(r.t.Context(), pgdb.Of(r.client.Store()), 30*day)
+	_, _, err := standing.Purge(r.t.Context(), pgdb.Of(r.client.Store()), 30*day)
 	require.NoError(r.t, err)
 }
 

@@ -336,3 +336,35 @@ func TestPeriodsStayWhileAStepNeedsThem(t *testing.T) {
 		require.Empty(r.t, purge())
 	}})
 }
+
+func TestOutdatedWorkDoesNotExpire(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const records = `SELECT schedule || right(value, 1) FROM coppice.periods ORDER BY 1`
+	outdate := func(r *repairs) {
+		r.pipeline("prices", "list")
+		r.chain()
+		r.pipeline("export", "copy report:sum prices:list")
+		r.nights(1, 2)
+		r.rerunDay("s", "load")
+		r.work()
+		r.done = nil
+		r.expirePeriods(`true`)
+		require.Equal(r.t, []string{"export1", "prices1", "report1", "s1"}, column[string](r.fixture, records))
+		r.requireAllOutdated("sum1 mail1 copy1")
+	}
+	repairScenarios(t, map[string]func(*repairs){
+		"until it is repaired": func(r *repairs) {
+			outdate(r)
+			r.repair(ofDays("s", 1, 1), "sum1<mail1 sum1<copy1")
+			r.expirePeriods(`true`)
+			require.Empty(r.t, column[string](r.fixture, records))
+		},
+		"or accepted": func(r *repairs) {
+			outdate(r)
+			r.accept(schedule.WaiveOptions{Schedule: "s"})
+			r.expirePeriods(`true`)
+			require.Empty(r.t, column[string](r.fixture, records))
+		},
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // DefaultRetention is how long the records of periods are kept, unless an operator changes that.
@@ -31,12 +32,18 @@ const isStillNeeded = `(SELECT true FROM {s}.need_edges e WHERE e.upstream = p.s
 const mayExpire = `p.state <> 'queued' AND NOT ` + isUnfinished + ` AND NOT ` + isStillNeeded + `
 	AND (SELECT backfill IS NOT NULL AND backfill -> 'finished_at' IS NULL FROM {s}.schedules WHERE name = p.schedule) IS NOT TRUE`
 
-// purgeSQL deletes up to $1 periods that have not changed for $2 microseconds (periods_changed), and as many beyond the latest $3 of
-// their schedules (periods_pkey). Each schedule remembers the range of those that ran or were given up, which keeps backfills from
-// repeating them. It locks schedules and periods with SKIP LOCKED, and then their runs.
+// isSpared is true if period p is that of one of the runs $4, or a step of those needs it. It uses need_edges_upstream and need_steps_pkey.
+const isSpared = `CASE WHEN cardinality($4::bigint[]) > 0 THEN p.root_id IN (SELECT unnest($4::bigint[])) OR (
+	SELECT true FROM {s}.need_edges e WHERE e.upstream = p.schedule AND e.starts_at = p.starts_at
+		AND (SELECT root_id FROM {s}.need_steps WHERE job_id = e.job_id) IN (SELECT unnest($4::bigint[])) LIMIT 1) END IS TRUE`
+
+// purgeSQL deletes up to $1 periods that have not changed for $2 microseconds (periods_changed) and are not spared, and as many beyond the
+// latest $3 of their schedules (periods_pkey). Each schedule remembers the range of those that ran or were given up, which keeps
+// backfills from repeating them. It locks schedules and periods with SKIP LOCKED, and then their runs.
 const purgeSQL = `WITH expired AS MATERIALIZED (
 		(SELECT p.ctid AS location, p.schedule FROM {s}.periods p
-			WHERE p.changed_at < now() - nullif($2::bigint, 0) * interval '1 microsecond' AND ` + mayExpire + ` ORDER BY p.changed_at LIMIT $1::integer)
+			WHERE p.changed_at < now() - nullif($2::bigint, 0) * interval '1 microsecond' AND ` + mayExpire + ` AND NOT ` + isSpared + `
+			ORDER BY p.changed_at LIMIT $1::integer)
 		UNION (SELECT p.location, p.schedule FROM {s}.schedules s CROSS JOIN LATERAL (
 				SELECT p.ctid AS location, p.* FROM {s}.periods p WHERE p.schedule = s.name ORDER BY ` + newestFirst + ` OFFSET $3::integer) p
 			WHERE s.name > '' AND s.runs_started + s.ticks_skipped > $3::integer AND ` + mayExpire + ` LIMIT $1::integer)
@@ -95,10 +102,11 @@ const purgeRunsSQL = `WITH due AS MATERIALIZED (
 	) SELECT count(*) FROM due`
 
 // Purge deletes a batch of the periods that have not changed for keep, unless that is zero, and of those beyond [MaxRecords]. It
-// reports whether another call may find more.
-func Purge(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed int64, more bool, err error) {
+// reports whether another call may find more. The periods of the spared runs, and those that they need, do not expire by age.
+func Purge(ctx context.Context, db *pgdb.DB, keep time.Duration, spared ...tree.ID) (removed int64, more bool, err error) {
 	var runs int64
-	removed, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], purgeSQL, int32(purgeLimit), pgdb.MicrosUp(keep), int32(MaxRecords))
+	removed, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], purgeSQL, int32(purgeLimit), pgdb.MicrosUp(keep), int32(MaxRecords),
+		pgdb.Bigints(spared))
 	if err == nil {
 		runs, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], purgeRunsSQL, int32(purgeLimit))
 	}
