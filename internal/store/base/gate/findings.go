@@ -278,8 +278,6 @@ func (c *runCase) pending() (found []tree.Finding) {
 		switch {
 		case w.Source == standing.PendingRun, w.Source == standing.PendingBackfill && c.Path == Backfill: // a schedule has one backfill
 			continue
-		case w.Bulk != 0 && w.Bulk == c.Bulk:
-			continue
 		case w.Bulk != 0:
 			by = fmt.Sprintf("bulk operation %d", w.Bulk)
 		}

@@ -258,8 +258,7 @@ func TestFindings(t *testing.T) {
 		{"a repair that replaces it", intends(Downstream, 10, "load"), []fact{waiting, replaces}, ""},
 		{"a stalled run", trigger, []fact{ran(10, "stalled dead pending pending")}, "pending"},
 		{"a backfill that has yet to come", trigger, []fact{asked(standing.PendingBackfill, 0)}, "pending"},
-		{"another bulk operation", intends(Rerun, 10, "mail"), []fact{good, asked(standing.PendingBulkRerun, 7)}, "pending"},
-		{"its own bulk operation", intends(Rerun, 10, "mail"), []fact{good, asked(standing.PendingBulkRerun, 7), func(c *runCase) { c.Bulk = 7 }}, ""},
+		{"a bulk operation", intends(Rerun, 10, "mail"), []fact{good, asked(standing.PendingBulkRerun, 7)}, "pending"},
 
 		{"a pause", intends(Retry, 10, "sum"), []fact{failed, pausedBy("ann")}, "paused"},
 		{"a pause after this failure", intends(Retry, 10, "sum"), []fact{failed, pausedBy("coppice")}, ""},

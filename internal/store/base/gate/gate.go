@@ -75,9 +75,8 @@ type Intent struct {
 
 	// Steps need not list all. With FromDefinition the others run. Otherwise they are reused.
 	Steps          []Step
-	FromDefinition bool  // the new tree has the steps of the schedule's definition, and not those of Tree
-	Replaces       bool  // the action cancels what is left of Tree, or without one the runs in progress
-	Bulk           int64 // the bulk operation that carries it out, whose own plans are not in its way; 0: none
+	FromDefinition bool // the new tree has the steps of the schedule's definition, and not those of Tree
+	Replaces       bool // the action cancels what is left of Tree, or without one the runs in progress
 
 	// Repeats reports whether a job of Tree runs again. It is optional, for a path that can repeat one row of a step without the others.
 	Repeats func(job tree.ID) bool
