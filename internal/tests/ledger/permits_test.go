@@ -3,6 +3,7 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -61,7 +62,7 @@ func (s *scenario) admit(j, owner *job, attempt int) {
 	case owner.withdrawn:
 		s.fail(skipsHold, "%v starts in tree %d, although a plan has replaced that tree and skipped the step", j.unit, j.Root)
 	case retry != nil:
-		owner.permit = retry
+		owner.permit = &permit{at: cmp.Or(owner.permit, retry).at} // it goes on with the work that was asked for then
 	case attempt > 1 && s.step(j.unit.kind()).twice, s.isResumedAfterShutdown(j):
 	case j.started:
 		s.fail(runsOnlyIfNamed, "job %d (%v) starts again without a retry", j.ID, j.unit)
