@@ -62,6 +62,50 @@ func (r *repairs) expireRuns() {
 	require.NoError(r.t, err)
 }
 
+func TestAStepThatAnOldTreeLacksStands(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	// The first day runs again after s has gained two steps, and then its first tree is rerun.
+	rerunOldTree := func(r *repairs, steps ...string) {
+		r.pipeline("rates", "list")
+		r.nights(1)
+		old := r.tree("s", 1)
+		r.pipeline("s", "fetch", "load fetch", "tidy", "check load", "convert rates:list")
+		r.repeatMarch("s", 1, 1, "")
+		r.work()
+		r.pipeline("s", steps...)
+		r.done = nil
+		r.succeeds(r.client.Store().RerunTree(r.t.Context(), old, store.RerunOptions{}, ann()))
+		r.work()
+		r.requireDone("fetch1<load1 tidy1")
+	}
+	all := []string{"fetch", "load fetch", "tidy", "check load", "convert rates:list"}
+	repairScenarios(t, map[string]func(*repairs){
+		"and is outdated by its inputs": func(r *repairs) {
+			rerunOldTree(r, all...)
+			r.requireAllOutdated("check1")
+			r.rerunDay("rates", "")
+			r.work()
+			r.requireDone("list1")
+			r.requireAllOutdated("check1 convert1")
+			r.repair(ofDays("s", 1, 1), "check1 convert1")
+			r.requireAllOutdated("")
+		},
+		"also after another rerun, until it is accepted": func(r *repairs) {
+			rerunOldTree(r, all...)
+			r.rerunDay("s", "tidy")
+			r.work()
+			r.requireAllOutdated("check1")
+			require.Equal(r.t, 1, r.accept(schedule.WaiveOptions{Job: r.jobOfStep("s", "check")}))
+			r.requireAllOutdated("")
+		},
+		"unless the definition has lost it again": func(r *repairs) {
+			rerunOldTree(r, all[:3]...)
+			r.requireAllOutdated("")
+		},
+	})
+}
+
 func TestTheLastRealCompletionStands(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

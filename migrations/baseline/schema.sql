@@ -1,4 +1,4 @@
--- Coppice schema version 127, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 128, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -5061,6 +5061,7 @@ BEGIN
     SELECT * INTO run FROM period_runs WHERE root_id = root;
   END IF;
   IF previous <> root THEN
+    PERFORM _keep_lacking_steps(run, previous);
     UPDATE period_steps s SET accepted_inputs = o.accepted_inputs, accepted_at = o.accepted_at, accepted_run = o.accepted_run,
       outdated_by = coalesce(s.outdated_by, o.outdated_by),
       outdated_at = coalesce(s.outdated_at, o.outdated_at), unrepaired = o.unrepaired AND s.state = 'completed'
@@ -5124,7 +5125,6 @@ DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_early_steps;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._outdate_unrepeated;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_dependents;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 127; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".run_before_repeat(schema_name text, run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS "${COPPICE_SCHEMA:-coppice}".period_runs
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
 $$$$ DECLARE
@@ -5160,3 +5160,35 @@ BEGIN
   RETURN NULL;
 END $$$$;
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".run_before_repeat TO PUBLIC;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 128; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_lacking_steps(run "${COPPICE_SCHEMA:-coppice}".period_runs, previous bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  lacking text[] := ARRAY(SELECT name FROM period_steps WHERE root_id = previous EXCEPT SELECT name FROM period_steps WHERE root_id = run.root_id);
+  defined text[];
+  work period_steps;
+  copy_id bigint;
+BEGIN
+  IF cardinality(lacking) = 0 OR (SELECT bool_or(coalesce(maybe_same, cause = 'insert')) FROM period_runs WHERE root_id IN (run.root_id, previous)) THEN
+    RETURN; -- uploads share no steps
+  END IF;
+  BEGIN
+    defined := ARRAY(SELECT coalesce(c ->> 'key', c ->> 'kind') FROM schedules, json_array_elements(job -> 'children') c WHERE name = run.schedule);
+  EXCEPTION WHEN data_exception THEN -- its args have an escape that the server cannot decode, which must not fail the commit
+    RETURN;
+  END;
+  FOR work IN
+    SELECT (s.done).* FROM standing_steps((current_schemas(false))[2], ARRAY[previous], NULL) s
+    WHERE (s.done).name = ANY (lacking) AND (s.done).name = ANY (defined) AND s.standing <> 'undone' ORDER BY (s.done).job_id
+  LOOP
+    copy_id := nextval('job_ids');
+    INSERT INTO period_steps SELECT * FROM jsonb_populate_record(work, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id, 'reused', true,
+      'outdated_by', NULL, 'outdated_at', NULL));
+    INSERT INTO need_steps SELECT copy.* FROM need_steps s, jsonb_populate_record(s, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id)) copy
+    WHERE s.job_id = work.job_id;
+    CONTINUE WHEN NOT FOUND;
+    INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', copy_id)) copy WHERE e.job_id = work.job_id;
+    UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
+  END LOOP;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_lacking_steps FROM PUBLIC;

@@ -141,6 +141,40 @@ $$ BEGIN
   RETURN NULL;
 END $$;
 
+-- Gives a period's new current run the completed steps that its tree lacks. The rerun of a tree from before the file gained a step does
+-- not replace that step's work, and may outdate it. Only the current run's steps are judged, so it gets a record like that of a reused
+-- copy whose job has expired. A step that the definition no longer has is dropped. The period must be locked. It uses the primary keys.
+CREATE FUNCTION coppice._keep_lacking_steps(run coppice.period_runs, previous bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$ DECLARE
+  lacking text[] := ARRAY(SELECT name FROM period_steps WHERE root_id = previous EXCEPT SELECT name FROM period_steps WHERE root_id = run.root_id);
+  defined text[];
+  work period_steps;
+  copy_id bigint;
+BEGIN
+  IF cardinality(lacking) = 0 OR (SELECT bool_or(coalesce(maybe_same, cause = 'insert')) FROM period_runs WHERE root_id IN (run.root_id, previous)) THEN
+    RETURN; -- uploads share no steps
+  END IF;
+  BEGIN
+    defined := ARRAY(SELECT coalesce(c ->> 'key', c ->> 'kind') FROM schedules, json_array_elements(job -> 'children') c WHERE name = run.schedule);
+  EXCEPTION WHEN data_exception THEN -- its args have an escape that the server cannot decode, which must not fail the commit
+    RETURN;
+  END;
+  FOR work IN
+    SELECT (s.done).* FROM standing_steps((current_schemas(false))[2], ARRAY[previous], NULL) s
+    WHERE (s.done).name = ANY (lacking) AND (s.done).name = ANY (defined) AND s.standing <> 'undone' ORDER BY (s.done).job_id
+  LOOP
+    copy_id := nextval('job_ids');
+    INSERT INTO period_steps SELECT * FROM jsonb_populate_record(work, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id, 'reused', true,
+      'outdated_by', NULL, 'outdated_at', NULL));
+    INSERT INTO need_steps SELECT copy.* FROM need_steps s, jsonb_populate_record(s, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id)) copy
+    WHERE s.job_id = work.job_id;
+    CONTINUE WHEN NOT FOUND;
+    INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', copy_id)) copy WHERE e.job_id = work.job_id;
+    UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
+  END LOOP;
+END $$;
+
 -- Keeps the notes on the steps of a period's current run true, after the run changed has changed. previous was the current run before.
 -- The notes are about the period's work, so they pass from one current run to the next. The period must be locked. It uses the primary
 -- keys, period_steps_noted, period_runs_period and audit_tree.
@@ -157,6 +191,7 @@ BEGIN
     SELECT * INTO run FROM period_runs WHERE root_id = root;
   END IF;
   IF previous <> root THEN
+    PERFORM _keep_lacking_steps(run, previous);
     UPDATE period_steps s SET accepted_inputs = o.accepted_inputs, accepted_at = o.accepted_at, accepted_run = o.accepted_run,
       outdated_by = coalesce(s.outdated_by, o.outdated_by),
       outdated_at = coalesce(s.outdated_at, o.outdated_at), unrepaired = o.unrepaired AND s.state = 'completed'
