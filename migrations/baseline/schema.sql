@@ -1,4 +1,4 @@
--- Coppice schema version 128, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 133, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1193,7 +1193,7 @@ LANGUAGE plpgsql AS
 $$$$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
-    on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$$schema}';
+    once,once_for,on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$$schema}';
   name text;
   value text;
   names text[];
@@ -1320,6 +1320,9 @@ BEGIN
       PERFORM _refuse('dedup_for', 'does not apply to a step that waits for a signal; set it on the step''s parent');
     END IF;
   END IF;
+  IF fields ?| '{once,once_for}' THEN
+    job := _with_once(job, fields);
+  END IF;
   IF fields ? 'key' THEN
     IF NOT is_child THEN
       PERFORM _refuse('key', 'applies only to children, and this job is a root; to prevent duplicate jobs, use dedup_key');
@@ -1359,13 +1362,13 @@ BEGIN
     INSERT INTO jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
       on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
-      dedup_ms)
+      dedup_ms, once_ms, once_key)
     SELECT id, parent_id, root_id,
       CASE WHEN pending > 0 OR seal_by IS NOT NULL THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
       run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
       on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout,
-      dedup_ms
+      dedup_ms, once_ms, once_key
     FROM unnest(batch) AS n WHERE CASE WHEN dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
       ELSE NOT EXISTS (SELECT FROM completed_holders(ARRAY[n.dedup_key])) END
     ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
@@ -1428,7 +1431,7 @@ BEGIN
     backoff_factor = job.backoff_factor, backoff_jitter = job.backoff_jitter, tags = job.tags, meta = job.meta, keep_ms = job.keep_ms,
     on_dead = job.on_dead, on_lost = job.on_lost, tolerate_count = job.tolerate_count, tolerate_ratio = job.tolerate_ratio,
     group_key = job.group_key, limit_key = job.limit_key, tree_limit = job.tree_limit, tree_level = job.tree_level,
-    skip_on_timeout = job.skip_on_timeout, dedup_ms = job.dedup_ms,
+    skip_on_timeout = job.skip_on_timeout, dedup_ms = job.dedup_ms, once_ms = job.once_ms, once_key = job.once_key,
     deadline_at = job.deadline_at, claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0,
     age_from = statement_timestamp(), parked = false, progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
   WHERE j.id = holder;
@@ -2774,16 +2777,16 @@ BEGIN
       pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
       tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
       hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-      skip_on_timeout, app_version,
+      once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, app_version,
       tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, dedup_key, state, result, finished_at)
     SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
       deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
       pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
       tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
-      hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags,
+      hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, nullif(effect, 'coppice.once'), tags,
       CASE WHEN strpos(meta::text, '"coppice.early.') > 0
         THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END,
-      skip_on_timeout, NEW.app_version,
+      once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, NEW.app_version,
       tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, dedup_key, 'completed', NEW.result, statement_timestamp()
     FROM removed WHERE NEW.keep
   ) SELECT id, root_id, parent_id, round, parent_round, queue, kind, child_key, group_key, limit_key, tree_limit, followed, awaited FROM removed;
@@ -2926,15 +2929,18 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_undo(job bigint, root_complete
 LANGUAGE plpgsql AS
 $$$$ DECLARE
   undone bigint;
+  runs bigint[];
 BEGIN
   UPDATE failure_jobs SET completed = root_completed AND NOT EXISTS (SELECT FROM dead_jobs WHERE root_id = job)
     AND NOT EXISTS (SELECT FROM history WHERE root_id = job AND parent_id IS NOT NULL AND (state = 'cancelled' OR cancelled + removed > 0))
     AND NOT EXISTS (SELECT FROM audit WHERE root_id = job AND action IN ('delete', 'purge', 'discard'))
   WHERE job_id = job AND undoes RETURNING CASE WHEN completed THEN root_id END INTO undone;
   IF (SELECT job_id FROM failures WHERE root_id = undone) = job THEN -- not just a detached part of the undo
-    DELETE FROM kept_keys WHERE expires_at > clock_timestamp() AND root_id = ANY (undone || ARRAY(
+    runs := undone || ARRAY(
       SELECT o.root_id FROM reruns own CROSS JOIN LATERAL (SELECT * FROM reruns WHERE original_id = own.original_id OFFSET 0) o
-      WHERE own.root_id = undone AND o.work_id = own.work_id));
+      WHERE own.root_id = undone AND o.work_id = own.work_id);
+    DELETE FROM kept_keys WHERE expires_at > clock_timestamp() AND root_id = ANY (runs);
+    UPDATE once_work SET done_by = NULL, done_in = NULL, done_at = NULL WHERE done_in = ANY (runs);
   END IF;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_undo FROM PUBLIC;
@@ -3233,7 +3239,12 @@ $$$$ DECLARE
   did_work boolean; -- it is known not to have skipped itself
   path bigint[];
 BEGIN
-  IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
+  IF TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  ELSIF OLD.once_ms IS NOT NULL THEN
+    PERFORM _end_once_work(OLD.id, OLD.root_id, OLD.effect);
+  END IF;
+  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
     RETURN NULL;
   END IF;
   SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
@@ -3313,8 +3324,6 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kept_keys (
 );
 CREATE INDEX kept_keys_expiry ON "${COPPICE_SCHEMA:-coppice}".kept_keys (expires_at);
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN dedup_ms bigint;
-CREATE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
-  WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".expected_logs (
   job_id    bigint NOT NULL,
   claim_seq bigint NOT NULL,
@@ -3499,18 +3508,18 @@ $$$$ DECLARE
 BEGIN
   FOR job IN
     WITH added AS (
-      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies, conditions)
-      SELECT root, id, coalesce(child_key, kind), state, pending,
+      INSERT INTO period_steps (root_id, job_id, name, state, children, once, dependencies, conditions)
+      SELECT root, id, coalesce(child_key, kind), state, pending, once_ms IS NOT DISTINCT FROM 0,
         CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END,
         CASE WHEN strpos(meta::text, '"coppice.if":') > 0 THEN ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) END
       FROM (SELECT DISTINCT ON (id) * FROM (
-        (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta FROM jobs
+        (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta, once_ms FROM jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM dead_jobs
+        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta, once_ms FROM dead_jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM history
+        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta, once_ms FROM history
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT child_id, child_key, kind, nullif(round, 1), 'ended', 0, NULL FROM results WHERE parent_id = root ORDER BY child_id LIMIT 1000)
+        UNION ALL (SELECT child_id, child_key, kind, nullif(round, 1), 'ended', 0, NULL, NULL FROM results WHERE parent_id = root ORDER BY child_id LIMIT 1000)
       ) c ORDER BY id, parent_round LIMIT 1000) c WHERE parent_round IS NULL
       ON CONFLICT DO NOTHING RETURNING job_id, state
     ) SELECT unnest(array_agg(job_id)) FROM added WHERE state = 'ended'
@@ -3578,6 +3587,9 @@ BEGIN
     RETURN;
   END IF;
   run := was;
+  IF EXISTS (SELECT FROM unnest(changes) c WHERE c.event = 'retried' OR (c.event = 'started' AND run.rerun_of IS NOT NULL)) THEN
+    PERFORM _apply_once_steps(run);
+  END IF;
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
     run.operator_completed := run.operator_completed OR change.by_operator;
@@ -4403,14 +4415,17 @@ BEGIN
     UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
   END IF;
   IF run.has_needs THEN
-    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work.
+    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work. So does a
+    -- once-only step that was released, and then found its work done.
     FOR skipped IN
       SELECT s.job_id AS id, earlier.* FROM (
-        SELECT job_id, name FROM need_steps n WHERE root_id = run.root_id AND released_at IS NULL AND (started OR job_id = ANY (changed))
-          AND (SELECT state = 'skipped' FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
+        SELECT job_id, name, released_at FROM need_steps n WHERE root_id = run.root_id AND (started OR job_id = ANY (changed))
+          AND (SELECT state = 'skipped' AND (n.released_at IS NULL OR (once AND NOT started)) FROM period_steps
+            WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
       CROSS JOIN LATERAL (SELECT n.* FROM period_runs r CROSS JOIN LATERAL (
           SELECT * FROM need_steps WHERE root_id = r.root_id AND name = s.name AND released_at IS NOT NULL OFFSET 0) n
         WHERE (r.schedule, r.starts_at, r.position, r.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND r.root_id <> run.root_id
+          AND (s.released_at IS NULL OR (SELECT state IN ('completed', 'skipped') FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id))
         ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
     LOOP
       UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
@@ -5160,7 +5175,6 @@ BEGIN
   RETURN NULL;
 END $$$$;
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".run_before_repeat TO PUBLIC;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 128; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_lacking_steps(run "${COPPICE_SCHEMA:-coppice}".period_runs, previous bigint) RETURNS void
 LANGUAGE plpgsql AS
 $$$$ DECLARE
@@ -5192,3 +5206,114 @@ BEGIN
   END LOOP;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_lacking_steps FROM PUBLIC;
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".once_work (
+  due_at         timestamptz NOT NULL,
+  once_ms        bigint      NOT NULL,
+  begun_by       bigint,
+  begun_at       timestamptz,
+  interrupted_at timestamptz,
+  done_by        bigint,
+  done_in        bigint,
+  done_at        timestamptz,
+  starts_at      timestamptz,
+  original_id    bigint,
+  name           text COLLATE "C" NOT NULL,
+  schedule       text COLLATE "C" NOT NULL,
+  period         text COLLATE "C" NOT NULL,
+  item           text COLLATE "C" NOT NULL,
+  run            text COLLATE "C" NOT NULL,
+  CONSTRAINT once_work_pkey PRIMARY KEY (name, schedule, period, item, run)
+) WITH (autovacuum_vacuum_scale_factor = 0.05);
+CREATE INDEX once_work_begun ON "${COPPICE_SCHEMA:-coppice}".once_work (begun_by) WHERE begun_by IS NOT NULL;
+CREATE INDEX once_work_tree ON "${COPPICE_SCHEMA:-coppice}".once_work (done_in) WHERE done_in IS NOT NULL;
+CREATE INDEX once_work_due ON "${COPPICE_SCHEMA:-coppice}".once_work (due_at);
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs
+  ADD COLUMN once_ms bigint,
+  ADD COLUMN once_key text COLLATE "C",
+  ADD COLUMN once_decided_at timestamptz,
+  ADD COLUMN once_repeat_at timestamptz;
+CREATE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
+  WHEN (OLD.dedup_ms IS NOT NULL OR OLD.once_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs
+  ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz,
+  ADD COLUMN dedup_ms bigint;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history
+  ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs
+  ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps ADD COLUMN once boolean NOT NULL DEFAULT false;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN checks_once boolean;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 133; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._with_once(job "${COPPICE_SCHEMA:-coppice}".jobs, fields jsonb) RETURNS "${COPPICE_SCHEMA:-coppice}".jobs
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  is_once boolean := fields ->> 'once' = 'true';
+BEGIN
+  IF fields ->> 'once' NOT IN ('true', 'false') THEN
+    PERFORM _expected('once', 'true or false', fields ->> 'once');
+  END IF;
+  IF fields ? 'once_for' THEN
+    job.once_ms := nullif(_millis('once_for', _duration('once_for', _duration_text('once_for', fields ->> 'once_for'))), 0);
+  END IF;
+  IF job.once_ms > 0 AND is_once THEN
+    PERFORM _refuse('once', 'cannot be combined with once_for, which knows the work by its dedup key');
+  ELSIF job.once_ms > 0 AND job.dedup_key IS NULL THEN
+    PERFORM _refuse('once_for', 'needs a key that names the work; add dedup_key');
+  ELSIF job.once_ms > 0 THEN
+    job.once_key := job.dedup_key;
+    job.dedup_ms := coalesce(job.dedup_ms, job.once_ms);
+  ELSIF is_once THEN
+    job.once_ms := 0;
+  END IF;
+  IF job.once_ms IS NOT NULL AND fields ?| '{children,open,wait_for}' THEN
+    PERFORM _refuse(CASE WHEN is_once THEN 'once' ELSE 'once_for' END,
+      'cannot protect the children of a job, or a step that waits for a signal; set it on each job that must not run twice');
+  END IF;
+  RETURN job;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._with_once FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_once_work(job bigint, root bigint, effect text) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  IF starts_with(effect, 'coppice.once') IS NOT TRUE THEN
+    UPDATE once_work SET begun_by = NULL, begun_at = NULL WHERE begun_by = job AND interrupted_at IS NULL;
+  ELSIF EXISTS (SELECT FROM dead_jobs WHERE id = job) THEN
+    UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+    WHERE begun_by = job AND interrupted_at IS NULL;
+  ELSE
+    UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
+      due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
+    WHERE begun_by = job AND interrupted_at IS NULL;
+  END IF;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_once_work FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".once_steps(schema_name text, schedule_name text) RETURNS text[]
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  definition json := (SELECT job FROM schedules WHERE name = schedule_name AND strpos(job::text, '"once":') > 0);
+BEGIN
+  RETURN ARRAY(SELECT '' WHERE definition ->> 'once' = 'true'
+    UNION ALL SELECT coalesce(step ->> 'key', step ->> 'kind')
+    FROM json_array_elements(CASE WHEN json_typeof(definition -> 'children') = 'array' THEN definition -> 'children' END) AS step
+    WHERE step ->> 'once' = 'true');
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".once_steps TO PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._apply_once_steps(run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  names text[] := once_steps((current_schemas(false))[2], run.schedule);
+BEGIN
+  IF names = '{}' THEN
+    RETURN;
+  END IF;
+  WITH steps AS (
+    SELECT id, kind FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN run.root_id AND run.root_id
+      AND parent_round IS NULL AND coalesce(child_key, kind) = ANY (names)
+  ) UPDATE jobs SET once_ms = 0 WHERE id = ANY (ARRAY(SELECT id FROM jobs WHERE id = ANY (ARRAY(
+      SELECT run.root_id WHERE '' = ANY (names) UNION ALL SELECT id FROM steps
+      UNION ALL SELECT r.id FROM steps s CROSS JOIN LATERAL (
+        SELECT id FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN s.id AND s.id AND kind = s.kind OFFSET 0) r))
+    AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._apply_once_steps FROM PUBLIC;

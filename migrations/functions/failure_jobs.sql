@@ -172,20 +172,24 @@ END $$;
 
 -- Records how an undo job has ended, because its history may expire before the tree that it undoes. It has not completed if it went
 -- on without one of its descendants. It locks the job's row of failure_jobs, and uses dead_jobs_tree, history_tree and audit_tree.
--- A completed undo frees the kept keys of the runs that share the work, and locks those (reruns_original, kept_keys_tree).
+-- A completed undo frees the kept keys and the once-only work of the runs that share the work, and locks those (reruns_original,
+-- kept_keys_tree, once_work_tree).
 CREATE FUNCTION coppice._end_undo(job bigint, root_completed boolean) RETURNS void
 LANGUAGE plpgsql AS
 $$ DECLARE
   undone bigint;
+  runs bigint[];
 BEGIN
   UPDATE failure_jobs SET completed = root_completed AND NOT EXISTS (SELECT FROM dead_jobs WHERE root_id = job)
     AND NOT EXISTS (SELECT FROM history WHERE root_id = job AND parent_id IS NOT NULL AND (state = 'cancelled' OR cancelled + removed > 0))
     AND NOT EXISTS (SELECT FROM audit WHERE root_id = job AND action IN ('delete', 'purge', 'discard'))
   WHERE job_id = job AND undoes RETURNING CASE WHEN completed THEN root_id END INTO undone;
   IF (SELECT job_id FROM failures WHERE root_id = undone) = job THEN -- not just a detached part of the undo
-    DELETE FROM kept_keys WHERE expires_at > clock_timestamp() AND root_id = ANY (undone || ARRAY(
+    runs := undone || ARRAY(
       SELECT o.root_id FROM reruns own CROSS JOIN LATERAL (SELECT * FROM reruns WHERE original_id = own.original_id OFFSET 0) o
-      WHERE own.root_id = undone AND o.work_id = own.work_id));
+      WHERE own.root_id = undone AND o.work_id = own.work_id);
+    DELETE FROM kept_keys WHERE expires_at > clock_timestamp() AND root_id = ANY (runs);
+    UPDATE once_work SET done_by = NULL, done_in = NULL, done_at = NULL WHERE done_in = ANY (runs);
   END IF;
 END $$;
 

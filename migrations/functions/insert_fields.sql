@@ -220,7 +220,7 @@ LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
-    on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$schema}';
+    once,once_for,on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$schema}';
   name text;
   value text;
   names text[];
@@ -241,6 +241,35 @@ BEGIN
     texts := texts || CASE WHEN value <> 'null' OR name = 'args' THEN value END;
   END LOOP;
   RETURN coalesce(jsonb_strip_nulls(jsonb_object(names, texts)), '{}');
+END $$;
+
+-- Applies the fields once and once_for to a job that has its dedup key, as Spec.checkOnce does.
+CREATE FUNCTION coppice._with_once(job coppice.jobs, fields jsonb) RETURNS coppice.jobs
+LANGUAGE plpgsql AS
+$$ DECLARE
+  is_once boolean := fields ->> 'once' = 'true';
+BEGIN
+  IF fields ->> 'once' NOT IN ('true', 'false') THEN
+    PERFORM _expected('once', 'true or false', fields ->> 'once');
+  END IF;
+  IF fields ? 'once_for' THEN
+    job.once_ms := nullif(_millis('once_for', _duration('once_for', _duration_text('once_for', fields ->> 'once_for'))), 0);
+  END IF;
+  IF job.once_ms > 0 AND is_once THEN
+    PERFORM _refuse('once', 'cannot be combined with once_for, which knows the work by its dedup key');
+  ELSIF job.once_ms > 0 AND job.dedup_key IS NULL THEN
+    PERFORM _refuse('once_for', 'needs a key that names the work; add dedup_key');
+  ELSIF job.once_ms > 0 THEN
+    job.once_key := job.dedup_key;
+    job.dedup_ms := coalesce(job.dedup_ms, job.once_ms);
+  ELSIF is_once THEN
+    job.once_ms := 0;
+  END IF;
+  IF job.once_ms IS NOT NULL AND fields ?| '{children,open,wait_for}' THEN
+    PERFORM _refuse(CASE WHEN is_once THEN 'once' ELSE 'once_for' END,
+      'cannot protect the children of a job, or a step that waits for a signal; set it on each job that must not run twice');
+  END IF;
+  RETURN job;
 END $$;
 
 -- Reads a job, whose list of children has been emptied and counted. The row lacks its ids and state, and its tree_limit
@@ -350,6 +379,9 @@ BEGIN
     ELSIF job.dedup_ms > 0 AND job.kind = 'coppice.signal' THEN
       PERFORM _refuse('dedup_for', 'does not apply to a step that waits for a signal; set it on the step''s parent');
     END IF;
+  END IF;
+  IF fields ?| '{once,once_for}' THEN
+    job := _with_once(job, fields);
   END IF;
   IF fields ? 'key' THEN
     IF NOT is_child THEN

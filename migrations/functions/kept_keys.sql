@@ -5,6 +5,7 @@
 
 -- Keeps the key of a running job that has left, if it has completed. Without history, a job that cancels itself is audited, and one
 -- that was asked to stop counts as stopped. It uses the primary keys, history_id and audit_tree, and locks the key's expired row.
+-- It also records the end of a once-only job.
 CREATE FUNCTION coppice.keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
@@ -13,7 +14,12 @@ $$ DECLARE
   did_work boolean; -- it is known not to have skipped itself
   path bigint[];
 BEGIN
-  IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
+  IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  ELSIF OLD.once_ms IS NOT NULL THEN
+    PERFORM _end_once_work(OLD.id, OLD.root_id, OLD.effect);
+  END IF;
+  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
     RETURN NULL;
   END IF;
   SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
@@ -40,7 +46,7 @@ BEGIN
 END $$;
 
 CREATE TRIGGER keep_key AFTER DELETE ON coppice.jobs FOR EACH ROW
-  WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION coppice.keep_key();
+  WHEN (OLD.dedup_ms IS NOT NULL OR OLD.once_ms IS NOT NULL) EXECUTE FUNCTION coppice.keep_key();
 
 -- Frees the keys that the fan-outs of a rerun would meet, in all runs of its original. So far, the new tree's history has only the
 -- reused jobs, whose keys and whose descendants' keys stay. It uses reruns_original, kept_keys_tree, history_tree and history_id.

@@ -301,14 +301,17 @@ BEGIN
     UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
   END IF;
   IF run.has_needs THEN
-    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work.
+    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work. So does a
+    -- once-only step that was released, and then found its work done.
     FOR skipped IN
       SELECT s.job_id AS id, earlier.* FROM (
-        SELECT job_id, name FROM need_steps n WHERE root_id = run.root_id AND released_at IS NULL AND (started OR job_id = ANY (changed))
-          AND (SELECT state = 'skipped' FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
+        SELECT job_id, name, released_at FROM need_steps n WHERE root_id = run.root_id AND (started OR job_id = ANY (changed))
+          AND (SELECT state = 'skipped' AND (n.released_at IS NULL OR (once AND NOT started)) FROM period_steps
+            WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
       CROSS JOIN LATERAL (SELECT n.* FROM period_runs r CROSS JOIN LATERAL (
           SELECT * FROM need_steps WHERE root_id = r.root_id AND name = s.name AND released_at IS NOT NULL OFFSET 0) n
         WHERE (r.schedule, r.starts_at, r.position, r.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND r.root_id <> run.root_id
+          AND (s.released_at IS NULL OR (SELECT state IN ('completed', 'skipped') FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id))
         ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
     LOOP
       UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;

@@ -99,18 +99,18 @@ $$ DECLARE
 BEGIN
   FOR job IN
     WITH added AS (
-      INSERT INTO period_steps (root_id, job_id, name, state, children, dependencies, conditions)
-      SELECT root, id, coalesce(child_key, kind), state, pending,
+      INSERT INTO period_steps (root_id, job_id, name, state, children, once, dependencies, conditions)
+      SELECT root, id, coalesce(child_key, kind), state, pending, once_ms IS NOT DISTINCT FROM 0,
         CASE WHEN strpos(meta::text, '"coppice.after":') > 0 THEN nullif(meta ->> 'coppice.after', '[]') END,
         CASE WHEN strpos(meta::text, '"coppice.if":') > 0 THEN ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) END
       FROM (SELECT DISTINCT ON (id) * FROM (
-        (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta FROM jobs
+        (SELECT id, child_key, kind, parent_round, 'pending' AS state, pending, meta, once_ms FROM jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM dead_jobs
+        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta, once_ms FROM dead_jobs
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta FROM history
+        UNION ALL (SELECT id, child_key, kind, parent_round, 'ended', 0, meta, once_ms FROM history
           WHERE root_id = root AND parent_id BETWEEN root AND root ORDER BY parent_id, id LIMIT 1000)
-        UNION ALL (SELECT child_id, child_key, kind, nullif(round, 1), 'ended', 0, NULL FROM results WHERE parent_id = root ORDER BY child_id LIMIT 1000)
+        UNION ALL (SELECT child_id, child_key, kind, nullif(round, 1), 'ended', 0, NULL, NULL FROM results WHERE parent_id = root ORDER BY child_id LIMIT 1000)
       ) c ORDER BY id, parent_round LIMIT 1000) c WHERE parent_round IS NULL
       ON CONFLICT DO NOTHING RETURNING job_id, state
     ) SELECT unnest(array_agg(job_id)) FROM added WHERE state = 'ended'
@@ -182,6 +182,9 @@ BEGIN
     RETURN;
   END IF;
   run := was;
+  IF EXISTS (SELECT FROM unnest(changes) c WHERE c.event = 'retried' OR (c.event = 'started' AND run.rerun_of IS NOT NULL)) THEN
+    PERFORM _apply_once_steps(run);
+  END IF;
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
     run.operator_completed := run.operator_completed OR change.by_operator;

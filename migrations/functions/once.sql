@@ -1,0 +1,57 @@
+-- Keeps the records of once-only work true when a job ends, whichever program ends it (docs/internals/once.md). Package once makes
+-- the check at a job's start.
+--
+-- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
+
+-- Records how a job that has left the live table has ended its work. A worker removes the marker from effect if the job reports that
+-- the work did not happen. A job that still has it can only complete or become a dead letter. An unanswered question is kept for at
+-- least 30 days, since deleting the dead letter does not answer it. It uses once_work_begun and dead_jobs_pkey, and locks the one row
+-- that the job has begun.
+CREATE FUNCTION coppice._end_once_work(job bigint, root bigint, effect text) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  IF starts_with(effect, 'coppice.once') IS NOT TRUE THEN
+    UPDATE once_work SET begun_by = NULL, begun_at = NULL WHERE begun_by = job AND interrupted_at IS NULL;
+  ELSIF EXISTS (SELECT FROM dead_jobs WHERE id = job) THEN
+    UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+    WHERE begun_by = job AND interrupted_at IS NULL;
+  ELSE
+    UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
+      due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
+    WHERE begun_by = job AND interrupted_at IS NULL;
+  END IF;
+END $$;
+
+-- Lists the steps that a schedule's definition declares once-only. An empty name is the root. It uses schedules_pkey, without locks.
+CREATE FUNCTION coppice.once_steps(schema_name text, schedule_name text) RETURNS text[]
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  definition json := (SELECT job FROM schedules WHERE name = schedule_name AND strpos(job::text, '"once":') > 0);
+BEGIN
+  RETURN ARRAY(SELECT '' WHERE definition ->> 'once' = 'true'
+    UNION ALL SELECT coalesce(step ->> 'key', step ->> 'kind')
+    FROM json_array_elements(CASE WHEN json_typeof(definition -> 'children') = 'array' THEN definition -> 'children' END) AS step
+    WHERE step ->> 'once' = 'true');
+END $$;
+
+-- A rerun or a retry takes its jobs from an old tree, which may be from before the file said "once". Whoever adds that word means last
+-- week's payments too, so this makes those steps and their rows once-only. The transaction has just written the jobs that matter, so
+-- it can skip locked ones. It uses jobs_pkey and jobs_tree.
+CREATE FUNCTION coppice._apply_once_steps(run coppice.period_runs) RETURNS void
+LANGUAGE plpgsql AS
+$$ DECLARE
+  names text[] := once_steps((current_schemas(false))[2], run.schedule);
+BEGIN
+  IF names = '{}' THEN
+    RETURN;
+  END IF;
+  WITH steps AS (
+    SELECT id, kind FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN run.root_id AND run.root_id
+      AND parent_round IS NULL AND coalesce(child_key, kind) = ANY (names)
+  ) UPDATE jobs SET once_ms = 0 WHERE id = ANY (ARRAY(SELECT id FROM jobs WHERE id = ANY (ARRAY(
+      SELECT run.root_id WHERE '' = ANY (names) UNION ALL SELECT id FROM steps
+      UNION ALL SELECT r.id FROM steps s CROSS JOIN LATERAL (
+        SELECT id FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN s.id AND s.id AND kind = s.kind OFFSET 0) r))
+    AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
+END $$;
