@@ -87,6 +87,9 @@ const (
 	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren
 	// RefusedRejected means that the entry is a rejected signal step, which a retry of everything leaves dead.
 	RefusedRejected RefusedBecause = deadletter.RefusedRejected
+	// RefusedUndecided means that the once-only work of the job in Ancestor may have happened. That job is the entry, or one that it would
+	// wait for. Complete it if the work happened, or else retry it by its id.
+	RefusedUndecided RefusedBecause = deadletter.RefusedUndecided
 	// RefusedWithRejected means that such a retry would restore the rejected step in Ancestor with the entry.
 	RefusedWithRejected RefusedBecause = deadletter.RefusedWithRejected
 	// RefusedNotDismissed means that the job is not dismissed.

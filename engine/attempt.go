@@ -41,6 +41,7 @@ type jobAttempt struct {
 
 	gate        *startGate // nil: its handler has no gate, or the job has several attempts
 	interrupted bool       // the worker stopped it after the gate, which uses the attempt
+	once        onceState
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

@@ -22,6 +22,9 @@ func classify(a *jobAttempt) settle.Outcome {
 	switch {
 	case a.inFlight != "":
 		f.Cause, f.Error = failure.InStep, fmt.Sprintf("it ended in the middle of the step %q: %s", a.inFlight, f.Error)
+	case a.once != notOnce:
+		f.Cause = failure.InStep
+		f.Error = a.onceError(f.Error)
 	case a.panicked:
 	case a.interrupted:
 		f.Cause = failure.Interrupted

@@ -110,7 +110,7 @@ func (j *JobInfo) Effect(ctx context.Context, class EffectClass, name string, f 
 
 // NotDone marks the error of a [Once] step that certainly did not happen, as when the server refused the
 // connection, so that the step may be tried again. It can be combined with other errors that control the
-// job, such as [RetryAfter].
+// job, such as [RetryAfter]. The handler of a once-only job ([tree.Once], [tree.OnceFor]) needs it only for a timeout or a cancellation.
 func NotDone(err error) error { return &notDoneError{err} }
 
 type notDoneError struct{ err error }
@@ -164,7 +164,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			return nil, false, err
 		}
 		limited, cancel := context.WithTimeout(ctx, j.runner.config.callTimeout(try))
-		begun, err = j.runner.store.BeginStep(limited, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
+		begun, err = j.runner.store.BeginStep(limited, j.runner.ID(), j.fence, name, j.inFlightText(names))
 		cancel()
 		if err == nil {
 			if try > 0 {
@@ -217,7 +217,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w.config.callTimeout(try))
-		held, err := w.store.EndStep(ctx, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
+		held, err := w.store.EndStep(ctx, w.ID(), j.fence, name, j.inFlightText(inFlight), done, result)
 		completed := err == nil && !held && len(w.withoutEnded(ctx, j.fence)) == 0 // by CompleteTx, inside the step
 		cancel()
 		switch {

@@ -105,6 +105,9 @@ func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
 		a.declined = holding.Release
 		return false
 	}
+	if a.once == onceMarked {
+		a.once = onceCalled
+	}
 	if a.handler.options.Gate != nil {
 		ctx = startgate.WithKeys(ctx, startgate.Keys(a.claim.Keys))
 		ctx = startgate.WithFile(ctx, a.handler.options.Gate.File)
@@ -153,6 +156,7 @@ func (r *runner) conclude(a *jobAttempt) {
 	if a.leave != nil {
 		a.leave()
 	}
+	a.concludeOnce()
 	if a.declined != holding.Ignore {
 		a.endLog()
 		r.decline(a.claim, a.declined, a.delay)
@@ -172,7 +176,7 @@ func (r *runner) conclude(a *jobAttempt) {
 			r.warnOfIgnored(a, ignored, r.logs.ignoredReturns)
 		}
 	}
-	if a.inFlight != "" || !r.fanOuts.settle(a) {
+	if a.mayHaveHappened() || !r.fanOuts.settle(a) {
 		r.queueOutcome(a)
 	}
 }
@@ -181,7 +185,7 @@ func (r *runner) conclude(a *jobAttempt) {
 func (r *runner) queueOutcome(a *jobAttempt) {
 	a.endLog()
 	var stop *StopError
-	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
+	if a.err != nil && !a.mayHaveHappened() && errors.As(a.cause, &stop) {
 		outcome := classifyStopped(a, stop)
 		settle.SetLogged(&outcome, a.logged())
 		r.settler.Add(r.reports.observed(a, outcome))
@@ -197,6 +201,7 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 		a.setNewKeys(&outcome)
 	case a.skipped != "":
 		outcome.Error = tree.CleanText(a.skipped, tree.MaxErrorBytes)
+		outcome.Result = a.result // only a once-only job has one
 	default:
 		outcome.Result = a.result
 	}
@@ -215,20 +220,24 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 	}
 }
 
-// admit checks the job's circuit and then, if required, records the job's start. The circuit comes first, because once
+// admit checks the job's circuit and then, if required, records the job's start, or checks a once-only job. The circuit comes first, because once
 // the start is recorded, losing the worker could kill a job that never ran. If admit returns false, a holds the reason.
 func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
-	if a.err == nil && a.claim.MustBegin && !a.gate.defersStart(ctx) {
+	switch request := a.onceRequest(); {
+	case a.err != nil:
+	case request != nil:
+		r.admitOnce(ctx, a, *request)
+	case a.claim.MustBegin && !a.gate.defersStart(ctx):
 		how, delay := r.starts.record(ctx, a.fetcher, a.claim.Fence)
 		if a.err = context.Cause(ctx); a.err == nil && how != holding.Run {
 			a.declined, a.delay = how, delay
 		}
 	}
 	returned = true
-	return a.err == nil && a.declined == holding.Ignore
+	return a.err == nil && a.declined == holding.Ignore && a.skipped == ""
 }
 
 // try calls the handler and records in a how the attempt ended.

@@ -214,12 +214,15 @@ func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err 
 	return removed, true, nil
 }
 
-// purgeKeptKeys is limited by time instead of rows, because keys expire as fast as jobs complete.
+// purgeKeptKeys also purges the records of once-only work. It is limited by time instead of rows, because both expire as fast as jobs complete.
 func (r *Reaper) purgeKeptKeys(ctx context.Context) (removed int64, more bool, err error) {
 	began := time.Now()
 	for {
-		n, more, err := retention.PurgeKeptKeys(ctx, r.db)
-		removed += n
+		keys, moreKeys, err := retention.PurgeKeptKeys(ctx, r.db)
+		records, moreRecords, onceErr := retention.PurgeOnceWork(ctx, r.db)
+		removed += keys + records
+		more = moreKeys || moreRecords
+		err = errors.Join(err, onceErr)
 		if !more || time.Since(began) > passTimeout/6 {
 			return removed, more, err
 		}

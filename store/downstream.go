@@ -33,6 +33,8 @@ type DownstreamSpec struct {
 	// Skip names steps as SCHEDULE:STEP, or by the key alone in the selected schedules. The steps after them run without their results.
 	// Steps that only need them do not run.
 	Skip []string
+	// Repeat names once-only steps in the same way. They run although their work has happened.
+	Repeat []string
 
 	FansOut        map[string]bool // as in [RerunBulkSpec]
 	AllowUndone    bool            // likewise
@@ -101,7 +103,7 @@ func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (Downst
 	p, err := bulk.PlanDownstream(ctx, s.db, bulk.RerunSpec{
 		Options: rerun.Options{
 			From: spec.From, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone, UndoReused: spec.UndoReused,
-			Skip: spec.Skip, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Strict: spec.Strict,
+			Skip: spec.Skip, Repeat: spec.Repeat, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Strict: spec.Strict,
 		},
 		Where: spec.Where, Queues: spec.Queues, Pace: spec.Pace, Owner: spec.Owner, Tree: spec.Tree, Schedule: spec.Schedule, PlanDigest: spec.PlanDigest,
 		Backfill: schedule.BackfillOptions{From: spec.FirstTick, To: spec.LastTick, Periods: spec.Periods, Missing: spec.Missing, Rerun: spec.Rerun},

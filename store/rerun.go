@@ -31,6 +31,9 @@ type RerunOptions struct {
 	// Skip has the keys of steps that complete as skipped instead of running again, with their descendants. Their dependents run
 	// without their results, but in the usual order. A retry keeps the skip, and a later rerun does not. An unknown key is refused.
 	Skip []string
+	// Repeat names once-only jobs (tree.Once, tree.OnceFor) that run although their work has happened, with the jobs below them. A name is
+	// a key, or the kind of a job without one. An unknown name is refused.
+	Repeat []string
 	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
 	// whose work is repeated. That starts no failure job.
 	Replace bool
@@ -77,7 +80,7 @@ type RerunJob struct {
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
 		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
-		Skip: o.Skip, Replace: o.Replace, Strict: o.Strict,
+		Skip: o.Skip, Repeat: o.Repeat, Replace: o.Replace, Strict: o.Strict,
 	}, by)
 	if err != nil {
 		return Rerun{}, err

@@ -48,6 +48,7 @@ type RerunBulkSpec struct {
 	Owner      string  // stored with the operation, for a front end that decides who may control it
 
 	Skip    []string // as in [RerunOptions]
+	Repeat  []string // likewise
 	Replace bool     // likewise
 	// Strict checks every tree in the plan, which fails with [tree.ErrStrict] if one has a finding or is refused. Nothing starts then.
 	// A tree that changes later may still be refused in its turn, which the operation counts.
@@ -58,7 +59,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 	return bulk.RerunSpec{
 		Options: rerun.Options{
 			FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused, Skip: s.Skip, Replace: s.Replace,
-			Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict,
+			Repeat: s.Repeat, Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict,
 		},
 		Where: s.Where, Queues: s.Queues, CreatedBefore: s.CreatedBefore, Pace: s.Pace, Canary: s.Canary, MaxMatched: s.MaxMatched, Owner: s.Owner,
 	}

@@ -39,7 +39,8 @@ func DedupBy(values ...any) Option { return dedupFrom(&dedupSource{values: slice
 
 // DedupFor makes the job keep its dedup key for d after it completes or is skipped, by the database's clock, even without
 // history. Until then, every insert with that key is a duplicate, and [Replace] changes nothing. Death, cancellation, a completed
-// undo or a rerun of the job's fan-out frees the key. Retried dead letters and a backfill's own jobs have none.
+// undo or a rerun of the job's fan-out frees the key. Retried dead letters and a backfill's own jobs have none, so the work
+// can happen again. If it must not, use [OnceFor].
 //
 // It needs [Dedup], [DedupByArgs] or [DedupBy]. d is at most [MaxDuration]. Zero, the default, frees the key at the completion.
 func DedupFor(d time.Duration) Option { return func(s *Spec) { s.DedupFor = d } }

@@ -31,7 +31,12 @@ const (
 	FindingPaused            FindingCode = "paused"             // start work in a paused schedule
 	FindingChangedDefinition FindingCode = "changed_definition" // run an old tree whose steps or dependencies differ from its schedule's
 	FindingMixedDates        FindingCode = "mixed_dates"        // run another period than today's, with other dates counted from today
+	FindingOnceOnly          FindingCode = "once_only"          // not repeat once-only work that has happened
+	FindingUndecided         FindingCode = "undecided"          // make a dead letter of a once-only step whose work may have happened
 )
+
+// Informs reports whether findings with this code only say what the jobs' own options will do, so that a strict action goes ahead.
+func (c FindingCode) Informs() bool { return c == FindingOnceOnly || c == FindingKeysDropped }
 
 // Remedy is an action that resolves a finding or avoids it. A finding without one has an empty Action.
 type Remedy struct {

@@ -18,6 +18,7 @@ const (
 	FindingKeysCompleted       FindingCode = "keys_completed"       // run a job after a newer one with its dedup key
 	FindingKeysUnknown         FindingCode = "keys_unknown"         // perhaps do so; the history does not tell
 	FindingKeysShared          FindingCode = "keys_shared"          // run several jobs that had one dedup key
+	FindingKeysDropped         FindingCode = "keys_dropped"         // run a job without the key that it keeps with DedupFor
 	FindingStalledKey          FindingCode = "stalled_key"          // finish a tree that has been refusing newer inserts
 	FindingValuesMissing       FindingCode = "values_missing"       // run jobs that have no value for SupersededBy
 	FindingValuesUnknown       FindingCode = "values_unknown"       // run jobs whose successors cannot be compared

@@ -148,6 +148,7 @@ func (s *Spec) dropDefaultKey(key string, source *dedupSource) {
 		s.dedupSource = nil
 		s.hasDedup = false
 		s.DedupFor = 0
+		s.OnceFor = 0
 		s.OnDuplicate = Ignore
 	}
 }

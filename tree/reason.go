@@ -17,6 +17,7 @@ const (
 	ReasonByHand        Reason = "by_hand"        // manual: an operator sent it there
 	ReasonNeverSealed   Reason = "never_sealed"   // it or an ancestor was still open at its seal deadline
 	// ReasonEffectInFlight means that an attempt ended during a once-only effect, which may or may not have taken effect.
+	// It is also the reason of a once-only job ([Once], [OnceFor]) whose work may have happened.
 	ReasonEffectInFlight Reason = "effect_in_flight"
 	// ReasonRejected means that the signal for a [WaitFor] step was a rejection.
 	ReasonRejected Reason = "rejected"

@@ -42,6 +42,10 @@ type Spec struct {
 
 	// DedupFor is how long the job keeps its dedup key after it completes. Zero: not at all.
 	DedupFor time.Duration
+	// Once makes a step or one of its rows once-only. See [Once].
+	Once bool
+	// OnceFor is how long the completion of the work that DedupKey names is remembered. Zero: not at all. See [OnceFor].
+	OnceFor time.Duration
 
 	dedupSource      *dedupSource // until deriveDedupKey sets DedupKey
 	expect           []string     // until checkSignals moves them to Meta

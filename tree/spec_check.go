@@ -63,6 +63,9 @@ func (s *Spec) check() error {
 	if s.OnDuplicate == Replace && (s.child || s.Finalizes) {
 		return fieldErrorf("on duplicate", "%q is for jobs that stand alone; members of trees have %q", Replace, Skip)
 	}
+	if err := s.checkOnce(); err != nil {
+		return err
+	}
 	if err := s.checkDedupFor(); err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ type rerunDownstreamInput struct{ Body rerunDownstreamRequest }
 
 func rerunDownstream(ctx context.Context, c *call, input *rerunDownstreamInput) (out view.Downstream, err error) {
 	in := input.Body
-	r := newRerun(in.From, param.RerunOptions{FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip})
+	r := newRerun(in.From, param.RerunOptions{FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip, Repeat: in.Repeat})
 	r.Tree = in.Tree
 	r.Again = in.Again
 	if in.Where != nil {
@@ -83,6 +83,7 @@ func backfillDownstream(ctx context.Context, c *call, input *scheduleInput[backf
 		return out, err
 	}
 	form := ops.BackfillForm{From: in.From, To: in.To, Pace: string(in.Pace), Periods: in.Periods, Skip: in.Skip, Missing: in.Missing, Rerun: in.Rerun}
+	form.Repeat = in.Repeat
 	options, err := form.Parse(s.Definition, now)
 	if err != nil {
 		return out, bodyProblem(err)

@@ -126,6 +126,7 @@ type backfillRequest struct {
 	Periods  []string `json:"periods,omitempty" minItems:"1" doc:"Only these periods: values, or ranges such as 2026-03-05..2026-03-07."`
 	Missing  bool     `json:"missing,omitempty" doc:"Only the missing periods. To confirm a dry run, also pass its periods."`
 	Skip     []string `json:"skip,omitempty" doc:"The keys of steps to leave out of every run."`
+	Repeat   []string `json:"repeat,omitempty" doc:"The keys of once-only steps that run although their work has happened."`
 	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
 	Strict   bool     `json:"strict,omitempty" doc:"Fail and start nothing if there is a finding, or a period is left out."`
 }
@@ -143,7 +144,7 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 		return out, err
 	}
 	form := ops.BackfillForm{
-		From: in.Body.From, To: in.Body.To, Pace: string(in.Body.Pace), Periods: in.Body.Periods, Skip: in.Body.Skip,
+		From: in.Body.From, To: in.Body.To, Pace: string(in.Body.Pace), Periods: in.Body.Periods, Skip: in.Body.Skip, Repeat: in.Body.Repeat,
 		Missing: in.Body.Missing, Rerun: in.Body.Rerun,
 	}
 	options, err := form.Parse(s.Definition, now)

@@ -37,6 +37,7 @@ type rerunRequest struct {
 func newRerun(from *string, o param.RerunOptions) ops.Rerun {
 	r := ops.Rerun{Start: from}
 	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace, Strict: o.Strict}
+	r.Repeat = o.Repeat
 	return r
 }
 

@@ -17,7 +17,7 @@ import (
 // movedColumns returns, by table, the times that move back when time is skipped. A test requires every column that holds
 // a time to be here or in its own list, fixedColumns.
 func movedColumns() map[string][]string {
-	job := []string{"run_at", "created_at", "started_at", "age_from", "stalled_at", "unparked_at", "deadline_at", "seal_by"}
+	job := []string{"run_at", "created_at", "started_at", "age_from", "stalled_at", "unparked_at", "deadline_at", "seal_by", "once_decided_at", "once_repeat_at"}
 	bulk := []string{"started_at", "finished_at", "stepped_at", "after_at", "paced_at", "canary_at", "checked_at", "died_from"}
 	return map[string][]string{
 		"jobs":             job,
@@ -51,6 +51,7 @@ func movedColumns() map[string][]string {
 		"api_sessions":     {"expires_at"},
 		"api_nonces":       {"expires_at"},
 		"kept_keys":        {"expires_at", "worked_at"},
+		"once_work":        {"due_at", "begun_at", "interrupted_at", "done_at"},
 		"idempotency_keys": {"expires_at"},
 	}
 }

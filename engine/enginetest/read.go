@@ -148,6 +148,7 @@ type row struct {
 	Keep          *int64            `json:"keep_ms"`
 	DedupKey      string            `json:"dedup_key"`
 	DedupFor      int64             `json:"dedup_ms"`
+	OnceMillis    *int64            `json:"once_ms"`
 	DroppedKey    string            `json:"dropped_key"`
 	ChildKey      string            `json:"child_key"`
 	GroupKey      string            `json:"group_key"`
@@ -167,7 +168,7 @@ func storedOptions() []string {
 	return []string{
 		"Queue", "Priority", "Delay", "DueAt", "MaxAttempts", "Timeout", "MaxAge", "Backoff", "DedupKey", "ChildKey", "Tags", "Meta",
 		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning", "After",
-		"SkipOnTimeout", "DedupFor", "Needs",
+		"SkipOnTimeout", "DedupFor", "Needs", "Once", "OnceFor",
 	}
 }
 
@@ -192,6 +193,10 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		DedupKey: cmp.Or(r.DedupKey, r.DroppedKey), ChildKey: r.ChildKey, Tags: r.Tags, Meta: r.Meta, OnDead: r.OnDead,
 		Tolerate: r.Tolerate, TolerateRatio: r.TolerateRatio, OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
 		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy), SkipOnTimeout: r.SkipOnTimeout, DedupFor: millis(r.DedupFor),
+	}
+	if r.OnceMillis != nil {
+		j.Options.Once = *r.OnceMillis == 0
+		j.Options.OnceFor = millis(*r.OnceMillis)
 	}
 	var after []string
 	if json.Unmarshal([]byte(r.Meta[reserved.After]), &after) == nil {

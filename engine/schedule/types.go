@@ -209,6 +209,7 @@ type ListOptions = rows.ListOptions
 //	Periods  string    // only these periods, as in PeriodOptions: "2026-03-02,2026-03-05..2026-03-07"
 //	Missing  bool      // only the missing periods
 //	Skip     string    // the keys of steps to leave out of every run, separated by commas
+//	Repeat   string    // the same, for once-only steps that run although their work has happened
 //	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
 //	Strict   bool      // return the plan with tree.ErrStrict if it has a finding or leaves out a period
 //

@@ -16,6 +16,7 @@ import (
 type BackfillForm struct {
 	From, To, Pace string
 	Periods, Skip  []string
+	Repeat         []string
 	Missing, Rerun bool
 }
 
@@ -36,6 +37,7 @@ func (f BackfillForm) Parse(def schedule.Definition, now time.Time) (schedule.Ba
 		parseInto(&options.Pace, "pace", f.Pace, parsePace),
 		JoinList(&options.Periods, "periods", f.Periods),
 		JoinList(&options.Skip, "skip", f.Skip),
+		JoinList(&options.Repeat, "repeat", f.Repeat),
 	)
 	if (f.To == "" && f.From != "") || options.To.After(now) {
 		options.To = now

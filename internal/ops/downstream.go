@@ -18,6 +18,8 @@ func BackfillDownstream(name string, o schedule.BackfillOptions) Rerun {
 	r := Rerun{RerunSpec: bulk.RerunSpec{Schedule: name, Backfill: o, Pace: o.Pace}}
 	r.Skip = schedule.SplitList(o.Skip)
 	r.Backfill.Skip = ""
+	r.Repeat = schedule.SplitList(o.Repeat)
+	r.Backfill.Repeat = ""
 	return r
 }
 

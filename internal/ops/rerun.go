@@ -25,14 +25,20 @@ type Rerun struct {
 	Progress func(examined int)
 }
 
-func (r Rerun) parse() (bulk.RerunSpec, error) {
-	o := r.RerunSpec
-	o.Skip = nil
-	for _, list := range r.Skip { // as in a backfill
+// splitKeys accepts lists with commas, as a backfill does.
+func splitKeys(lists []string) (keys []string) {
+	for _, list := range lists {
 		for key := range strings.SplitSeq(list, ",") {
-			o.Skip = append(o.Skip, strings.TrimSpace(key))
+			keys = append(keys, strings.TrimSpace(key))
 		}
 	}
+	return keys
+}
+
+func (r Rerun) parse() (bulk.RerunSpec, error) {
+	o := r.RerunSpec
+	o.Skip = splitKeys(r.Skip)
+	o.Repeat = splitKeys(r.Repeat)
 	if err := skipstep.CheckKeys(o.Skip); err != nil {
 		return o, invalid(err)
 	}

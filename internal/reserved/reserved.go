@@ -87,6 +87,9 @@ const (
 	TraceState = "tracestate"
 )
 
+// OnceEffect is the first of a job's effects in flight while a once-only job runs, and in a dead letter whose work may have happened.
+const OnceEffect = "coppice.once"
+
 // Encrypted is the first element of the JSON array that is stored in place of an encrypted value.
 const Encrypted = "coppice.encrypted"
 

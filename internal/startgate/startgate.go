@@ -20,6 +20,9 @@ type Settings struct {
 	// Its death would start the failure job of a run whose steps have all completed.
 	Root bool
 
+	// Rows says what a step's own job does, apart from its rows, which have the same kind.
+	Rows Rows
+
 	// The worker publishes these, so that one whose file lacks a param can leave a job to it.
 	Pipeline string
 	Params   []string // the names
@@ -27,6 +30,16 @@ type Settings struct {
 	// File is the version of the pipeline's file that the handler belongs to. Hooks need it, since a job may outlast a reload.
 	File any
 }
+
+// Rows says which calls of a step's handler do work that may have to happen once.
+type Rows uint8
+
+// The values of Rows.
+const (
+	NoRows        Rows = iota // the step runs its program
+	CollectsRows              // it lists its rows, and then only collects their results
+	FinalizesRows             // it lists its rows, and then runs a program
+)
 
 type fileKey struct{}
 
@@ -95,6 +108,12 @@ type WorkerError struct{ Err error }
 
 func (e *WorkerError) Error() string { return e.Err.Error() }
 func (e *WorkerError) Unwrap() error { return e.Err }
+
+// CrashError marks the error of a program that was killed, and so could not report how far it had got.
+type CrashError struct{ Err error }
+
+func (e *CrashError) Error() string { return e.Err.Error() }
+func (e *CrashError) Unwrap() error { return e.Err }
 
 // LastingError is part of a worker's health while it keeps failing to start the jobs of a kind.
 type LastingError struct {

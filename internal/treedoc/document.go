@@ -37,6 +37,9 @@ type Job struct {
 	DedupFor    Duration             `json:"dedup_for,omitempty" doc:"How long it keeps the key after it completes."`
 	OnDuplicate tree.DuplicatePolicy `json:"on_duplicate,omitempty" enum:"ignore,replace,skip" doc:"What happens if the key is held."`
 
+	Once    bool     `json:"once,omitempty" doc:"Of a step or one of its rows: its work happens at most once for its period, whoever runs it again."`
+	OnceFor Duration `json:"once_for,omitempty" doc:"Of the jobs with its dedup key, no other does the work for this long after one has. It implies dedup_for."`
+
 	OnDead        tree.DeadPolicy `json:"on_dead,omitempty" enum:"wait,proceed,fail" doc:"What a finalizer does if a child dies."`
 	Tolerate      int             `json:"tolerate,omitempty" doc:"How many dead children count as settled."`
 	TolerateRatio float64         `json:"tolerate_ratio,omitempty" doc:"The share of its children that may be dead, from 0 to 1."`

@@ -71,6 +71,7 @@ func fromSpec(s *tree.Spec) *Job {
 		MaxAttempts: unless(s.MaxAttempts, tree.DefaultMaxAttempts), Timeout: durationOf(s.Timeout), MaxAge: durationOf(s.MaxAge),
 		DedupKey: unless(s.DedupKey, ""), DedupFor: durationOf(s.DedupFor), Tolerate: s.Tolerate, TolerateRatio: s.TolerateRatio,
 		Deadline: durationOf(s.Deadline), Open: durationOf(s.SealBy), Tags: s.Tags, Meta: s.Meta,
+		Once: s.Once, OnceFor: durationOf(s.OnceFor),
 	}
 	j.setNeeds(s.Needs())
 	if s.Finalizes {

@@ -158,6 +158,9 @@ func (j *Job) plainOptions() []tree.Option {
 	if j.After != nil {
 		options = append(options, tree.After(j.After...))
 	}
+	if j.Once {
+		options = append(options, tree.Once())
+	}
 	if j.Expect != nil {
 		options = append(options, tree.Expect(j.Expect...))
 	}
@@ -200,6 +203,7 @@ func (j *Job) timeOptions(path position) (options []tree.Option, err error) {
 		{"timeout", j.Timeout, tree.Timeout},
 		{"max_age", j.MaxAge, tree.MaxAge},
 		{"dedup_for", j.DedupFor, tree.DedupFor},
+		{"once_for", j.OnceFor, tree.OnceFor},
 		{"deadline", j.Deadline, tree.Deadline},
 		{"open", j.Open, tree.Open},
 		{"keep_for", j.KeepFor, tree.KeepFor},

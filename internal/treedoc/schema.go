@@ -152,6 +152,11 @@ func jobRules() []schema {
 			"if":   is("dedup_for", schema{"type": []string{"string", "number"}, "pattern": "[1-9]", "not": schema{"const": 0}}),
 			"then": schema{"allOf": []schema{given("dedup_key")}, "properties": absent("wait_for")},
 		},
+		{
+			"if":   is("once_for", schema{"type": []string{"string", "number"}, "pattern": "[1-9]", "not": schema{"const": 0}}),
+			"then": schema{"allOf": []schema{given("dedup_key"), {"not": is("once", schema{"const": true})}}, "properties": absent("wait_for", "children", "open")},
+		},
+		{"if": is("once", schema{"const": true}), "then": schema{"properties": absent("wait_for", "children", "open")}},
 		{"if": given("run_at"), "then": schema{"properties": absent("delay")}},
 		{"if": is("on_duplicate", schema{"enum": []any{tree.Replace, tree.Skip}}), "then": given("dedup_key")},
 		{"if": is("on_duplicate", schema{"const": tree.Replace}), "then": schema{"properties": standsAlone}},

@@ -33,6 +33,7 @@ type ScheduleBackfill struct {
 	Periods []string       `json:"periods,omitempty"` // those that run, as single values and as ranges: 2026-03-05..2026-03-07
 	Missing bool           `json:"missing,omitempty"` // it runs only missing periods
 	Skip    []string       `json:"skip,omitempty"`    // the steps that do not run
+	Repeat  []string       `json:"repeat,omitempty"`  // the once-only steps that run although their work has happened
 	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
 	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
 
@@ -64,7 +65,7 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 		State: state, From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
 		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
 		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
-		Skip: schedule.SplitList(b.Skip), Omitted: b.Omitted, Outdates: b.Outdates,
+		Skip: schedule.SplitList(b.Skip), Repeat: schedule.SplitList(b.Repeat), Omitted: b.Omitted, Outdates: b.Outdates,
 	}
 }
 

@@ -119,6 +119,9 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.
 	if b.Skip != "" {
 		detail = append(detail, "skip", SplitList(b.Skip))
 	}
+	if b.Repeat != "" {
+		detail = append(detail, "repeat", SplitList(b.Repeat))
+	}
 	return s.audit(ctx, by, "schedule_backfill", detail...)
 }
 

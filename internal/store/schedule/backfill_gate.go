@@ -27,7 +27,11 @@ func (c *BackfillPeriod) intent(schedule string) gate.Intent {
 // assess takes the periods that would run through the gate, together, and withholds those that must not.
 func (r *backfillRules) assess(ctx context.Context, periods ...*BackfillPeriod) error {
 	running := pgdb.Without(periods, func(c *BackfillPeriod) bool { return !c.Runs() })
-	assessed, err := gate.Assess(ctx, r.db, r.tx, pgdb.Column(running, func(c *BackfillPeriod) gate.Intent { return c.intent(r.Name) })...)
+	assessed, err := gate.Assess(ctx, r.db, r.tx, pgdb.Column(running, func(c *BackfillPeriod) gate.Intent {
+		in := c.intent(r.Name)
+		in.Repeat = SplitList(r.state.Repeat)
+		return in
+	})...)
 	if err != nil {
 		return err
 	}

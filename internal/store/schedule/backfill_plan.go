@@ -45,7 +45,7 @@ func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	t := s.timeline()
 	b := &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: Backfill{
 		From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun, Zone: t.cron.Location().String(),
-		Param: t.Param(), Missing: o.Missing, Skip: o.Skip,
+		Param: t.Param(), Missing: o.Missing, Skip: o.Skip, Repeat: o.Repeat,
 	}}
 	s.state = b
 	s.takesAllMissing = o.Missing && o.Periods == "" && o.From.IsZero()
@@ -53,6 +53,9 @@ func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	b.Plan.Strict = o.Strict
 	list, err := t.parseList(o.Periods)
 	if err := cmp.Or(err, s.checkBackfill(b, o.MaxTicks), s.checkCanBackfill(), s.checkSkip(ctx, SplitList(b.Skip))); err != nil {
+		return err
+	}
+	if err := s.checkRepeat(ctx, SplitList(b.Repeat)); err != nil {
 		return err
 	}
 	if b.Skip != "" { // a condition cannot be skipped without its branch

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -146,6 +147,22 @@ func (r *backfillRules) checkSkip(ctx context.Context, steps []string) error {
 	}
 	if err := skipstep.Check(root, steps); err != nil {
 		return invalidf("%w", err)
+	}
+	return nil
+}
+
+// checkRepeat refuses a name that no step has, because the step that was meant would not run.
+func (r *backfillRules) checkRepeat(ctx context.Context, steps []string) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	root, err := r.definition(ctx)
+	if err != nil {
+		return err
+	}
+	names := pgdb.Column(root.All(), func(j *treedoc.Job) string { return *cmp.Or(j.Key, &j.Kind) })
+	if unknown := pgdb.Without(steps, func(step string) bool { return slices.Contains(names, step) }); len(unknown) > 0 {
+		return invalidf("cannot repeat %q: the schedule has no such step", unknown[0])
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 )
@@ -180,6 +181,9 @@ func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *Backfil
 		if err := skipstep.Apply(ctx, s.db, s.tx, r.JobID, c.Skip, rules.operator()); err != nil {
 			return err
 		}
+	}
+	if err := once.Repeat(ctx, s.db, s.tx, r.JobID, SplitList(s.backfill.Repeat)); err != nil {
+		return err
 	}
 	by := jobsql.By{Actor: s.backfill.Actor, Reason: fmt.Sprintf("a backfill of schedule %s repeats the tick", s.Name)}
 	for _, old := range c.Trees {

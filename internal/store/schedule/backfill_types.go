@@ -19,6 +19,7 @@ type BackfillOptions struct {
 	Periods  string // a list of periods; "": any
 	Missing  bool   // only missing periods
 	Skip     string // the keys of steps, with commas
+	Repeat   string // the same, for once-only steps that run although their work has happened
 	MaxTicks int64  // refuse to run more; zero: no limit
 	Strict   bool   // refuse if there is a finding, or a period is left out
 }
@@ -48,6 +49,7 @@ type Backfill struct {
 	Periods string `json:"periods,omitempty"`
 	Missing bool   `json:"missing,omitempty"`
 	Skip    string `json:"skip,omitempty"`
+	Repeat  string `json:"repeat,omitempty"`
 	Omitted int64  `json:"omitted,omitempty"`
 
 	// These lists of periods are only part of a plan.

@@ -182,6 +182,10 @@ func encodeJob(def Definition, zone string) (json.RawMessage, *tree.Plan, error)
 		if !plan.Specs[i].DueAt.IsZero() {
 			return nil, nil, fmt.Errorf("%s has a fixed due time, which cannot recur; use a delay", plan.Path(i))
 		}
+		if plan.Specs[i].OnceFor != 0 {
+			return nil, nil, fmt.Errorf("%s has once_for (tree.OnceFor), but its dedup key is the same in every run; "+
+				"use once (tree.Once), which protects the work of each period", plan.Path(i))
+		}
 	}
 	var compact bytes.Buffer
 	err = json.Compact(&compact, document)

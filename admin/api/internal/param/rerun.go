@@ -8,6 +8,7 @@ type RerunOptions struct {
 	UndoReused  bool `json:"undo_reused,omitempty" doc:"Start the undo job if the new tree fails, even though that also undoes the reused work."`
 
 	Skip    []string `json:"skip,omitempty" doc:"The keys of steps that complete as skipped instead of running. Later steps run without their results."`
+	Repeat  []string `json:"repeat,omitempty" doc:"The keys of once-only steps that run although their work has happened, or the kinds of such jobs."`
 	Replace bool     `json:"replace,omitempty" doc:"Accept a stalled tree, and cancel its live jobs and dead letters without starting its failure job."`
 	Strict  bool     `json:"strict,omitempty" doc:"Fail and change nothing if there is a finding, or a selected tree is refused."`
 }

@@ -161,7 +161,7 @@ func (r *Router) Start(ctx context.Context, c Caller, jobs []jobsql.Fence) (view
 	}
 	results, _, err := onJobs(ctx, r, c, jobs, func(f jobsql.Fence) tree.ID { return f.ID },
 		func(s *Service, w *remote.Worker, part []jobsql.Fence) ([]jobsql.Fence, error) {
-			return remote.Start(ctx, s.db, w.ID, part)
+			return s.startReported(ctx, w, part)
 		})
 	if err != nil {
 		return out, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -98,6 +99,9 @@ func (s *Service) settle(
 	}
 	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, responses: refuseAll(reports), checkFanOut: checkFanOut}
 	defer t.finish(request)
+	if err := t.removeMarkers(ctx); err != nil {
+		return nil, err
+	}
 	outcomes, fanOuts := make([]settle.Outcome, 0, len(reports)), []int{}
 	seen := make(map[tree.ID]bool, len(reports))
 	for i := range reports {
@@ -152,7 +156,15 @@ func (t *settlement) outcome(i int) settle.Outcome {
 	r, c := &t.reports[i], &t.jobs[i].Claim
 	a := failure.Attempt{Error: r.Error, Stack: r.Stack, Outcome: r.Failure}
 	if steps := t.jobs[i].InFlight; steps != "" && r.Outcome != Complete && r.Outcome != Skip {
-		a.Cause, a.Error = failure.InStep, fmt.Sprintf("it ended in the middle of the step %q: %s", steps, cmp.Or(r.Error, r.Outcome))
+		a.Cause = failure.InStep
+		switch named, _ := jobsql.CutOnceEffect(steps); {
+		case named != "":
+			a.Error = fmt.Sprintf("it ended in the middle of the step %q: %s", named, cmp.Or(r.Error, r.Outcome))
+		case r.Outcome == FanOut:
+			a.Error = once.FannedOut
+		default:
+			a.Error = once.Interrupted(cmp.Or(r.Error, "its worker reported "+r.Outcome))
+		}
 		return t.classify(c, &a)
 	}
 	if r.Delay != nil {

@@ -22,8 +22,14 @@ var errDraining = errors.New("a job waits for the worker's other jobs to end")
 // must not be sent, and returns their ids. Errors: errDraining.
 func (p *poll) start(ctx context.Context, jobs []*claim.Claim) (map[tree.ID]bool, error) {
 	var pending []jobsql.Fence
+	var unchecked []*claim.Claim
 	for _, c := range jobs {
-		if c.MustBegin {
+		switch {
+		case !c.MustBegin:
+		case claim.IsOnce(c):
+			unchecked = append(unchecked, c)
+			c.MustBegin = false
+		default:
 			pending = append(pending, c.Fence)
 		}
 	}
@@ -58,6 +64,15 @@ func (p *poll) start(ctx context.Context, jobs []*claim.Claim) (map[tree.ID]bool
 	err := p.writeAll(ctx, p.worker, outcomes)
 	if err == nil && admissions[alone].Verdict == claim.Draining {
 		err = errDraining
+	}
+	if err != nil {
+		return nil, err
+	}
+	unchecked = pgdb.Without(unchecked, func(c *claim.Claim) bool { return released[c.ID] })
+	started, err := p.startOnce(ctx, p.worker, unchecked)
+	for _, c := range pgdb.Without(unchecked, func(c *claim.Claim) bool { return started[c.Fence] }) {
+		released[c.ID] = true
+		p.advanced = true
 	}
 	return released, err
 }

@@ -29,6 +29,7 @@ type runCase struct {
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided
+	notRun    []onceAnswer        // set by readOnce
 }
 
 // outdatedNeed is an outdated step that another one needs, and that the action does not repeat.
@@ -45,6 +46,7 @@ type schedule struct {
 	changed  bool // since it was created
 	steps    []Step
 	needs    map[string][]tree.Need
+	once     map[string]bool // by step
 
 	kind   string // of its root
 	params []params.Param

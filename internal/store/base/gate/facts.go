@@ -40,6 +40,9 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	for _, c := range r.cases {
 		c.completeSteps()
 	}
+	if err := r.readOnce(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.readExpiredNeeds(ctx); err != nil {
 		return nil, err
 	}
@@ -112,9 +115,11 @@ func (s schedule) withDefinition(document string) schedule {
 	}
 	s.steps = StepsOf(plan, 0)
 	s.needs = map[string][]tree.Need{}
+	s.once = map[string]bool{"": plan.Specs[0].Once}
 	for i := range plan.Specs {
 		if spec := &plan.Specs[i]; spec.Parent == 0 {
 			s.needs[cmp.Or(spec.ChildKey, spec.Kind)] = spec.Needs()
+			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}
 	}
 	return s

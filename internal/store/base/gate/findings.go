@@ -15,10 +15,10 @@ import (
 // findings compares the intent with the facts.
 func (c *runCase) findings() []tree.Finding {
 	if c.Path.isInPlace() && len(c.running()) == 0 {
-		return nil
+		return c.onceOnly()
 	}
 	c.dropOtherUploads()
-	return slices.Concat(c.decided(), c.interrupted(), c.outdatedInputs(), c.unmetNeeds(), c.absentInputs(), c.doneElsewhere(), c.pending(),
+	return slices.Concat(c.onceOnly(), c.decided(), c.interrupted(), c.outdatedInputs(), c.unmetNeeds(), c.absentInputs(), c.doneElsewhere(), c.pending(),
 		c.paused(), c.changedDefinition(), c.mixedDates())
 }
 

@@ -78,6 +78,8 @@ type Intent struct {
 	FromDefinition bool // the new tree has the steps of the schedule's definition, and not those of Tree
 	Replaces       bool // the action cancels what is left of Tree, or without one the runs in progress
 
+	// Repeat has the once-only steps that are to run although their work has happened.
+	Repeat []string
 	// Repeats reports whether a job of Tree runs again. It is optional, for a path that can repeat one row of a step without the others.
 	Repeats func(job tree.ID) bool
 }
@@ -165,6 +167,7 @@ func Merge(lists ...[]tree.Finding) (merged []tree.Finding) {
 // Strict returns a [*tree.StrictError] if the caller is strict, and there is a finding or work is left out. leftOut names that work, as in
 // "2 periods", or is empty.
 func Strict(strict bool, findings []tree.Finding, leftOut string) error {
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f tree.Finding) bool { return f.Code.Informs() })
 	if !strict || (len(findings) == 0 && leftOut == "") {
 		return nil
 	}

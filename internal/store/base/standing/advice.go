@@ -32,6 +32,7 @@ const (
 	RepairRun                 // select the outdated run itself, because a repair from upstream would leave it out
 	ResumeRepair              // a paused operation is going to repeat it
 	AcceptSkip                // it was skipped in the run that would have brought it up to date
+	AcceptOnce                // it is once-only, so no repair repeats it
 	AcceptGivenUp             // its period was given up, but other periods were built on it
 	AcceptStep                // the step that it inherits from is out of reach
 )
@@ -42,6 +43,7 @@ type Run struct {
 
 	Shown      bool     // its schedule has not been removed, and the reader may see it
 	Planned    []string // the steps that a backfill, a trigger or a bulk operation is going to repeat; "" is all of them
+	Once       []string // the once-only steps of its schedule
 	PausedBulk int64    // that operation, if it is paused
 }
 
@@ -114,6 +116,8 @@ func originOf(source *OutdatedStep, run Run, upstream string, known map[string]b
 		found.detail = strconv.FormatInt(run.PausedBulk, 10)
 	case source.GivenUp:
 		found.Way = AcceptGivenUp
+	case slices.Contains(run.Once, source.Step) && source.State == Completed:
+		found.Way = AcceptOnce
 	case source.StaysSkipped():
 		found.Way = AcceptSkip
 		found.detail = strconv.FormatBool(source.State == Doubtful)
@@ -146,7 +150,7 @@ func (o *Outdated) commandOf(p *Problem, run Run) []string {
 		return []string{"bulk", "resume", strconv.FormatInt(run.PausedBulk, 10)}
 	case AcceptStep:
 		return acceptCommand(p.Steps[0].Job)
-	case AcceptSkip:
+	case AcceptSkip, AcceptOnce:
 		if len(p.Inputs) > 1 && o.acceptsOnly(p, periods) {
 			return []string{"schedule", "waive", p.Upstream, "--period", strings.Join(firstArguments(periods), ","), "--outdated", "--why", "REASON"}
 		}

@@ -32,9 +32,9 @@ var expiringSQL = `WITH retained AS MATERIALIZED (
 		min(d.failed_at + r.keep) FILTER (WHERE d.pending = 0) AS first,
 		count(*) FILTER (WHERE r.archive AND d.pending + d.dead = 0 AND d.failed_at + r.keep < now() - interval '5 minutes') AS unarchived
 	FROM retained r CROSS JOIN LATERAL (
-		SELECT queue, parent_id, failed_at, pending, dead FROM {s}.dead_jobs WHERE NOT kept AND (queue, failed_at) > (r.queue, '-infinity')
+		SELECT queue, parent_id, failed_at, pending, dead, effect FROM {s}.dead_jobs WHERE NOT kept AND (queue, failed_at) > (r.queue, '-infinity')
 		ORDER BY queue, failed_at, id LIMIT r.cap) d
-	WHERE d.queue = r.queue AND d.failed_at + r.keep < now() + interval '3 days'
+	WHERE d.queue = r.queue AND NOT ` + deadletter.Undecided + ` AND d.failed_at + r.keep < now() + interval '3 days'
 	GROUP BY r.queue, r.cap, d.parent_id
 )
 SELECT m.queue, sum(m.n)::bigint, sum(m.examined) = m.cap, now(), min(m.first),

@@ -24,7 +24,7 @@ const (
 			SELECT array_agg(step) AS steps, min(CASE WHEN (SELECT state = 'paused' FROM {s}.rerun_bulks WHERE id = x.bulk_id) THEN bulk_id ELSE 0 END) AS paused
 			FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind)) x
 		WHERE r.root_id = ANY ($1::bigint[])`
-	schedulesSQL = `SELECT name, queues FROM {s}.schedules WHERE name > ''`
+	schedulesSQL = `SELECT name, queues, {s}.once_steps({name}, name) FROM {s}.schedules WHERE name > ''`
 )
 
 // outdated is the outdated steps as one reader may see them.
@@ -34,17 +34,22 @@ type outdated struct {
 	reader Reader
 	runs   map[tree.ID]*outdatedRun
 	queues map[string][]string // by schedule
+	once   map[string][]string // likewise: the once-only steps
 }
 
 func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
-	o := &outdated{reader: r, runs: map[tree.ID]*outdatedRun{}, queues: map[string][]string{}}
+	o := &outdated{reader: r, runs: map[tree.ID]*outdatedRun{}, queues: map[string][]string{}, once: map[string][]string{}}
 	err := pgdb.Pipeline(ctx, r.DB, pgdb.TxOptions{Snapshot: true}, func(tx pgdb.Tx) (err error) {
 		if o.Outdated, err = standing.ReadOutdated(ctx, r.DB, tx); err != nil || o.Steps == nil {
 			return err
 		}
 		var name string
-		var queues []string
-		if err := pgdb.Queue(ctx, tx, r.DB.SQL(schedulesSQL), nil, pgdb.ScanEach([]any{&name, &queues}, func() { o.queues[name] = queues })); err != nil {
+		var queues, once []string
+		read := pgdb.ScanEach([]any{&name, &queues, &once}, func() {
+			o.queues[name] = queues
+			o.once[name] = once
+		})
+		if err := pgdb.Queue(ctx, tx, r.DB.SQL(schedulesSQL), nil, read); err != nil {
 			return err
 		}
 		var root tree.ID

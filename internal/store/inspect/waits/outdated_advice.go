@@ -65,7 +65,7 @@ func (o *outdated) problems() []*standing.Problem {
 	runs := map[tree.ID]standing.Run{}
 	for _, s := range o.Steps {
 		r := o.runs[s.Tree]
-		runs[s.Tree] = standing.Run{Obstacles: r.Obstacles, Shown: r.queues != nil && known[s.Schedule], Planned: r.planned, PausedBulk: r.paused}
+		runs[s.Tree] = standing.Run{Obstacles: r.Obstacles, Shown: r.queues != nil && known[s.Schedule], Planned: r.planned, PausedBulk: r.paused, Once: o.once[s.Schedule]}
 	}
 	return o.Problems(runs, known)
 }
@@ -95,6 +95,9 @@ func (o *outdated) sentence(p *standing.Problem, steps string) string {
 		return "work in other queues or in a removed schedule is outdated, and with it " + steps + "; have that work repaired, or accept each step"
 	case standing.AcceptGivenUp:
 		return fmt.Sprintf("%s through %s; that period was given up, so no repair reaches them", text, source)
+	case standing.AcceptOnce:
+		repeat := append(source.Repair().Command(), "--repeat", source.Schedule+":"+source.Step)
+		text += fmt.Sprintf("; %s is once-only and has happened, so accept that, or do it again with %s", source, quote(repeat...))
 	case standing.AcceptSkip:
 		text += fmt.Sprintf(", because %s was skipped", source)
 		if source.State == standing.Doubtful {

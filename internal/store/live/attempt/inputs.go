@@ -65,8 +65,9 @@ const knownInputsSQL = `SELECT k.n, ` + inputColumns + `, r.value, r.value IS NO
 	LEFT JOIN LATERAL (` + jobsql.ResultByKey + `) r ON true`
 
 // inputColumns describe the dependency k of job c, whose row of results is r.
+// A once-only step that is skipped has the result of the job that did its work, so its dependents see it as completed.
 const inputColumns = `k.key, coalesce(r.kind, ''), coalesce(r.child_id, 0),
-		CASE WHEN r.child_id IS NULL THEN '' ELSE ` + jobsql.ChildOutcome + ` END, coalesce(c.parent_id, 0)`
+		CASE WHEN r.child_id IS NULL THEN '' WHEN r.value IS NOT NULL THEN 'completed' ELSE ` + jobsql.ChildOutcome + ` END, coalesce(c.parent_id, 0)`
 
 // inputsStatement returns the cheapest statement that answers all the queries.
 func inputsStatement(queries []InputsQuery) (text string, args []any) {

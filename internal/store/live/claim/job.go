@@ -47,7 +47,11 @@ type Claim struct {
 
 	waits     bool // see MarkWaiting
 	keepsSlot bool
+	once      bool
 }
+
+// IsOnce reports whether a job is once-only. Package once then decides whether it starts, in place of [Start].
+func IsOnce(c *Claim) bool { return c.once }
 
 // MarkKeepsSlot records that a remote worker should not fill a job's slot until its outcome is written.
 func MarkKeepsSlot(c *Claim) { c.keepsSlot = true }
@@ -63,7 +67,7 @@ func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
 // has no location, because that will move its row.
 const claimedColumns = `j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	CASE WHEN j.round > 0 THEN ARRAY[j.round, j.completed, j.dead, j.cancelled, j.removed] END, ` + policyColumns + `,
-	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END,
+	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END, j.once_ms,
 	` + jobsql.NamedShare
 
 // policyColumns are the limits and retention of row j, which a [policy] receives.
@@ -96,6 +100,7 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
 		c         Claim
 		p         policy
+		once      pgtype.Int8
 		finalizer pgtype.FlatArray[int] // its round and counts
 	)
 	fields := []any{ // types that pgx scans without reflection
@@ -103,7 +108,7 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 		(*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &finalizer, &p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep,
 		&c.CreatedAt, &c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint,
-		&c.Location, (*zeronull.Int8)(&c.Share), &c.Keys.Group, &c.Keys.Limit,
+		&c.Location, &once, (*zeronull.Int8)(&c.Share), &c.Keys.Group, &c.Keys.Limit,
 	}
 	if !keyed {
 		fields = fields[:len(fields)-2]
@@ -123,6 +128,7 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 		}
 		size += len(c.Args)
 		c.Queue, c.RootID, c.Position.ID, c.MustBegin = r.Queue, cmp.Or(c.RootID, c.ID), c.ID, c.Location == jobsql.Location{}
+		c.once = once.Valid
 		if f := finalizer; f != nil {
 			c.Round, c.Completed, c.Dead, c.Cancelled, c.Removed = f[0], f[1], f[2], f[3], f[4]
 		}

@@ -32,10 +32,10 @@ const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text A
 // claimAssignments returns the SET list that claims row j. prefetched is the SQL for whether the job is prefetched.
 // started_at is left for [Start] to set if a rescue must know whether the job started: when losing the worker
 // would dead-letter the job, or when the job is prefetched and has already lost a worker once at no cost. Start also
-// decides whether a suspect may run.
+// decides whether a suspect may run. Package once records the start of a once-only job.
 func claimAssignments(prefetched string) string {
 	return `state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = ` + prefetched + `::boolean,
-	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
+	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter' AND j.once_ms IS NULL
 		AND (j.lost = 0 OR NOT ` + prefetched + `::boolean AND j.max_suspects IS NULL) THEN now() END`
 }
 

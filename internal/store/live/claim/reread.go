@@ -35,6 +35,7 @@ func Reread(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, queue string
 type Running struct {
 	Claim
 	TreeLimited bool   // its tree limits its running jobs
+	Terminating bool   // it was asked to stop
 	InFlight    string // its once-only effects in flight
 	TracedMeta  []byte // its metadata, if that may have a trace context
 }
@@ -42,7 +43,7 @@ type Running struct {
 // runningSQL uses jobs_pkey and takes no locks.
 const runningSQL = `SELECT b.n, h.* FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY AS b(id, seq, n) CROSS JOIN LATERAL (
 	SELECT j.root_id, coalesce(j.parent_id, 0), j.kind, j.queue, j.attempt, j.max_attempts, j.round, ` + policyColumns + `,
-		coalesce(j.group_key, ''), coalesce(j.limit_key, ''), j.tree_limit IS NOT NULL, j.ctid,
+		coalesce(j.group_key, ''), coalesce(j.limit_key, ''), j.tree_limit IS NOT NULL, j.closing IS NOT NULL, j.ctid,
 		coalesce(j.effect, ''), CASE WHEN ` + jobsql.MayHaveTrace + ` THEN j.meta::text END ` + stillHeld + ` OFFSET 0) h`
 
 // LookUp returns what it takes to settle each claim, for a caller that did not keep it. A stale claim has the ID 0.
@@ -55,8 +56,8 @@ func LookUp(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, fences []job
 		var p policy
 		_, err := pgx.ForEachRow(rows, []any{
 			&n, (*int64)(&j.RootID), (*int64)(&j.ParentID), &j.Kind, &j.Queue, &j.Attempt, &j.MaxAttempts, &j.Round,
-			&p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep, &j.Keys.Group, &j.Keys.Limit, &j.TreeLimited, &j.Location,
-			&j.InFlight, &j.TracedMeta,
+			&p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep, &j.Keys.Group, &j.Keys.Limit, &j.TreeLimited, &j.Terminating,
+			&j.Location, &j.InFlight, &j.TracedMeta,
 		}, func() error {
 			j.Fence = fences[n-1]
 			jobs[n-1] = j

@@ -34,6 +34,8 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 		inChild(childMeta()),
 	nullable("dedup_key", "text", func(j *newJob) *string { return pgdb.OrNull(j.DedupKey) }).notReplaced(),
 	nullable("dedup_ms", "bigint", func(j *newJob) *int64 { return orNullMillis(j.DedupFor) }),
+	nullable("once_ms", "bigint", (*newJob).onceMillis),
+	nullable("once_key", "text", (*newJob).onceKey),
 
 	// When it runs. A replaced child keeps its tree's limit, and stays blocked if it was.
 	mandatory("queue", "text", func(j *newJob) string { return j.Queue }),

@@ -24,7 +24,8 @@ type StoppedError struct{ control.Directive }
 func (*StoppedError) Error() string { return "the job was asked to stop" }
 
 // errInEffect refuses a fan-out that would leave a waiting job with the mark of an unfinished effect.
-var errInEffect = errors.New("a once-only effect of the job is in progress; fan out after it has returned")
+var errInEffect = errors.New("a once-only effect of the job is in progress; fan out after it has returned. " +
+	"A job that is once-only itself cannot fan out")
 
 // WriteTx is [FanOutRequest.Write] in the caller's transaction (docs/internals/settle.md, Fan-outs). Whatever prevents the
 // fan-out is an error, after which the caller must not let the transaction commit: [settle.ErrStale], [*StoppedError], or an

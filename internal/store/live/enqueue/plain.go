@@ -1,6 +1,8 @@
 package enqueue
 
 import (
+	"slices"
+
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,7 +28,9 @@ func isPlain(plan *tree.Plan) bool {
 		timed := s.Delay != 0 || !s.DueAt.IsZero() || s.Timeout != 0 || s.MaxAge != 0 || s.Deadline != 0 ||
 			s.Backoff != nil || s.KeepFor != nil || s.SkipOnTimeout || s.DedupFor != 0
 		keyed := s.DedupKey != "" || s.ChildKey != "" || s.GroupKey != "" || s.LimitKey != "" || s.MaxRunning != 0
-		if inTree || timed || keyed || s.OnDead != tree.Wait || s.OnLost != tree.LostRetry {
+		isOnce := s.Once || s.OnceFor != 0
+		hasPolicy := isOnce || s.OnDead != tree.Wait || s.OnLost != tree.LostRetry
+		if slices.Contains([]bool{inTree, timed, keyed, hasPolicy}, true) {
 			return false
 		}
 	}

@@ -120,6 +120,21 @@ func (j *newJob) keepMillis() *int64 {
 	return new(pgdb.MillisUp(*j.KeepFor))
 }
 
+// onceMillis is 0 for a step or a row, whose work is remembered for as long as its period.
+func (j *newJob) onceMillis() *int64 {
+	if !j.Once && j.OnceFor == 0 {
+		return nil
+	}
+	return new(pgdb.MillisUp(j.OnceFor))
+}
+
+func (j *newJob) onceKey() *string {
+	if j.OnceFor == 0 {
+		return nil
+	}
+	return &j.DedupKey
+}
+
 func (j *newJob) dueAt() pgtype.Timestamptz {
 	if j.DueAt.IsZero() {
 		return pgtype.Timestamptz{}

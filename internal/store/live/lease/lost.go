@@ -59,8 +59,10 @@ func (l *loss) outcomes(jobs []lostJob) []*settle.Outcome {
 	return pgdb.Column(jobs, func(j lostJob) *settle.Outcome {
 		o := &j.outcome
 		o.End, o.Outcome, o.Error = settle.Retry, tree.OutcomeLost, text
-		if j.step != "" {
-			o.Error += fmt.Sprintf(", in the middle of the step %q", j.step)
+		if named, isOnce := jobsql.CutOnceEffect(j.step); named != "" {
+			o.Error += fmt.Sprintf(", in the middle of the step %q", named)
+		} else if isOnce {
+			o.Error += ", so its once-only work may have happened"
 		}
 		switch {
 		case j.terminating:

@@ -139,7 +139,7 @@ func updateClaim(ctx context.Context, db *pgdb.DB, w *Worker, sql string) (out U
 
 // withheldSQL uses jobs_pkey and queues_pkey, and takes no locks.
 const withheldSQL = `SELECT u.id, u.seq FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
-	SELECT j.closing IS NOT NULL OR j.on_lost <> 'dead_letter'
+	SELECT j.closing IS NOT NULL OR j.on_lost <> 'dead_letter' AND j.effect IS NULL
 		AND (j.held OR EXISTS (SELECT FROM {s}.queues q WHERE q.name = j.queue AND q.paused_at IS NOT NULL)) AS withheld
 	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j WHERE j.withheld`
 
@@ -155,45 +155,50 @@ func Withheld(ctx context.Context, db *pgdb.DB, jobs []jobsql.Fence) ([]jobsql.F
 }
 
 // startableSQL uses jobs_pkey and queues_pkey, and takes no locks.
-const startableSQL = `SELECT u.id, u.seq, j.unstarted FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
-	SELECT j.started_at IS NULL AS unstarted, j.claim_seq = u.seq AND j.worker_id = $3::bigint AND j.closing IS NULL AND NOT j.held
+const startableSQL = `SELECT u.id, u.seq, j.unstarted, j.is_once FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
+	SELECT j.started_at IS NULL AS unstarted, j.once_ms IS NOT NULL AS is_once,
+		j.claim_seq = u.seq AND j.worker_id = $3::bigint AND j.closing IS NULL AND NOT j.held
 		AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = j.queue AND q.paused_at IS NOT NULL) AS startable
 	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j WHERE j.startable`
 
 // Start returns the jobs that the worker may run now, and durably records the starts that their claims left out. It omits jobs
-// that are stale, asked to stop, held, paused or over a limit, and those whose start cannot be recorded without waiting.
+// that are stale, asked to stop, held, paused or over a limit, and those whose start cannot be recorded without waiting. It leaves
+// the once-only jobs that have yet to start to package once, and returns them as unchecked.
 // Locks: as [claim.Start].
-func Start(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs []jobsql.Fence) ([]jobsql.Fence, error) {
+func Start(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs []jobsql.Fence) (started, unchecked []jobsql.Fence, err error) {
 	type row struct {
 		jobsql.Fence
-		Unstarted bool
+		Unstarted, IsOnce bool
 	}
 	ids, seqs := jobsql.FenceArrays(jobs)
 	rows, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[row],
 		startableSQL, ids, seqs, int64(worker))
 	if err != nil {
-		return nil, fmt.Errorf("check whether %d jobs may start: %w", len(jobs), err)
+		return nil, nil, fmt.Errorf("check whether %d jobs may start: %w", len(jobs), err)
 	}
 	over, err := claim.OverLimit(ctx, db, jobs, 0)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var started, pending []jobsql.Fence
+	var pending []jobsql.Fence
 	for _, r := range slices.DeleteFunc(rows, func(r row) bool { return over[r.Fence] }) {
-		if r.Unstarted {
-			pending = append(pending, r.Fence)
-		} else {
+		switch {
+		case !r.Unstarted:
 			started = append(started, r.Fence)
+		case r.IsOnce:
+			unchecked = append(unchecked, r.Fence)
+		default:
+			pending = append(pending, r.Fence)
 		}
 	}
 	if len(pending) == 0 {
-		return started, nil
+		return started, unchecked, nil
 	}
 	got, err := claim.Start(ctx, db, worker, pending)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return append(started, slices.DeleteFunc(pending, func(f jobsql.Fence) bool { return got[f].Verdict != claim.Started })...), nil
+	return append(started, slices.DeleteFunc(pending, func(f jobsql.Fence) bool { return got[f].Verdict != claim.Started })...), unchecked, nil
 }
 
 // detailsSQL uses jobs_pkey and takes no locks.

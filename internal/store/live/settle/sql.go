@@ -257,11 +257,12 @@ var deadLetterSQL = sync.OnceValue(func() string {
 	RETURNING j.*, 'dead'::text AS final_state, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason,
 		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, b.logged, ` + workerVersion + ` AS app_version
 ), dead_lettered AS (
-	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, reason, error, fingerprint)
+	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
+		reason, error, fingerprint)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`,
 	}) + `,
-		worker_id, app_version, final_state, NULL, dedup_key, new_reason, new_error, new_fingerprint
+		worker_id, app_version, final_state, NULL, dedup_key, dedup_ms, new_reason, new_error, new_fingerprint
 	FROM removed p
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)

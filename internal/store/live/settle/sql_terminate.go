@@ -4,7 +4,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Termination (docs/internals/settle.md, Termination) ends a job and its descendants from outside, by cancelling or
@@ -49,12 +51,14 @@ const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcom
 		WHEN term_outcome = 'rejected' THEN '` + fingerprintRejected + `'
 		WHEN term_outcome = 'signal_timeout' THEN '` + fingerprintNoSignal + `'
 		WHEN term_outcome = 'need_timeout' THEN '` + fingerprintUnmetNeed + `'
+		WHEN term_error = '` + onceStoppedError + `' THEN '` + fingerprintOnceStopped + `'
 		WHEN term_outcome = 'effect_in_flight' THEN '` + fingerprintInFlight + `'
 		ELSE '` + fingerprintStopped + `' END`
 
 // StepInFlightErrorSQL is the error text for a job j that ended during a once-only effect. Quotes and backslashes are removed from
 // the name, so that all such texts have the same fingerprint.
-const StepInFlightErrorSQL = `'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"'`
+const StepInFlightErrorSQL = `CASE WHEN j.effect = '` + reserved.OnceEffect + `' THEN '` + onceStoppedError + `'
+		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, '` + reserved.OnceEffect + tree.StepSeparator + `', ''), '"' || chr(92), '') || '"' END`
 
 // NeverSealedError is the error text for a job that was not sealed in time.
 const NeverSealedError = "it was not sealed in time: whoever added its children stopped half-way"
@@ -66,6 +70,8 @@ const (
 	manualError   = "it was sent to the dead-letter queue by hand"
 	rejectedError = "it was rejected"
 
+	onceStoppedError = "it was stopped, so its once-only work may have happened"
+
 	fingerprintFailFast    = "f3bfc9cdff87ef8b"
 	fingerprintFailCause   = "b30cbf4f308e9b7b" // of failFastErrorSQL
 	fingerprintFailSealed  = "c8bea053a265e770"
@@ -76,6 +82,7 @@ const (
 	fingerprintNoSignal    = "e7258da84fefaf00" // of SignalTimeoutError
 	fingerprintUnmetNeed   = "3ccaf7b8ef6fb70f" // of "a need was not met in time: `...`"
 	fingerprintInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
+	fingerprintOnceStopped = "6ade82000cb96ec2" // of onceStoppedError
 )
 
 // keepsHistory is true for a job g that goes to the history when it ends.
@@ -93,10 +100,10 @@ var TerminateSQL = `archived AS (
 	WHERE final_state = 'cancelled' AND ` + keepsHistory + `
 ), ` + discardSQL + `(bulk_id IS NOT NULL OR round > 0 OR ` + jobsql.HasFailureJob + `) AND NOT ` + keepsHistory + `
 ), dead_lettered AS (
-	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key,
+	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
 		reason, error, fingerprint, failed_at)
 	SELECT ` + strings.ReplaceAll(jobsql.JobColumns, "closing_by", "term_actor") + `,
-		worker_id, app_version, final_state, NULL, dedup_key, term_outcome, term_error, ` + terminationFingerprintSQL + `, failed_at
+		worker_id, app_version, final_state, NULL, dedup_key, dedup_ms, term_outcome, term_error, ` + terminationFingerprintSQL + `, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT ` + terminationErrorSQL + ` AS term_error OFFSET 0) e WHERE final_state = 'dead'
 ), stored_results AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)

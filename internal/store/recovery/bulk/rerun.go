@@ -71,6 +71,7 @@ type RerunBulk struct {
 	RepeatOnceOnly bool            `json:"repeat_once_only,omitempty"`
 	Unevaluated    int64           `json:"unevaluated,omitempty"`
 	Skip           []string        `json:"skip,omitempty"`
+	Repeat         []string        `json:"repeat,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
 	Downstream     bool            `json:"downstream,omitempty"`
 
@@ -81,7 +82,7 @@ type RerunBulk struct {
 func (r *RerunBulk) options() rerun.Options {
 	return rerun.Options{
 		FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly,
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Repeat: r.Repeat,
 	}
 }
 

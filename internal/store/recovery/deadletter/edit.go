@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -136,6 +137,9 @@ func (e *Edit) Check() error {
 		if err := tree.CheckStep(e.StepDone); err != nil {
 			return fmt.Errorf("coppice: the name of a step %w", err)
 		}
+	}
+	if e.StepDone == reserved.OnceEffect {
+		return fmt.Errorf("coppice: %s stands for the whole work of a once-only job; if that happened, complete the dead letter instead", e.StepDone)
 	}
 	for _, value := range []json.RawMessage{e.Args, e.StepResult} {
 		if string(bytes.TrimSpace(value)) == jobsql.HiddenJSON {

@@ -31,7 +31,7 @@ type Standing struct {
 
 // standingsSQL reads dead letters using dead_jobs_pkey, and their retention using queues_pkey. It takes no locks.
 const standingsSQL = `SELECT d.id, ` + isOrphan + `,
-	CASE WHEN NOT d.kept THEN d.failed_at + (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
+	CASE WHEN NOT ` + isSpared + ` THEN d.failed_at + (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
 // ReadStandings returns the standing of each of the jobs that is a dead letter.

@@ -25,7 +25,7 @@ import (
 var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
-		p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
+		p.once_ms, p.dedup_ms, p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
 		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest(@waiting_parents::bigint[]))) AS open,
@@ -45,6 +45,7 @@ UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
 UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
+UNION ALL SELECT 'once', 0, count(once_ms), 0, count(dropped_key) FILTER (WHERE dedup_ms > 0 AND once_ms IS NULL), 0, '' FROM planned
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
@@ -202,6 +203,9 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 			p.lapsing = append(p.lapsing, id)
 		case "incomplete":
 			p.effects.Incomplete += n
+		case "once":
+			p.effects.OnceOnly += n
+			p.effects.DropsKeptKeys += keys
 		case "local":
 			p.effects.Local += n
 		case "kept":
@@ -286,8 +290,17 @@ func (p *batchPlanner) addKeys(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		var isOnce map[int64]bool // a newer job with the same key is no hazard for these
+		if p.effects.OnceOnly > 0 {
+			const onceSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (SELECT once_key IS NOT NULL FROM {s}.dead_jobs WHERE id = u.id)`
+			ids, err := p.db.QueryIDsTx(ctx, p.tx, onceSQL, pgdb.Column(list, func(s successors) int64 { return int64(s.id) }))
+			if err != nil {
+				return err
+			}
+			isOnce = pgdb.SetOf(ids)
+		}
 		for _, s := range list {
-			if !p.rs.skip.has(int64(s.id)) {
+			if !p.rs.skip.has(int64(s.id)) && !isOnce[int64(s.id)] {
 				p.addKey(s)
 			}
 		}

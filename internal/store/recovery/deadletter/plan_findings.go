@@ -258,6 +258,11 @@ func (l *noteList) addCounts() {
 	l.count(tree.FindingKeysCompleted, l.KeysCompleted, "job would repeat a newer job with its dedup key that has",
 		"jobs would repeat newer jobs with their dedup keys that have", " completed", "skip_superseded")
 	l.add(tree.FindingKeysShared, l.KeysShared, human.Count(l.KeysShared)+" of these jobs share dedup keys and may run concurrently", "skip_superseded")
+	l.count(tree.FindingKeysDropped, s.DropsKeptKeys, "job loses a key that it keeps with dedup_for (tree.DedupFor), so a later insert can run its",
+		"jobs lose keys that they keep with dedup_for (tree.DedupFor), so later inserts can run their",
+		" work again; once_for (tree.OnceFor) prevents that")
+	note = l.count(tree.FindingOnceOnly, s.OnceOnly, "once-only job", "once-only jobs", " will be skipped if another job has done the same work")
+	note.Expected = true
 	note = l.count(tree.FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
 	note.Expected = l.Stopped == 0 // to run them again is the purpose of reopening
 	note = l.count(tree.FindingInFlight, l.InFlight, "job", "jobs", " would repeat an interrupted step that must not run twice")
@@ -289,6 +294,7 @@ func (l *noteList) addRefusals() {
 		{RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
 		{RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
+		{RefusedUndecided, "once-only work may have happened; complete each such job if it did, or else retry it by ID", nil},
 		{RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
 		{RefusedInputsGone, "a detached job would lack the results of its dependencies", nil},

@@ -99,7 +99,8 @@ func (p *planner) plainLeaf(withTree bool) string {
 	if p.o.SupersededBy != "" { // any of them may be superseded
 		return `false`
 	}
-	condition := `d.round = 0 AND d.effect IS NULL AND (d.reason <> 'lost' OR d.max_attempts <> 1 OR d.parent_id IS NULL)`
+	condition := `d.round = 0 AND d.effect IS NULL AND d.once_ms IS NULL AND d.dedup_ms IS NULL
+		AND (d.reason <> 'lost' OR d.max_attempts <> 1 OR d.parent_id IS NULL)`
 	if !withTree {
 		condition += ` AND d.dropped_key IS NULL AND NOT d.kept`
 	}

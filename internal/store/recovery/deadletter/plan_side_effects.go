@@ -48,6 +48,9 @@ type SideEffects struct {
 	MarkedDone    int  // dead letters whose interrupted effect an edit marks as done
 	Local         int  // jobs of "coppice run"
 
+	OnceOnly      int // restored once-only jobs
+	DropsKeptKeys int // other restored jobs that lose a key with tree.DedupFor
+
 	Outlook       gate.Outlook     // of the scheduled runs
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
@@ -77,6 +80,8 @@ func (s *SideEffects) add(more SideEffects) {
 	s.RunsWithRemovedSteps += more.RunsWithRemovedSteps
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
 	s.Bypassed += more.Bypassed
+	s.OnceOnly += more.OnceOnly
+	s.DropsKeptKeys += more.DropsKeptKeys
 	byID := func(a, b OptionalStep) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Dependent, b.Dependent))
 	}

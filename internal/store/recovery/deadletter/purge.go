@@ -22,7 +22,7 @@ import (
 // locks brief, and gives every queue its turn. The rest is left for later passes; a drain repeats them until none is left.
 const PurgeLimit = 1_000
 
-// PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention and not kept,
+// PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention and neither kept nor undecided,
 // oldest first. A queue without a retention keeps them forever. To avoid orphans, a parent is removed no earlier than
 // its last child, so it stays while a child is kept, live, or in a queue with a longer retention. Finalizers with
 // nothing left to wait for proceed, as in DeleteDead.
@@ -100,9 +100,10 @@ var purgeableSQL = named(`SELECT d.failed_at, d.id
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at, d.id FROM {s}.dead_jobs d
 		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
-			AND (d.queue <> @queue::text OR d.failed_at >= r.before OR d.pending = 0
+			AND (d.queue <> @queue::text OR d.failed_at >= r.before OR d.pending = 0 AND NOT ` + Undecided + `
 				AND (d.dead = 0 OR NOT @leaves_only::boolean AND d.dead <= @limit::integer AND d.dead = (SELECT count(*) FROM {s}.dead_jobs c
-					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND c.failed_at < r.before AND NOT c.kept)))
+					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND c.failed_at < r.before AND NOT c.kept
+						AND NOT ` + jobsql.HasOnceEffect("c") + `)))
 		ORDER BY d.queue, d.failed_at, d.id LIMIT @limit::integer) d
 	WHERE oldest.queue = @queue::text AND oldest.failed_at < r.before AND d.queue = @queue::text AND d.failed_at < r.before`)
 
@@ -120,7 +121,8 @@ func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 // queues, uses dead_jobs_due and takes no locks.
 func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept) d
+		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+			AND NOT `+Undecided+`) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
 		return 0, fmt.Errorf("count dead letters past their retention: %w", err)
@@ -133,6 +135,7 @@ func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 func FailureJobsOfReaper(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
 	ids, err := db.QueryIDs(ctx, `SELECT d.id FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+			AND NOT `+Undecided+`
 			AND d.pending = 0 AND d.parent_id IS NOT NULL AND `+onfailure.DefinedFor("d.root_id")+` OFFSET 0) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
@@ -158,6 +161,7 @@ const maxLeftOver = 100 * PurgeLimit
 func LeftOver(ctx context.Context, db *pgdb.DB, queue string) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT count(*) FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT pending, dead FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+			AND NOT `+Undecided+`
 		ORDER BY d.queue, d.failed_at, d.id LIMIT $2::integer) d
 		WHERE q.name = $1::text AND d.pending + d.dead = 0`, queue, int32(maxLeftOver))
 	if err != nil {

@@ -44,6 +44,9 @@ const (
 	// RefusedInFlight means that the restore would include another dead letter that died during a once-only effect. Name
 	// both to restore them.
 	RefusedInFlight RefusedBecause = "in_flight"
+	// RefusedUndecided means that the entry is a once-only job whose work may have happened, or would only wait for such a job. Only a
+	// retry of that job by its id runs it.
+	RefusedUndecided RefusedBecause = "undecided"
 	// RefusedOften means that the entry died again after each of MaxRestores restores, or was stopped along with a job
 	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
 	// dead letter of its tree.
@@ -101,8 +104,8 @@ func (b RefusedBecause) orphaned() bool {
 type Refusal struct {
 	ID      tree.ID        `json:"id"`
 	Because RefusedBecause `json:"because"`
-	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight, RefusedOften and RefusedSuperseded, the
-	// other dead letter. Zero means none.
+	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight, RefusedUndecided, RefusedOften and
+	// RefusedSuperseded, the other dead letter. Zero means none.
 	Ancestor tree.ID `json:"ancestor,omitempty"`
 	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
@@ -170,6 +173,8 @@ func (r Refusal) String() string {
 		return fmt.Sprintf("job %d is not dismissed", r.ID)
 	case RefusedRejected:
 		why = "was rejected; to ask again, retry it by id or by its reason"
+	case RefusedUndecided:
+		why = fmt.Sprintf("stays: the once-only work of job %d may have happened; complete that job if it did, or else retry it by id", r.Ancestor)
 	case RefusedWithRejected:
 		why = fmt.Sprintf("would also restore %d, which was rejected; dismiss that step, or retry by id", r.Ancestor)
 	case RefusedActedOn:

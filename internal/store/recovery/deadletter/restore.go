@@ -94,7 +94,7 @@ var restoreSubtreeSQL = sync.OnceValue(func() string {
 		"priority":   `coalesce(@priority::smallint, p.priority)`,
 		"held":       `g.inherited_hold`,
 		"hold_below": `g.inherited_hold`,
-		"effect":     `CASE WHEN @keep_effect::boolean THEN p.effect END`, // kept for an edit that resolves the step
+		"effect":     `CASE WHEN @keep_effect::boolean THEN ` + handlersEffects + ` END`, // kept for an edit that resolves the step
 	}) + `, @monitored::boolean, CASE WHEN NOT can_run THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM deleted g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
@@ -259,7 +259,7 @@ func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Outlo
 	if r.out.Skipped > 0 {
 		r.entries.roots, r.entries.byTree = r.entries.filter(roots, func(id int64) bool { return !r.rs.skip.has(id) })
 	}
-	for _, step := range []func(context.Context) error{r.detach, r.reopen, r.moveToJobs, r.limitReopened} {
+	for _, step := range []func(context.Context) error{r.detach, r.reopen, r.moveToJobs, r.limitReopened, r.recordDecisions} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ type entryInfo struct {
 	root     int64
 	seq      int64
 	restores int
-	single   bool            // this version has no parent and never had children
+	single   bool            // this version has no parent, never had children, and is not [Undecided]
 	tid      jobsql.Location // where the row was; any update moves it
 }
 
@@ -88,7 +88,7 @@ const (
 	failedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
 	// entryColumns select the entryInfo of dead letter d. Manual dead-lettering does not count as dying again.
 	entryColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + failedItself + `) THEN -1 ELSE d.restores END,
-		d.round = 0 AND d.parent_id IS NULL, d.ctid`
+		d.round = 0 AND d.parent_id IS NULL AND NOT ` + Undecided + `, d.ctid`
 )
 
 // loadEntries looks up the entries, unless infos is given. It refuses those that are not dead letters or have reached

@@ -12,13 +12,13 @@ import (
 )
 
 // interruptedSQL lists dead letters that died during a once-only effect and would be restored without being entries (@entries)
-// themselves. It reads nothing else unless dead_jobs_effect shows an interrupted step in one of the trees (@trees). It
+// themselves, and all that are [Undecided]. It reads nothing else unless dead_jobs_effect shows an interrupted step in one of the trees (@trees). It
 // takes no locks.
 var interruptedSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `
-SELECT b.id FROM subtree b
-WHERE b.id NOT IN (SELECT unnest(@entries::bigint[]))
-	AND (SELECT d.effect FROM {s}.dead_jobs d WHERE d.id = b.id) IS NOT NULL
+SELECT b.id, d.undecided FROM subtree b
+CROSS JOIN LATERAL (SELECT ` + Undecided + ` AS undecided FROM {s}.dead_jobs d WHERE d.id = b.id AND d.effect IS NOT NULL OFFSET 0) d
+WHERE (d.undecided OR b.id NOT IN (SELECT unnest(@entries::bigint[])))
 	AND (SELECT true FROM unnest(@trees::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`)
 })
@@ -29,17 +29,52 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	if err := rs.decide(e, roots, o); err != nil || len(rs.chosen) == 0 {
 		return err
 	}
-	branched := e.branched(roots)
-	if len(branched) == 0 {
+	if len(e.branched(roots)) == 0 {
 		return nil
 	}
-	entries, rootOf := e.entriesOf(roots)
-	picked, _ := rs.pickedParams()
-	var interrupted []int64
-	err := interruptedSQL().query(ctx, db, tx, scanIDs(&interrupted), picked, params{"entries": entries, "trees": branched})
+	interrupted, undecided, err := findInterrupted(ctx, db, tx, rs, e, roots)
 	if err != nil {
 		return err
 	}
+	undecided = rs.withoutNamed(undecided, e, roots, o)
+	if len(undecided) == 0 || o.skips() { // a tree in which superseded jobs are cancelled cannot also leave some behind
+		return refuseInterrupted(ctx, db, tx, rs, e, roots, o, interrupted, undecided)
+	}
+	e, refused, err := rs.leaveUndecided(ctx, db, tx, e, roots, undecided, o)
+	if err == nil && len(rs.chosen) > 0 {
+		err = refuseInterrupted(ctx, db, tx, rs, e, e.roots, o, interrupted, nil)
+	}
+	rs.refused = append(rs.refused, refused...)
+	if err != nil {
+		return err
+	}
+	return rs.excludeUndecided(ctx, db, tx)
+}
+
+// findInterrupted returns the dead letters of [interruptedSQL], in two lists.
+func findInterrupted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64) (ids, undecided []int64, err error) {
+	entries, _ := e.entriesOf(roots)
+	picked, _ := rs.pickedParams()
+	var id int64
+	var isUndecided bool
+	read := pgdb.ScanEach([]any{&id, &isUndecided}, func() {
+		if isUndecided {
+			undecided = append(undecided, id)
+		} else {
+			ids = append(ids, id)
+		}
+	})
+	err = interruptedSQL().query(ctx, db, tx, read, picked, params{"entries": entries, "trees": e.branched(roots)})
+	return ids, pgdb.SortedUnique(undecided), err
+}
+
+// refuseInterrupted refuses the entries that would bring back one of the interrupted or undecided dead letters, or a rejection.
+func refuseInterrupted(
+	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions, interrupted, undecided []int64,
+) error {
+	branched := e.branched(roots)
+	entries, rootOf := e.entriesOf(roots)
+	picked, _ := rs.pickedParams()
 	if o.filter != nil && len(interrupted) > 0 {
 		matched, err := matchingIDs(ctx, db, tx, o.filter, interrupted)
 		if err != nil {
@@ -48,10 +83,11 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 		interrupted = slices.DeleteFunc(interrupted, func(id int64) bool { return matched[id] })
 	}
 	rejections, err := findRejections(ctx, db, tx, o.filter, picked, branched)
-	if err != nil || len(interrupted)+len(rejections) == 0 {
+	if err != nil || len(interrupted)+len(rejections)+len(undecided) == 0 {
 		return err
 	}
-	interrupted = pgdb.SortedUnique(append(interrupted, rejections...))
+	interrupted = pgdb.SortedUnique(slices.Concat(interrupted, rejections, undecided))
+	isUndecided := pgdb.SetOf(undecided)
 	rejected := pgdb.SetOf(rejections)
 	chains := map[int64]deadNode{}
 	if err := readChain(ctx, db, tx, append(entries, interrupted...), chains); err != nil {
@@ -66,10 +102,13 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	for i, id := range entries {
 		if other := first(id, rootOf[i]); other != 0 {
 			r := Refusal{ID: tree.ID(id), Because: RefusedInFlight, Ancestor: tree.ID(other)}
-			if rejected[id] {
+			switch {
+			case rejected[id]:
 				r.Because, r.Ancestor = RefusedRejected, 0
-			} else if rejected[other] {
+			case rejected[other]:
 				r.Because = RefusedWithRejected
+			case isUndecided[other]:
+				r.Because = RefusedUndecided
 			}
 			refused[id], rs.refused = true, append(rs.refused, r)
 		}

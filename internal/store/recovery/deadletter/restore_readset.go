@@ -39,8 +39,11 @@ type readSet struct {
 	detached   map[int64]bool // orphans that become roots
 	only       *onlyPaths     // nil: whole trees
 
-	skip                   skipSet // with SkipSuperseded or SupersededBy
-	released, releasedTops []int64 // with Release, the live jobs to release and the tops of their branches
+	skip skipSet // with SkipSuperseded or SupersededBy
+
+	decided                []int64              // the undecided dead letters that the request names
+	staying                map[int64]stayingJob // the dead letters that stay because of the others
+	released, releasedTops []int64              // with Release, the live jobs to release and the tops of their branches
 }
 
 // deadNode is a dead letter's position in its tree.

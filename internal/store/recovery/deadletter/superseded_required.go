@@ -66,7 +66,7 @@ var workBelowSQL = `WITH RECURSIVE below AS (
 		WHERE b.is_parent
 	) SELECT top, id, root_id, work FROM below WHERE work IS NOT NULL`
 
-// requiredSet holds the superseded dead letters that stay dead.
+// requiredSet holds the dead letters that stay dead while the rest of their trees is restored: superseded ones, or else undecided ones.
 type requiredSet struct {
 	jobs      map[int64]int64 // these and their dead descendants, each with the ancestor that it would cancel
 	perParent map[int64]int   // children in jobs, for each parent that is not in jobs itself
@@ -173,16 +173,8 @@ func (rs *readSet) excludeRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if len(required.jobs) == 0 {
 		return nil
 	}
-	rest := map[int64]*pickedJob{}
-	var id int64
-	var job pickedJob
 	picked, _ := rs.pickedParams()
-	err := pickedJobsSQL().query(ctx, db, tx, pgdb.ScanEach([]any{&id, &job.regained, &job.held}, func() {
-		if required.jobs[id] == 0 {
-			rest[id] = &pickedJob{regained: job.regained - required.perParent[id], held: job.held}
-		}
-	}), picked)
-	required.rest = rest
+	err := rs.listRest(ctx, db, tx, picked)
 	rs.refused = slices.DeleteFunc(rs.refused, func(r Refusal) bool { return required.jobs[int64(r.ID)] != 0 })
 	entries, _ := e.entriesOf(roots)
 	for _, id := range entries {
@@ -193,6 +185,21 @@ func (rs *readSet) excludeRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if rs.only != nil {
 		maps.DeleteFunc(rs.only.whole, func(id int64, _ bool) bool { return required.jobs[id] != 0 })
 	}
+	return err
+}
+
+// listRest lists the picked dead letters that do not stay.
+func (rs *readSet) listRest(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, picked params) error {
+	required := &rs.skip.required
+	rest := map[int64]*pickedJob{}
+	var id int64
+	var job pickedJob
+	err := pickedJobsSQL().query(ctx, db, tx, pgdb.ScanEach([]any{&id, &job.regained, &job.held}, func() {
+		if required.jobs[id] == 0 {
+			rest[id] = &pickedJob{regained: job.regained - required.perParent[id], held: job.held}
+		}
+	}), picked)
+	required.rest = rest
 	return err
 }
 

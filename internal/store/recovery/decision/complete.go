@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -47,7 +48,7 @@ var completeSQL = sync.OnceValue(func() string {
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, result)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
-		"round": jobsql.ShownRound, "seal_by": `CASE WHEN ` + jobsql.Blocked + ` THEN NULL ELSE seal_by END`,
+		"effect": jobsql.NamedEffects, "round": jobsql.ShownRound, "seal_by": `CASE WHEN ` + jobsql.Blocked + ` THEN NULL ELSE seal_by END`,
 	}) + `, worker_id, app_version, 'completed', ` + latestKey + `, $4::text, result
 		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
 	), deleted_results AS (
@@ -174,6 +175,9 @@ func applyComplete(ctx context.Context, b *batch, result []byte) error {
 			return err
 		}
 		results[i] = pgdb.EscapeNonASCII(string(stored))
+	}
+	if err := once.CompleteByHand(ctx, b.db, b.tx, b.ids()); err != nil {
+		return err
 	}
 	err := pgdb.ExecSteps(ctx, b.tx, []pgdb.Step{
 		{SQL: completingSQL},

@@ -66,7 +66,7 @@ const suspendSQL = `UPDATE {s}.jobs p SET ` + deadletter.SuspendFinalizer + ` FR
 	RETURNING p.id, p.queue, coalesce(p.group_key, ''), coalesce(p.limit_key, '')`
 
 // expiredSQL counts the dismissed jobs $1 that a purge may remove as soon as they are dead letters again. It takes no locks.
-var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND ` + deadletter.PastRetention
+var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND NOT ` + deadletter.Undecided + ` AND ` + deadletter.PastRetention
 
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
 func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {

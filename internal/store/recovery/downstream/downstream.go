@@ -28,7 +28,7 @@ import (
 
 // Request says where a plan starts.
 type Request struct {
-	rerun.Options // Skip has PIPELINE:STEP, or steps of the selected runs
+	rerun.Options // Skip and Repeat have PIPELINE:STEP, or steps of the selected runs
 
 	Queues []string // a run with a job in any other queue is treated as absent; nil: all
 
@@ -62,7 +62,7 @@ func (p *Plan) Steps() (n int64) {
 func (p *Plan) Digest() string {
 	lines := pgdb.Column(p.Runs, func(r Run) string {
 		names := pgdb.Column(r.Steps, func(s Step) string { return s.Name })
-		return fmt.Sprintf("%q %q %d %d %d %q %q", r.Schedule, r.Name, r.Period.Position, r.Tree, r.From, names, r.Skipped)
+		return fmt.Sprintf("%q %q %d %d %d %q %q", r.Schedule, r.Name, r.Period.Position, r.Tree, r.From, names, slices.Concat(r.Skipped, r.Repeat))
 	})
 	slices.Sort(lines)
 	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(strings.Join(lines, "\n"))))
@@ -97,6 +97,7 @@ type Run struct {
 	Tree     tree.ID       `json:"tree,omitzero"` // the current one; 0: none
 	Steps    []Step        `json:"steps"`
 	Skipped  []string      `json:"skipped,omitempty"`
+	Repeat   []string      `json:"repeat,omitempty"` // once-only steps that run although their work has happened
 
 	Scope     scope     `json:"scope,omitzero"`
 	From      tree.ID   `json:"from,omitzero"`       // a selected job below a step

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -28,8 +29,9 @@ type planner struct {
 	examined []*step // from which outdated steps are sought
 	outdated []*step
 
-	reached  []*run              // in the order of the search
-	warnings map[string][]string // the runs to which each applies
+	reached    []*run              // in the order of the search
+	passedOnce []*step             // the once-only steps at which the search has stopped
+	warnings   map[string][]string // the runs to which each applies
 }
 
 // NewPlan finds the steps to repeat, in one snapshot and without locks. Errors: [jobsql.ErrBadFilter] for a step that cannot be skipped.
@@ -66,7 +68,7 @@ func (p *planner) plan(ctx context.Context) error {
 	if err := p.search(ctx); err != nil {
 		return err
 	}
-	if err := p.checkSkips(ctx); err != nil {
+	if err := cmp.Or(p.checkSkips(ctx), p.checkRepeats()); err != nil {
 		return err
 	}
 	if err := p.checkRuns(ctx); err != nil {
@@ -144,6 +146,7 @@ func (p *planner) search(ctx context.Context) error {
 		r.reset()
 	}
 	p.reached = nil
+	p.passedOnce = nil
 	isReached := map[*run]bool{}
 	var undecided []*run // those that have gained starts
 	isUndecided := map[*run]bool{}
@@ -153,10 +156,15 @@ func (p *planner) search(ctx context.Context) error {
 		if r.refused || isGone {
 			return
 		}
+		if why != rerun.WhySelected && p.staysOnce(s) {
+			p.passedOnce = append(p.passedOnce, s)
+			return
+		}
 		if !isReached[r] {
 			isReached[r] = true
 			p.reached = append(p.reached, r)
 			p.applySkips(r)
+			r.repeat = p.repeatedIn(r)
 		}
 		if why == rerun.WhyOutdated && s.isSkipped() && s.WasSkipped() {
 			return // the same request has already repeated the steps after it
@@ -179,7 +187,7 @@ func (p *planner) search(ctx context.Context) error {
 		}
 		undecided = nil
 		clear(isUndecided)
-		err := p.eachUser(ctx, level, func(needed, s *step, u user) {
+		err := p.eachUser(ctx, pgdb.Without(level, p.staysOnce), func(needed, s *step, u user) {
 			if u.released && s.hasStarted() {
 				start(s, rerun.WhyNeeds)
 			}
@@ -259,7 +267,7 @@ func (p *planner) describe(ctx context.Context) (err error) {
 		results = append(results, r.dryRun)
 		planned := Run{
 			Schedule: r.schedule, Period: r.period(), Name: r.name(), Tree: r.root, Scope: r.scope, From: r.from, Earlier: r.earlier,
-			Skipped: r.names(func(s *step) bool { return s.Skipped }), Upstreams: r.upstreams,
+			Skipped: r.names(func(s *step) bool { return s.Skipped }), Upstreams: r.upstreams, Repeat: r.repeated(),
 			Starts: r.names(func(s *step) bool { return s.Start != "" && s.Why != "" }), FromDefinition: r.fromDefinition,
 			CancelledJobs: r.dryRun.CancelledJobs, CancelledDeadLetters: r.dryRun.CancelledDeadLetters,
 			Stopped: r.givenUp || r.state == period.Cancelled,
@@ -278,6 +286,8 @@ func (p *planner) describe(ctx context.Context) (err error) {
 	}
 	p.Warnings = append(p.Warnings, summary.Lines()...)
 	_, p.Findings, err = rerun.Assess(ctx, p.db, p.tx, results...)
+	p.Findings.All = gate.Merge(p.Findings.All, p.onceFindings())
+	p.Findings.Untold = gate.Merge(p.Findings.Untold, p.onceFindings())
 	return err
 }
 

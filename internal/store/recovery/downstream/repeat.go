@@ -108,6 +108,7 @@ func (o Operation) follow(r *run, planned Run) {
 	isSameTree := r.root == planned.Tree
 	r.isSource = planned.Stopped
 	r.skip = planned.Skipped
+	r.repeat = planned.Repeat
 	r.upstreams = planned.Upstreams
 	if isSameTree {
 		r.scope = planned.Scope
@@ -150,6 +151,7 @@ func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By)
 	repair.From = run.from
 	repair.FromKey = ""
 	repair.Skip = run.skipped()
+	repair.Repeat = run.repeated()
 	repair.DryRun = bulk == 0
 	if run.scope == restOfRun {
 		repair.Deadlines = run.definition.plan

@@ -58,6 +58,7 @@ type run struct {
 	earlier   []tree.ID
 	skip      []string
 	upstreams []string
+	repeat    []string     // the steps that the option Repeat names
 	repeats   bool         // it gets a new tree
 	refused   bool         // it is left out
 	dryRun    rerun.Result // zero if it needs none
@@ -255,6 +256,10 @@ func (r *run) names(match func(*step) bool) (names []string) {
 	return names
 }
 
+func (r *run) repeated() []string {
+	return r.names(func(s *step) bool { return s.Runs() && slices.Contains(r.repeat, s.Name) })
+}
+
 func (r *run) skipped() []string {
 	return r.names(func(s *step) bool { return s.Skipped && (!r.fromDefinition || !s.isRemoved()) })
 }
@@ -262,6 +267,7 @@ func (r *run) skipped() []string {
 // intent states the planner's decisions for the gate.
 func (r *run) intent() gate.Intent {
 	intent := gate.Intent{Path: gate.Downstream, Tree: r.root, Schedule: r.schedule, Period: r.period(), Replaces: true, FromDefinition: r.fromDefinition}
+	intent.Repeat = r.repeat
 	intent.Repeats = r.dryRun.Intent.Repeats
 	for _, s := range r.steps {
 		action := gate.Reuse

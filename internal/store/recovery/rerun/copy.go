@@ -77,6 +77,7 @@ func newColumns(overrides map[string]string) string {
 		"pending":     `n.pending`, "completed": `n.completed`, "cancelled": `n.cancelled`, "removed": `n.removed`, "dead": `0`,
 		"keep_ms": ownRetention,
 		"meta":    newMeta, "stalled_at": `NULL`, "bulk_id": `NULL`, "restores": `0`, "held": `false`, "hold_below": `false`, "effect": `NULL`,
+		"once_decided_at": `NULL`, "once_repeat_at": `NULL`,
 		"child_key": `nullif(coalesce(n.key, p.child_key), '')`,
 		// Jobs that ended before their tree got its limit lack these.
 		"tree_limit": `t.max_running`, "tree_level": `CASE WHEN t.max_running > 0 THEN n.depth END`,

@@ -63,6 +63,7 @@ func (d *draft) intent() gate.Intent {
 		}
 	}
 	intent := gate.Intent{Path: gate.Rerun, Tree: d.jobs[0].ID, Replaces: d.Replace, Repeats: func(id tree.ID) bool { return !left[id] }}
+	intent.Repeat = d.Repeat
 	for _, j := range d.jobs[0].children {
 		switch {
 		case j.parentRound != 0:

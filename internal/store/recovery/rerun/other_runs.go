@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -31,7 +32,7 @@ const (
 	// doneSQL lists the jobs of the trees $1 that have once-only effects or that an operator completed, latest first.
 	doneSQL = `SELECT id, kind, coalesce(child_key, ''), coalesce(nullif(` + stepNames + `, ''), 'an operator''s work')
 		FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL ` + jobsOfTree + `
-		WHERE steps IS NOT NULL OR effect IS NOT NULL OR state = '` + string(endstate.CompletedByOperator) + `' ORDER BY id DESC`
+		WHERE steps IS NOT NULL OR ` + jobsql.NamedEffects + ` IS NOT NULL OR state = '` + string(endstate.CompletedByOperator) + `' ORDER BY id DESC`
 	// unknownSQL finds the latest of the trees $1 that is live, or has fewer jobs than its root and the children that it counts.
 	unknownSQL = `SELECT coalesce(max(u.root), 0) FROM unnest($1::bigint[]) AS u(root)
 		WHERE (SELECT bool_or(state = 'live') OR count(*) < 1 + coalesce(sum(children), 0) OR min(id) > u.root FROM ` + jobsOfTree + `)`

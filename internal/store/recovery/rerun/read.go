@@ -41,6 +41,7 @@ type job struct {
 	hasUndo, hasPassedOn, skippedByOperator         bool
 	needsSignal, stalled, terminating, optional     bool
 	inSchedule                                      bool // only of a root
+	isOnce                                          bool
 
 	skippedWith *job    // the step that the option Skip names: the job itself or an ancestor; nil: none
 	latest      tree.ID // if it is reused, the job of another run that is copied in its place; 0: none
@@ -57,7 +58,7 @@ type job struct {
 func (j *job) String() string { return fmt.Sprintf("job %d (%s)", j.ID, cmp.Or(j.Key, j.Kind)) }
 
 // stepNames lists the once-only effects that a row has completed or begun.
-const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), effect)`
+const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), ` + jobsql.NamedEffects + `)`
 
 // shapeColumns are the columns that readShapes scans. The claim of an attempt that cannot be repeated may clear started_at.
 var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.DeclaredAfter + `,
@@ -66,14 +67,14 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> '` + reserved.OpenMillis + `')::bigint
 		WHEN NOT sealed AND isfinite(seal_by) THEN (1000 * extract(epoch FROM ` + jobsql.TimeToSeal + `))::bigint END, -1),
 	sealed, ` + jobsql.Blocked + ` IS TRUE, ` + jobsql.HasInputs + `, ` + jobsql.HasInputs + ` AND EXISTS (SELECT ` + jobsql.OlderWorkers + `),
-	` + jobsql.FannedOut + `, ` + jobsql.NeverRan + ` AND attempt + 1 < max_attempts AND on_lost <> 'dead_letter',
+	` + jobsql.FannedOut + `, ` + jobsql.NeverRan + ` AND attempt + 1 < max_attempts AND on_lost <> 'dead_letter' AND once_ms IS NULL,
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, ` + jobsql.HasProducerKey + `,
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
 	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
 	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
 	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions + `,
-	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE`
+	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE, once_ms IS NOT NULL`
 
 // readShapes runs a query of shapeColumns, and sorts the jobs by id.
 func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (jobs []*job, err error) {
@@ -84,7 +85,7 @@ func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args 
 			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
 			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
 			&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
-			&j.conditions, &j.inSchedule)
+			&j.conditions, &j.inSchedule, &j.isOnce)
 	}))
 	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.ID, b.ID) })
 	return jobs, err

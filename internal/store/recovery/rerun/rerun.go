@@ -35,6 +35,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -57,6 +58,7 @@ type Options struct {
 	UndoReused  bool // start the undo job even if work is reused
 
 	Skip    []string // keys
+	Repeat  []string // keys or kinds of once-only jobs that run although their work has happened
 	Replace bool     // end what is left of the old tree
 	Strict  bool     // refuse if there is a finding
 
@@ -198,7 +200,7 @@ func (d *draft) plan(ctx context.Context, from *job) (err error) {
 	if err := decide(d.jobs, from, d.FansOut); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkGaps(d.jobs), checkLostResults(ctx, d.db, d.tx, d.jobs)); err != nil {
+	if err := cmp.Or(d.checkRepeat(), checkGaps(d.jobs), checkLostResults(ctx, d.db, d.tx, d.jobs)); err != nil {
 		return err
 	}
 	if err := d.checkState(ctx, root); err != nil {
@@ -228,6 +230,7 @@ func (d *draft) plan(ctx context.Context, from *job) (err error) {
 	d.describe(others.done)
 	d.out.Warnings = slices.Concat(d.out.Warnings, endWarnings, others.warnings(d.jobs))
 	d.warnOfStates()
+	d.warnOfOnce()
 	return err
 }
 
@@ -283,6 +286,9 @@ func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []t
 		return err
 	}
 	if err := skipstep.ApplyTo(ctx, d.db, d.tx, out.Tree, skipped, by); err != nil {
+		return err
+	}
+	if err := once.Repeat(ctx, d.db, d.tx, out.Tree, d.Repeat); err != nil {
 		return err
 	}
 	if err := d.endOld(ctx, by); err != nil {

@@ -22,7 +22,9 @@ type Contents struct {
 const contentsSQL = `SELECT count(*), (SELECT count(*) FROM {s}.dead_jobs), (SELECT count(*) FROM {s}.dismissed_jobs),
 		(SELECT count(*) FROM {s}.bulks WHERE finished_at IS NULL) + (SELECT count(*) FROM {s}.job_bulks WHERE finished_at IS NULL)
 			+ (SELECT count(*) FROM {s}.rerun_bulks WHERE finished_at IS NULL),
-		count(dedup_key) + (SELECT count(*) FROM {s}.kept_keys WHERE expires_at > now()),
+		count(dedup_key) + (SELECT count(*) FROM {s}.kept_keys WHERE expires_at > now())
+			+ (SELECT count(*) FROM {s}.once_work w WHERE once_ms > 0 AND due_at > now()
+				AND NOT EXISTS (SELECT FROM {s}.kept_keys WHERE dedup_key = w.name AND expires_at > now())),
 		count(DISTINCT group_key), (SELECT count(*) FROM {s}.idempotency_keys WHERE expires_at > now()),
 		(SELECT count(*) FROM {s}.schedules), (SELECT count(*) FROM {s}.api_tokens)
 	FROM {s}.jobs`

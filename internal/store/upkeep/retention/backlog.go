@@ -93,12 +93,12 @@ const (
 			FROM {s}.queues q WHERE dead_retention IS NOT NULL) r
 		CROSS JOIN LATERAL (
 			SELECT *, row_number() OVER () AS n FROM (` + deadOfQueue + ` AND NOT kept
-				AND (pending + dead = 0 OR queue <> r.name OR failed_at >= r.before) ORDER BY queue, failed_at, id LIMIT r.cap) due
+				AND (pending + dead = 0 AND NOT ` + deadletter.Undecided + ` OR queue <> r.name OR failed_at >= r.before) ORDER BY queue, failed_at, id LIMIT r.cap) due
 			UNION ALL SELECT * FROM (
 				SELECT *, row_number() OVER () FROM (` + deadOfQueue + ` ORDER BY queue, failed_at, id LIMIT r.cap) oldest
 			) numbered WHERE kept OR has_children
 		) d WHERE d.queue = r.name`
-	deadOfQueue = `SELECT queue, failed_at, kept, pending + dead > 0 AS has_children FROM {s}.dead_jobs
+	deadOfQueue = `SELECT queue, failed_at, kept OR ` + deadletter.Undecided + ` AS kept, pending + dead > 0 AS has_children FROM {s}.dead_jobs d
 		WHERE (queue, failed_at) > (r.name, '-infinity')`
 
 	// dismissedBacklogSQL uses dismissed_jobs_failed and the primary key.

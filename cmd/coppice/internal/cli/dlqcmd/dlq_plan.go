@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -155,7 +156,11 @@ func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []strin
 	case view.WarnInFlight:
 		for _, h := range r.HalfDone {
 			for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
-				if r.DryRun {
+				switch {
+				case !r.DryRun:
+				case step == reserved.OnceEffect:
+					add("job %d is once-only, and its work may have happened; if it did, run: %s", h.ID, jobcmd.CompleteCommand(a, h.ID))
+				default:
 					add("job %d would repeat the interrupted step %q; if the step completed, run: %s",
 						h.ID, human.OneLine(step, 60), jobcmd.StepDoneCommand(a, h.ID, step))
 				}

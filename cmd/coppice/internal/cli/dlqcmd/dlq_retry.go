@@ -211,7 +211,7 @@ func fallsShort(b *dlq.Bulk, plan view.Retry) bool {
 // rerun jobs alone, which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
 	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept] +
-		r.Refused[dlq.RefusedRequired] + r.Refused[dlq.RefusedGivenUp]
+		r.Refused[dlq.RefusedRequired] + r.Refused[dlq.RefusedGivenUp] + r.Refused[dlq.RefusedUndecided]
 	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
 		return app.ErrReported
 	}

@@ -1,12 +1,14 @@
 package jobcmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -172,7 +174,12 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 	if j.Effect == "" {
 		return ""
 	}
-	text := human.OneLine(j.Effect, tree.MaxKeyBytes)
+	named, isOnce := jobsql.CutOnceEffect(j.Effect)
+	if isOnce && j.Place == store.PlaceDead {
+		return "its once-only work may have happened. Find out, and then run one of these:" +
+			"\nif it happened:  " + CompleteCommand(a, j.ID) + "\nif it did not:   " + a.Invocation.Command("dlq", "retry", j.ID.String())
+	}
+	text := human.OneLine(cmp.Or(named, "its once-only work"), tree.MaxKeyBytes)
 	if j.Place == store.PlaceDead {
 		text += "\nThis step may have completed. Check before retrying, because a retry repeats it. If it completed, run:"
 		for step := range strings.SplitSeq(j.Effect, ", ") {
@@ -183,6 +190,11 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 		}
 	}
 	return text
+}
+
+// CompleteCommand returns the command that says that the work of a dead letter has happened.
+func CompleteCommand(a *app.App, id tree.ID) string {
+	return a.Invocation.Command("dlq", "complete", id.String(), "--result", "null", "--why", "REASON")
 }
 
 // StepDoneCommand returns the command that marks a step of a dead letter as done.

@@ -37,7 +37,7 @@ type jobOption struct {
 // jobOptions returns a flag for each field of a document. The field determines the flag's name, type and help, and it
 // applies to children and to parents. The table lists only what differs from that.
 func jobOptions() (options []jobOption) {
-	withoutFlag := []string{"kind", "args", "children", "key", "after", "needs", "backoff", "open", "wait_for", "expect", "$schema"}
+	withoutFlag := []string{"kind", "args", "children", "key", "after", "needs", "once", "backoff", "open", "wait_for", "expect", "$schema"}
 	overrides := map[string]jobOption{
 		"queue":          {help: `queue (default "default")`},
 		"priority":       {help: "lower values run first"},
@@ -52,6 +52,7 @@ func jobOptions() (options []jobOption) {
 		"on_lost":        {help: "if its worker dies: retry or dead_letter"},
 		"dedup_key":      {scope: ofJob, help: "key that only one live job can hold"},
 		"dedup_for":      {scope: ofJob, help: "how long it keeps the dedup key after it completes"},
+		"once_for":       {scope: ofJob, help: "how long no other job with the dedup key repeats its work, even after a retry"},
 		"on_duplicate":   {scope: ofJob, help: "if the dedup key is taken: ignore or replace"},
 		"on_dead":        {scope: ofTree, help: "if a child dies: wait, proceed or fail"},
 		"tolerate":       {scope: ofTree},

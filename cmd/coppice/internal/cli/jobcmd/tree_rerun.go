@@ -107,6 +107,7 @@ or was cancelled halfway. Once-only effects need --repeat-once-only.`,
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
 	cmd.Flags().StringArrayVar(&request.Skip, "skip", nil, "do not run this `step`; repeatable")
+	cmd.Flags().StringArrayVar(&request.Repeat, "repeat", nil, "run this once-only `step` although it has happened; repeatable")
 	cmd.Flags().BoolVar(&request.Replace, "replace", false, "cancel the live jobs and dead letters of a stalled tree")
 	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
 	cmd.Flags().BoolVar(&request.AllowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")

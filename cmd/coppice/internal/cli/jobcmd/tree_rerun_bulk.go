@@ -198,5 +198,6 @@ func describeRerunOptions(r *store.RerunBulk) string {
 		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"), app.TextIf(r.Downstream, "downstream"),
 		app.TextIf(r.RepeatOnceOnly, "repeat once-only"), app.TextIf(r.AllowUndone, "allow undone"), app.TextIf(r.UndoReused, "undo reused"),
 		app.TextIf(r.Replace, "replace"), app.TextIf(len(r.Skip) > 0, "skip "+human.OneLine(strings.Join(r.Skip, " and "), 200)),
+		app.TextIf(len(r.Repeat) > 0, "repeat "+human.OneLine(strings.Join(r.Repeat, " and "), 200)),
 	}, ""), ", ")
 }

@@ -27,7 +27,7 @@ type backfillFlags struct {
 
 func scheduleBackfill(a *app.App) *cobra.Command {
 	var f backfillFlags
-	var periods, skip []string
+	var periods, skip, repeat []string
 	cmd := &cobra.Command{
 		Use:   "backfill NAME",
 		Short: "Run a schedule's past ticks",
@@ -57,7 +57,7 @@ shows the progress.
 		Args: app.Operands("NAME"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
-			case f.cancel && (f != backfillFlags{cancel: true} || len(periods)+len(skip) > 0):
+			case f.cancel && (f != backfillFlags{cancel: true} || len(periods)+len(skip)+len(repeat) > 0):
 				return app.Usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
 			case !f.cancel && f.from == "" && !f.missing && len(periods) == 0:
 				return app.Usage(cmd, "--from is required, unless you pass --missing or --period")
@@ -68,11 +68,12 @@ shows the progress.
 			case f.to == "" && cmd.Flags().Changed("to"):
 				return app.Usage(cmd, "--to is empty (is a shell variable unset?); omit it to backfill until now")
 			}
-			return cmp.Or(checkNotEmpty(cmd, "period", periods), checkNotEmpty(cmd, "skip", skip))
+			return cmp.Or(checkNotEmpty(cmd, "period", periods), checkNotEmpty(cmd, "skip", skip), checkNotEmpty(cmd, "repeat", repeat))
 		},
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
 			if !f.cancel {
 				form := ops.BackfillForm{From: f.from, To: f.to, Pace: f.pace, Periods: periods, Skip: skip, Missing: f.missing, Rerun: f.rerun}
+				form.Repeat = repeat
 				return startBackfill(a, cmd, target, form, f)
 			}
 			if b := target.Backfill; b != nil && b.FinishedAt.IsZero() {
@@ -92,6 +93,7 @@ shows the progress.
 	cmd.Flags().BoolVar(&f.missing, "missing", false, "only the missing periods")
 	addPeriodFlag(cmd, &periods)
 	cmd.Flags().StringArrayVar(&skip, "skip", nil, "leave this `step` out of every run; repeatable")
+	cmd.Flags().StringArrayVar(&repeat, "repeat", nil, "run this once-only `step` although it has happened; repeatable")
 	cmd.Flags().StringVar(&f.from, "from", "", "first time or date of the range, or an age such as 3d")
 	cmd.Flags().StringVar(&f.to, "to", "", "last time or date of the range (default now)")
 	cmd.Flags().StringVar(&f.pace, "pace", "", "ticks to start per second, or e.g. 30/min (default: the schedule's)")
@@ -203,5 +205,6 @@ func describeRange(b view.ScheduleBackfill, zoneName string) string {
 func describeWork(b view.ScheduleBackfill, withRange bool) string {
 	isWholeRange := withRange && b.Param == "" && len(b.Periods) == 1 && b.AlreadyRun+b.Withheld == 0
 	return app.TextIf(len(b.Periods) > 0 && !isWholeRange, " ("+view.DescribePeriods(b.Param, b.Periods)+")") +
-		app.TextIf(len(b.Skip) > 0, ", skipping "+human.OneLine(strings.Join(b.Skip, ", "), 1000))
+		app.TextIf(len(b.Skip) > 0, ", skipping "+human.OneLine(strings.Join(b.Skip, ", "), 1000)) +
+		app.TextIf(len(b.Repeat) > 0, ", repeating the once-only work of "+human.OneLine(strings.Join(b.Repeat, ", "), 1000))
 }

@@ -49,25 +49,36 @@ func (h *Handler) Options() []engine.HandlerOption {
 // Handlers returns what [File.Register] adds.
 func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
 	gate := f.gateSettings()
-	add := func(kind workconfig.Kind, h external.Handler) {
+	add := func(kind workconfig.Kind, rows startgate.Rows, h external.Handler) {
 		h = f.withInheritance(h)
 		if f.Local != nil && f.Local.Wrap != nil {
 			h = f.Local.Wrap(h)
 		}
 		kind.Timeout = cmp.Or(kind.Timeout, f.Timeout, tree.NoTimeout)
 		gate.Root = f.Local == nil && kind.Name == f.RootKind()
+		gate.Rows = rows
 		handlers = append(handlers, Handler{kind, h, gate})
 	}
 	if f.Name != "" {
-		add(workconfig.Kind{Name: f.RootKind()}, f.finishRun)
+		add(workconfig.Kind{Name: f.RootKind()}, startgate.NoRows, f.finishRun)
 	}
 	for _, s := range f.allSteps() {
-		add(s.Kind, f.stepHandler(s, programs))
+		add(s.Kind, rowsOfStep(s), f.stepHandler(s, programs))
 	}
 	for _, kind := range f.Kinds {
-		add(*kind, f.kindHandler(kind, programs))
+		add(*kind, startgate.NoRows, f.kindHandler(kind, programs))
 	}
 	return handlers
+}
+
+func rowsOfStep(s *workconfig.Step) startgate.Rows {
+	switch {
+	case s.Each == nil:
+		return startgate.NoRows
+	case s.HasFinalizer:
+		return startgate.FinalizesRows
+	}
+	return startgate.CollectsRows
 }
 
 // stepHandler runs a step's own job, and those of its rows.

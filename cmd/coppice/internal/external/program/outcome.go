@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,6 +24,12 @@ import (
 // DefaultFatalCode is the exit code that dead-letters a job: EX_DATAERR of sysexits.h. No shell or common runtime uses
 // it for a crash.
 const DefaultFatalCode = 65
+
+// A shell whose command is killed by a signal exits with that signal's number plus 128.
+const (
+	killedCodes = 128
+	maxSignal   = 31
+)
 
 // outcome converts how a program ended, and the files that it wrote, to what a handler returns.
 func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, error) {
@@ -38,7 +45,7 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 		}
 		return nil, &stoppedError{a.failure(why).Error(), ctx.Err()}
 	case ended.Signal != "":
-		return nil, a.failure("killed by " + ended.Signal)
+		return nil, &startgate.CrashError{Err: a.failure("killed by " + ended.Signal)}
 	}
 	status := a.exitStatus(ended.Code)
 	switch err := a.chosenOutcome(status); {
@@ -54,6 +61,8 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 	switch {
 	case slices.Contains(fatalCodes, ended.Code):
 		return nil, engine.Fatal(a.failure(status))
+	case ended.Code > killedCodes && ended.Code <= killedCodes+maxSignal:
+		return nil, &startgate.CrashError{Err: a.failure(status)}
 	case ended.Code != 0:
 		return nil, a.failure(status)
 	}

@@ -100,6 +100,7 @@ func (l *pipelineLoader) stepFields(s *Step, command *commandValues) fields {
 	known["queue"] = parsed(&s.Job.Queue, optional)
 	known["limit"] = parsed(&s.Job.Limit, optional)
 	known["priority"] = integer(&s.Job.Priority, math.MinInt16, math.MaxInt16)
+	known["once"] = parsed(&s.Job.Once, boolean)
 	if s != l.OnFailure {
 		known["after"] = func(v value) (err error) { s.Job.After, err = v.texts(); return err }
 		known["needs"] = func(v value) error { return l.readNeeds(s, v) }
@@ -134,6 +135,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	}
 	forChildren := s.Job.Tolerate > 0 || s.Job.TolerateRatio > 0
 	forWorkers := s.MaxRunning > 0 || s.Kind.Timeout != 0 || s.Job.Queue != nil || s.Job.Limit != nil || s.Job.Priority != 0
+	forWorkers = forWorkers || s.Job.Once
 	switch {
 	case s.Job.WaitFor != nil && (command.first != nil || s.Each != nil || forChildren || forWorkers):
 		return v.errorf(`a step with "wait_for" runs nothing, and takes only "after", "needs", "if" and "description"`)
@@ -152,6 +154,9 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	s.Position = s.at.String()
 	if err := l.stepCommand(s, &command); err != nil {
 		return err
+	}
+	if s.Job.Once && s.HasFinalizer && s.Each == nil {
+		return v.errorf(`"once" cannot protect the children that a program adds; list them with "each" instead`)
 	}
 	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
 	r.check(&command)

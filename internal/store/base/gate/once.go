@@ -1,0 +1,75 @@
+package gate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/once"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A once-only step is checked when its job starts, so no path leaves it out of its new tree. The gate asks that same check in advance, and
+// says what will happen. A step that will not run is then no hazard: it overrules no decision, and repeats nothing.
+
+// readOnce asks about the once-only steps that would run. It costs statements only for the intents that have some.
+func (r *reader) readOnce(ctx context.Context) error {
+	for _, c := range r.cases {
+		steps := c.runningThat(func(step string) bool { return c.schedule.once[step] && !c.asksToRepeat(step) })
+		if len(steps) == 0 {
+			continue
+		}
+		answers, err := once.Foresee(ctx, r.db, r.tx, c.prospect(steps))
+		if err != nil {
+			return err
+		}
+		for i, a := range answers {
+			if a.Verdict == once.Skip || (a.Verdict == once.Ask && !c.Path.isInPlace()) { // a retry restores only the jobs that it decides about
+				c.actions[steps[i]] = Reuse
+				if a.ResultLost {
+					c.actions[steps[i]] = Expired
+				}
+				c.notRun = append(c.notRun, onceAnswer{steps[i], a})
+			}
+		}
+	}
+	return nil
+}
+
+// onceAnswer is a step that the check at its start would not let run.
+type onceAnswer struct {
+	step string
+	once.Answer
+}
+
+func (c *runCase) asksToRepeat(step string) bool {
+	return slices.Contains(c.Repeat, step) || (step == "" && slices.Contains(c.Repeat, c.schedule.kind))
+}
+
+func (c *runCase) prospect(steps []string) once.Prospect {
+	p := once.Prospect{Steps: steps, InPlace: c.Path.isInPlace()}
+	if c.Tree != 0 && !c.FromDefinition {
+		p.Tree = c.Tree
+		return p
+	}
+	p.New = period.Run{Schedule: c.Schedule, Period: c.Period, Cause: string(c.Path)}
+	p.New.Tick = c.schedule.now
+	return p
+}
+
+// onceOnly says which steps will be skipped, and which will become dead letters.
+func (c *runCase) onceOnly() []tree.Finding {
+	return pgdb.Column(c.notRun, func(a onceAnswer) tree.Finding {
+		steps := []string{a.step}
+		if a.Verdict == once.Ask {
+			return c.finding(tree.FindingUndecided, c.selected(), steps, tree.Remedy{},
+				"%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s", c.name(a.step), a.Cause())
+		}
+		text := "%s is once-only, and will not be repeated: %s"
+		if slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
+			text += "; the option repeat overrides that"
+		}
+		return c.finding(tree.FindingOnceOnly, c.selected(), steps, tree.Remedy{}, text, c.name(a.step), a.Cause())
+	})
+}

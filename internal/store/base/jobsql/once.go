@@ -1,0 +1,25 @@
+package jobsql
+
+import (
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A once-only job has [reserved.OnceEffect] as the first of its effects in flight, from its start until its worker knows that the work
+// did not happen (docs/internals/once.md). So every statement that keeps an interrupted effect from running again does the same for it.
+
+// NamedEffects is the column effect of a job that ends. A once-only job that has completed leaves nothing in flight.
+const NamedEffects = `nullif(effect, '` + reserved.OnceEffect + `')`
+
+// HasOnceEffect returns the condition that a row has the marker. A dead letter that has it waits for an operator's decision.
+func HasOnceEffect(row string) string {
+	return `(starts_with(` + row + `.effect, '` + reserved.OnceEffect + `') IS TRUE)`
+}
+
+// CutOnceEffect returns the handler's own effects among those in flight, and whether the marker was there too.
+func CutOnceEffect(effects string) (named string, isOnce bool) {
+	rest, isOnce := strings.CutPrefix(effects, reserved.OnceEffect)
+	return strings.TrimPrefix(rest, tree.StepSeparator), isOnce
+}

@@ -1,0 +1,171 @@
+// Package once makes sure that work such as a payment happens at most once (docs/internals/once.md).
+//
+// A retry, a rerun, a backfill, a trigger and a plain insert can each make a second job for the same payment, and a new path would
+// have to remember to prevent that. So none of them does. Every job passes through [Start] before its handler is called, and
+// that is the only check:
+//
+//   - work.go says which work a job does.
+//   - earlier.go reads what other jobs have done about that work.
+//   - decide.go, a pure function, says whether the job runs.
+//   - start.go is the transaction around them. complete.go records what an operator has done by hand.
+//   - plans.go gives the same answer to a plan in advance, and records that an operator wants a repeat.
+//
+// The end of a job is recorded by a trigger (migrations/functions/once.sql), so that it is part of whichever commit ends the job.
+package once
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Verdict says what becomes of a claimed job.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Release    Verdict = iota // another job is doing the work, or the claim is stale or was asked to stop
+	Run                       // the work has not happened, and the job's start is on disk
+	Skip                      // the work has completed
+	Ask                       // the work may have happened, so the job becomes a dead letter
+	Unreadable                // the work is known by args that this program cannot decrypt
+	Locked                    // another transaction is deciding about the job or its work; call Start again
+)
+
+// Answer is the result of [Start] for one claim.
+type Answer struct {
+	Verdict Verdict
+	Why     string        // for Skip, Ask and Unreadable
+	Result  []byte        // for Skip: that of the job which did the work, as stored; nil: none, or no longer stored
+	Delay   time.Duration // for Release
+
+	ResultLost bool // for Skip, in a plan: that result has expired
+
+	cause event
+}
+
+// Cause says which job keeps this one from running, for the verdicts Skip and Ask.
+func (a Answer) Cause() string { return a.cause.String() }
+
+// eventKind is what is known of another job for the same work, or for work that may be the same.
+type eventKind uint8
+
+const (
+	running       eventKind = iota // it is doing the work now
+	completed                      // it has done the work, or an operator did
+	interrupted                    // it started, and never said how the work ended
+	unchecked                      // it started before the step was once-only, and did not complete
+	doneElsewhere                  // it has completed in a run that only may be the same work, or that came too early
+	stepCompleted                  // the asking job is a row, and this is its step in an earlier run
+	undoStarted                    // an undo job may have reversed a completion
+	rowRan                         // the asking job finalizes a step, and this row has done its work
+	unrecorded                     // the asking job's own run has no record, so nothing can be known
+)
+
+// event is one such fact.
+type event struct {
+	kind      eventKind
+	job, tree tree.ID
+	at        time.Time
+	noResult  bool // of a completion: it is known to have had none
+}
+
+// question is a job that is about to start, with all that is known about its work.
+type question struct {
+	events    []event
+	decidedAt time.Time // when an operator retried it by id, and so said that the work had not happened
+	repeatAt  time.Time // when an operator asked to repeat it, whatever had happened
+	harmless  bool      // it only collects the results of rows, so it need not ask
+}
+
+// retryDelay is how long a job stays in its queue while another does its work.
+const retryDelay = time.Second
+
+// decide applies the rule. A completion comes before a doubt: if Monday was paid, it does not matter that another try was interrupted.
+//
+// An operator's word covers only what had happened by then. Suppose that jobs 1 and 2 are dead letters for one payment, and both are
+// retried by id. Job 1 runs and loses its worker. That is later than the decision, so job 2 asks again.
+func (q question) decide() Answer {
+	var done, doubt *event
+	for i, e := range q.events {
+		switch {
+		case e.kind == running:
+			return Answer{Verdict: Release, Delay: retryDelay}
+		case e.kind == completed && e.at.After(q.repeatAt) && (done == nil || e.at.After(done.at)):
+			done = &q.events[i]
+		}
+	}
+	if done != nil {
+		doubt = q.questioned(*done)
+		if doubt == nil {
+			why := fmt.Sprintf("not repeated: job %d has completed this once-only work", done.job)
+			return Answer{Verdict: Skip, Why: why, cause: *done}
+		}
+	}
+	for i, e := range q.events {
+		if doubt == nil && e.isDoubt() && q.isOpen(e) {
+			doubt = &q.events[i]
+		}
+	}
+	if doubt == nil || q.harmless || !q.isOpen(*doubt) {
+		return Answer{Verdict: Run}
+	}
+	return Answer{Verdict: Ask, Why: "not run, because this once-only work may have happened: " + doubt.String(), cause: *doubt}
+}
+
+// questioned returns the latest event after which a completion may no longer stand, or nil.
+func (q question) questioned(done event) (latest *event) {
+	for i, e := range q.events {
+		isLater := (e.kind == undoStarted || e.kind == rowRan) && !e.at.Before(done.at)
+		if isLater && (latest == nil || e.at.After(latest.at)) {
+			latest = &q.events[i]
+		}
+	}
+	return latest
+}
+
+// hadNoResult reports whether a completion is known to have left no result.
+func (q question) hadNoResult(done event) bool {
+	return slices.ContainsFunc(q.events, func(e event) bool { return e.tree == done.tree && e.noResult })
+}
+
+// isOpen reports whether no operator has answered for an event.
+func (q question) isOpen(e event) bool { return e.at.After(q.decidedAt) && e.at.After(q.repeatAt) }
+
+// isDoubt reports whether the work may have happened because of the event alone.
+func (e event) isDoubt() bool {
+	return e.kind != completed && e.kind != undoStarted && e.kind != rowRan
+}
+
+// String describes an event that keeps a job from running.
+func (e event) String() string {
+	switch e.kind {
+	case completed:
+		return fmt.Sprintf("job %d has completed it", e.job)
+	case interrupted:
+		return fmt.Sprintf("job %d was interrupted in it", e.job)
+	case unchecked:
+		return fmt.Sprintf("job %d started it before the step was once-only, and did not complete", e.job)
+	case doneElsewhere:
+		return fmt.Sprintf("job %d has done it in tree %d, and one of the two runs has other params or came before its period was over", e.job, e.tree)
+	case stepCompleted:
+		return fmt.Sprintf("its step has completed in tree %d, which is not known to have had this row", e.tree)
+	case undoStarted:
+		return fmt.Sprintf("it has completed, but the undo job of tree %d may have reversed that", e.tree)
+	case rowRan:
+		return fmt.Sprintf("the step has completed before, but its row %d has run since", e.job)
+	case unrecorded, running:
+	}
+	return "its run is not on record, because the job was detached or its schedule was deleted"
+}
+
+// Interrupted returns the error of a once-only job whose attempt has ended without saying whether its work happened.
+func Interrupted(cause string) string {
+	return "it was interrupted, so its once-only work may have happened: " + cause
+}
+
+// FannedOut is the error of a once-only job whose handler has returned children.
+const FannedOut = "a once-only job cannot fan out, because its children would not be protected; make the children once-only instead. " +
+	"Its handler has run, so its work may have happened"

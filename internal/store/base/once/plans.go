@@ -1,0 +1,68 @@
+package once
+
+import (
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Prospect is a run that an action would start or continue.
+type Prospect struct {
+	Tree    tree.ID    // the tree that it continues or copies; 0: it is New
+	InPlace bool       // it continues Tree
+	New     period.Run // with the time of the request as its tick
+	Steps   []string   // the once-only steps that would run; "" is the root
+}
+
+// Foresee returns what [Start] would answer now for each of the steps, so that a plan says what will happen. A step with rows
+// gets the answer of its finalizer. It takes no locks.
+func Foresee(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p Prospect) (answers []Answer, err error) {
+	r := &run{Run: p.New, readable: true}
+	if p.Tree != 0 {
+		r, err = readRun(ctx, db, tx, p.Tree)
+	} else {
+		err = r.identify(ctx, db, tx, tree.Spec{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	var own tree.ID
+	if p.InPlace {
+		own = p.Tree
+	}
+	jobs := pgdb.Column(p.Steps, func(name string) *job {
+		return &job{root: own, run: r, step: name, isStep: true, stepIsOnce: true, work: work{Identity: r.identity, name: name}}
+	})
+	if _, err := readRecords(ctx, db, tx, jobs); err != nil {
+		return nil, err
+	}
+	if err := readPastSteps(ctx, db, tx, jobs); err != nil {
+		return nil, err
+	}
+	answers = pgdb.Column(jobs, (*job).decide)
+	stored, err := db.QueryIDsTx(ctx, tx, storedSQL, pgdb.Column(answers, func(a Answer) int64 { return int64(a.cause.job) }))
+	for i, a := range answers {
+		answers[i].ResultLost = a.Verdict == Skip && !slices.Contains(stored, int64(a.cause.job)) && !jobs[i].hadNoResult(a.cause)
+	}
+	return answers, err
+}
+
+// storedSQL lists those of the jobs $1 that are in the history, using history_id, without locks.
+const storedSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (SELECT true FROM {s}.history WHERE id = u.id LIMIT 1)`
+
+// repeatSQL uses jobs_pkey and jobs_tree. The transaction has inserted the rows.
+const repeatSQL = `UPDATE {s}.jobs SET once_repeat_at = clock_timestamp() WHERE id = ANY (ARRAY(
+	SELECT id FROM {s}.jobs WHERE id = $1::bigint AND kind = ANY ($2::text[])
+	UNION ALL SELECT id FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND coalesce(child_key, kind) = ANY ($2::text[])))`
+
+// Repeat lets the named jobs of a tree that tx has inserted, and the jobs below them, do their work although it has happened. A name is a
+// key, or the kind of a job without one.
+func Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return db.ExecTx(ctx, tx, repeatSQL, int64(root), names)
+}

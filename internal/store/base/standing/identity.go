@@ -1,0 +1,70 @@
+package standing
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// Identity names the work of a run, so that a step which must happen once can be remembered after its tree is gone.
+//
+// Monday's tick, its backfill and their reruns have one identity. A trigger for Monday with mode=full has another, which it shares
+// with every run that has exactly those params. So does a trigger that came before Monday was over. Those only may be Monday's work.
+type Identity struct {
+	Schedule string
+	Period   string // the value of its date or time param, or else its tick
+	Run      string // tells apart the runs with that value
+}
+
+const tickRun = "tick "
+
+// MayBe reports whether two different identities may still stand for the same work. Two ticks that share a date never do.
+func (a Identity) MayBe(b Identity) bool {
+	areTicks := strings.HasPrefix(a.Run, tickRun) && strings.HasPrefix(b.Run, tickRun)
+	return a.Schedule == b.Schedule && a.Period == b.Period && !areTicks
+}
+
+// Identify returns the identity of a run whose root has some args. They matter only if [Schedule.UsesArgs]. Its tick is when it was asked for.
+func (s Schedule) Identify(r period.Run, args Args) Identity {
+	id := Identity{Schedule: r.Schedule, Period: r.Value, Run: fmt.Sprint(tickRun, r.Position)}
+	switch {
+	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, params.Param.Required): // as with invoice=7, each caller names its own work
+		id.Period += " " + args.Hash()
+	case s.UsesArgs(r):
+		id.Run = "params " + args.Hash()
+	case s.cameEarly(r):
+		id.Run = "early"
+	}
+	return id
+}
+
+// UsesArgs reports whether a run has a date or time, and other params than a tick with that value.
+func (s Schedule) UsesArgs(r period.Run) bool { return r.Kind == "" && s.Cron != nil }
+
+// cameEarly reports whether a trigger or an insert named a period that was not over yet.
+func (s Schedule) cameEarly(r period.Run) bool {
+	isRequested := r.Cause == Triggered || r.Cause == Inserted
+	if !isRequested || s.Cron == nil {
+		return false
+	}
+	return hasDate(r) && period.NewCalendar(s.Cron, s.Params).At(r.Tick).Start.Before(r.Start)
+}
+
+// Hash returns a short text that is equal for equal args.
+func (a Args) Hash() string { return hex.EncodeToString(a.digest[:16]) }
+
+// ReadSchedule returns what [Schedule.Identify] needs of a schedule. Without a date or time param that is nothing, because each of
+// its runs has a period of its own. It uses schedules_pkey, without locks.
+func ReadSchedule(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) (Schedule, error) {
+	found, err := readSchedules(ctx, db, tx, `name = $1::text`, name)
+	if err != nil || len(found) == 0 {
+		return Schedule{Name: name}, err
+	}
+	return found[0], nil
+}

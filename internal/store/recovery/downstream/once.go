@@ -1,0 +1,52 @@
+package downstream
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A payment that has happened stays as it is, whatever its inputs have become. So a repair does not spread through it: a receipt in
+// another pipeline that only needs the payment would be sent again for nothing. The payment stays outdated until somebody accepts that.
+
+// staysOnce reports whether a step is once-only, has completed, and is not to be repeated.
+func (p *planner) staysOnce(s *step) bool {
+	isOnce := s.run.definition != nil && slices.ContainsFunc(s.run.definition.steps, func(d *tree.Spec) bool { return d.Once && nameOf(d) == s.Name })
+	foundItDone := s.state == period.Skipped && s.Output != rerun.NoOutput // no other skipped step has a result
+	hasHappened := (s.state == period.Completed || foundItDone) && !s.run.undone
+	return isOnce && hasHappened && !slices.Contains(p.repeatedIn(s.run), s.Name)
+}
+
+// repeatedIn returns the steps of a run that the option Repeat names.
+func (p *planner) repeatedIn(r *run) []string {
+	return r.names(func(s *step) bool {
+		return slices.ContainsFunc(p.request.Repeat, func(item string) bool { return p.skips(item, r.schedule, s.Name) })
+	})
+}
+
+// checkRepeats refuses an item that names no step of the plan, because the step that was meant would not run.
+func (p *planner) checkRepeats() error {
+	for _, item := range p.request.Repeat {
+		isPlanned := slices.ContainsFunc(p.reached, func(r *run) bool {
+			return slices.ContainsFunc(r.steps, func(s *step) bool { return s.Runs() && p.skips(item, r.schedule, s.Name) })
+		})
+		if !isPlanned && len(p.reached) > 0 {
+			return fmt.Errorf("%w: cannot repeat %q: the plan has no such step; name it as PIPELINE:STEP", jobsql.ErrBadFilter, item)
+		}
+	}
+	return nil
+}
+
+// onceFindings names the once-only steps at which the repair stops.
+func (p *planner) onceFindings() []tree.Finding {
+	return pgdb.Column(pgdb.Without(p.passedOnce, (*step).Runs), func(s *step) tree.Finding {
+		ref := tree.StepRef{Schedule: s.run.schedule, Period: s.run.name(), Step: s.Name, Job: s.Job, Tree: s.run.root}
+		text := fmt.Sprintf("%v is once-only, and will not be repeated, nor what only follows from it; the option repeat overrides that", ref)
+		return tree.Finding{Code: tree.FindingOnceOnly, Steps: []tree.StepRef{ref}, Text: text}
+	})
+}
