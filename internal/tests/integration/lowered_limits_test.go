@@ -33,7 +33,7 @@ func TestARemoteStartOmitsJobsOverALoweredLimit(t *testing.T) {
 		ids := k.MustInsert(storetest.Tree(storetest.Tasks(5, tree.Queue(name), tree.Limit(name))...))
 		waiting := pgdb.Column(k.MustClaim(w, name, 5)[1:], func(c claim.Claim) jobsql.Fence { return c.Fence })
 		require.NoError(t, c.change(ids[0]))
-		started, err := remote.Start(ctx, db, w, waiting)
+		started, _, err := remote.Start(ctx, db, w, waiting)
 		require.NoError(t, err)
 		require.Len(t, started, c.want, name)
 	}

@@ -31,7 +31,7 @@ SET worker_id = $4::bigint,
 	followed = j.id IN (SELECT first FROM examined WHERE first <> id)
 		OR EXISTS (SELECT FROM "coppice".jobs b WHERE b.group_key = j.group_key AND b.parked),
 	state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $6::boolean,
-	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
+	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter' AND j.once_ms IS NULL
 		AND (j.lost = 0 OR NOT $6::boolean AND j.max_suspects IS NULL) THEN now() END
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM examined WHERE first = id))
 	AND NOT EXISTS (SELECT FROM examined WHERE limit_key IS NOT NULL)
@@ -40,6 +40,6 @@ RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.arg
 	CASE WHEN j.max_age_ms IS NOT NULL
 		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
-	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END,
+	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END, j.once_ms,
 	coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
 		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), j.group_key, ''

@@ -1,6 +1,6 @@
 WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
-	FROM unnest($1::bigint[], $16::text[]) AS u(id, queue)
+	FROM unnest($1::bigint[], $18::text[]) AS u(id, queue)
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".jobs j WHERE j.id = u.id LIMIT 1) j
 ), replaced AS (
 	UPDATE "coppice".jobs j SET
@@ -15,6 +15,8 @@ WITH held AS MATERIALIZED (
 		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause,coppice.schedule_zone,coppice.subject,coppice.origin,coppice.share,coppice.after,coppice.on_missing}'::text[]) k
 		WHERE k <> 'coppice.schedule_zone' OR n.meta::jsonb -> 'coppice.schedule' IS NULL) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END END,
 		dedup_ms = n.dedup_ms,
+		once_ms = n.once_ms,
+		once_key = n.once_key,
 		queue = n.queue,
 		priority = n.priority,
 		state = CASE WHEN j.state = 'waiting' THEN j.state WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
@@ -55,28 +57,30 @@ WITH held AS MATERIALIZED (
 		unnest($13::text[]) AS meta,
 		unnest($14::text[]) AS dedup_key,
 		unnest($15::bigint[]) AS dedup_ms,
-		unnest($16::text[]) AS queue,
-		unnest($17::integer[]) AS priority,
-		unnest($18::timestamptz[]) AS due_at,
-		unnest($19::bigint[]) AS delay_ms,
-		unnest($20::bigint[]) AS deadline_ms,
-		unnest($21::text[]) AS group_key,
-		unnest($22::text[]) AS limit_key,
-		unnest($23::integer[]) AS tree_limit,
-		unnest($24::integer[]) AS tree_level,
-		unnest($25::integer[]) AS max_attempts,
-		unnest($26::bigint[]) AS timeout_ms,
-		unnest($27::bigint[]) AS max_age_ms,
-		unnest($28::bigint[]) AS backoff_base_ms,
-		unnest($29::bigint[]) AS backoff_cap_ms,
-		unnest($30::real[]) AS backoff_factor,
-		unnest($31::real[]) AS backoff_jitter,
-		unnest($32::text[]) AS on_dead,
-		unnest($33::text[]) AS on_lost,
-		unnest($34::integer[]) AS tolerate_count,
-		unnest($35::real[]) AS tolerate_ratio,
-		unnest($36::boolean[]) AS skip_on_timeout,
-		unnest($37::bigint[]) AS keep_ms) AS n
+		unnest($16::bigint[]) AS once_ms,
+		unnest($17::text[]) AS once_key,
+		unnest($18::text[]) AS queue,
+		unnest($19::integer[]) AS priority,
+		unnest($20::timestamptz[]) AS due_at,
+		unnest($21::bigint[]) AS delay_ms,
+		unnest($22::bigint[]) AS deadline_ms,
+		unnest($23::text[]) AS group_key,
+		unnest($24::text[]) AS limit_key,
+		unnest($25::integer[]) AS tree_limit,
+		unnest($26::integer[]) AS tree_level,
+		unnest($27::integer[]) AS max_attempts,
+		unnest($28::bigint[]) AS timeout_ms,
+		unnest($29::bigint[]) AS max_age_ms,
+		unnest($30::bigint[]) AS backoff_base_ms,
+		unnest($31::bigint[]) AS backoff_cap_ms,
+		unnest($32::real[]) AS backoff_factor,
+		unnest($33::real[]) AS backoff_jitter,
+		unnest($34::text[]) AS on_dead,
+		unnest($35::text[]) AS on_lost,
+		unnest($36::integer[]) AS tolerate_count,
+		unnest($37::real[]) AS tolerate_ratio,
+		unnest($38::boolean[]) AS skip_on_timeout,
+		unnest($39::bigint[]) AS keep_ms) AS n
 	WHERE j.id = ANY (ARRAY[n.id])
 	RETURNING j.id
 ), unpark AS (

@@ -6,9 +6,11 @@ WITH b AS (
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
 	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS final_state,
 		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS term_outcome, j.closing_by AS term_actor,
-		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS term_reason,
+		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE CASE WHEN j.effect = 'coppice.once' THEN 'it was stopped, so its once-only work may have happened'
+		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, 'coppice.once, ', ''), '"' || chr(92), '') || '"' END END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
-		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS new_error,
+		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE CASE WHEN j.effect = 'coppice.once' THEN 'it was stopped, so its once-only work may have happened'
+		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, 'coppice.once, ', ''), '"' || chr(92), '') || '"' END END AS new_error,
 		b.new_stack, b.logged, now() AS failed_at, (SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint) AS app_version
 ), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
@@ -20,14 +22,14 @@ WITH b AS (
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, error, actor)
+	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, error, actor)
 	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
-	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, nullif(effect, 'coppice.once'), tags,
 	CASE WHEN strpos(meta::text, '"coppice.early.') > 0 THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END,
-	skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, final_state, dedup_key, term_reason, term_actor
+	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, final_state, dedup_key, term_reason, term_actor
 	FROM removed g
 	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
@@ -42,15 +44,15 @@ WITH b AS (
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, dropped_key,
+	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
 		reason, error, fingerprint, failed_at)
 	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, term_actor, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args,
-		worker_id, app_version, final_state, NULL, dedup_key, term_outcome, term_error, CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN 'c24c99292fa2e651'
+	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args,
+		worker_id, app_version, final_state, NULL, dedup_key, dedup_ms, term_outcome, term_error, CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN 'c24c99292fa2e651'
 		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
 		WHEN term_outcome = 'fail_fast' AND term_error LIKE '%sealed' THEN 'c8bea053a265e770'
 		WHEN term_outcome = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
@@ -59,6 +61,7 @@ WITH b AS (
 		WHEN term_outcome = 'rejected' THEN '17e02fe5e39b37a6'
 		WHEN term_outcome = 'signal_timeout' THEN 'e7258da84fefaf00'
 		WHEN term_outcome = 'need_timeout' THEN '3ccaf7b8ef6fb70f'
+		WHEN term_error = 'it was stopped, so its once-only work may have happened' THEN '6ade82000cb96ec2'
 		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (

@@ -7,8 +7,9 @@ SELECT d.failed_at, d.id
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at, d.id FROM "coppice".dead_jobs d
 		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > ($1::text, $2::timestamptz, $3::bigint)
-			AND (d.queue <> $1::text OR d.failed_at >= r.before OR d.pending = 0
+			AND (d.queue <> $1::text OR d.failed_at >= r.before OR d.pending = 0 AND NOT (starts_with(d.effect, 'coppice.once') IS TRUE)
 				AND (d.dead = 0 OR NOT $4::boolean AND d.dead <= $5::integer AND d.dead = (SELECT count(*) FROM "coppice".dead_jobs c
-					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = $1::text AND c.failed_at < r.before AND NOT c.kept)))
+					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = $1::text AND c.failed_at < r.before AND NOT c.kept
+						AND NOT (starts_with(c.effect, 'coppice.once') IS TRUE))))
 		ORDER BY d.queue, d.failed_at, d.id LIMIT $5::integer) d
 	WHERE oldest.queue = $1::text AND oldest.failed_at < r.before AND d.queue = $1::text AND d.failed_at < r.before
