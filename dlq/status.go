@@ -52,14 +52,14 @@ type Status = summary.Status
 //   - Count ([StatusCount]): its jobs, dead letters, ticks, periods or workers.
 //   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers. Of blocked steps or an unmet
 //     need: as in tree.NeedCause. Of a lost pause: schedule or queue. Of a pipeline that no worker declares: undeclared.
-//     Of the latest dropped tick: duplicate, deadline, purge, missed or params.
+//     Of the latest dropped tick: duplicate, deadline, purge, missed or params. Of an old worker that serves once-only jobs: once.
 //   - Wait (time.Duration): the longest so far.
 //   - Drain (time.Duration): the estimated time that a backlog needs without new jobs, or 0 if unknown.
 //   - PurgeAt (*time.Time): when the first dead letter expires.
 //   - Finalizers ([]tree.ID): the first ten that the purge resumes.
 //   - Change: a pointer to the last related row of the audit log, with the fields of store.AuditRow except Age.
 //   - OtherHolds: up to ten such rows for recent holds in the queue by other people, or for other reasons.
-//   - Workers ([]tree.WorkerID): those whose reload failed, or that have an older file.
+//   - Workers ([]tree.WorkerID): those whose reload failed, or that have an older file or release.
 //   - Errors ([]string): why the reload failed.
 type StatusProblem = summary.Problem
 
