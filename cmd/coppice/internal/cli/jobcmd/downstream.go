@@ -82,7 +82,8 @@ func describeDownstream(d view.Downstream, short bool) string {
 	} else {
 		lines = append(lines, "This runs "+total+", each after the steps that it needs:")
 	}
-	list(view.List(d.Runs, describeDownstreamRun))
+	checked := onceOnlyRemarks(d.All)
+	list(view.List(d.Runs, func(r view.DownstreamRun) string { return describeDownstreamRun(r, checked) }))
 	var jobs, deadLetters int64
 	for _, r := range d.Runs {
 		jobs += int64(r.CancelledJobs)
@@ -105,9 +106,25 @@ func describeDownstream(d view.Downstream, short bool) string {
 	return strings.Join(lines, "\n")
 }
 
-func describeDownstreamRun(r view.DownstreamRun) string {
+// onceOnlyRemarks returns what becomes of the steps that get a job, but that the check at its start will not let run.
+func onceOnlyRemarks(findings []tree.Finding) map[tree.StepRef]string {
+	remarks := map[tree.FindingCode]string{tree.FindingOnceOnly: " (once-only, not repeated)", tree.FindingUndecided: " (once-only, will ask)"}
+	found := map[tree.StepRef]string{}
+	for _, f := range findings {
+		for _, s := range f.Steps {
+			if remark, ok := remarks[f.Code]; ok {
+				found[tree.StepRef{Schedule: s.Schedule, Period: s.Period, Step: s.Step}] = remark
+			}
+		}
+	}
+	return found
+}
+
+func describeDownstreamRun(r view.DownstreamRun, checked map[tree.StepRef]string) string {
 	remarks := map[string]string{"input": " (for its result)", "unfinished": " (unfinished)"}
-	steps := view.List(r.Steps, func(s view.DownstreamStep) string { return cmp.Or(s.Name, "the whole run") + remarks[s.Why] })
+	steps := view.List(r.Steps, func(s view.DownstreamStep) string {
+		return cmp.Or(s.Name, "the whole run") + cmp.Or(checked[tree.StepRef{Schedule: r.Schedule, Period: r.Period, Step: s.Name}], remarks[s.Why])
+	})
 	return r.Schedule + " " + r.Period + ": " + cmp.Or(strings.Join(steps, ", "), "no step runs") +
 		app.TextIf(len(r.Skipped) > 0, "; skips "+strings.Join(r.Skipped, ", "))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -137,6 +138,10 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	fmt.Fprintf(s.Err, "--- %s (%s)\n", name, s.Invocation.Rewrite(fmt.Sprintf("coppice job logs %d", id)))
 	for _, line := range lines {
 		fmt.Fprintln(s.Err, "  "+human.Sanitize(tree.Clip(line, 2000)))
+	}
+	if strings.HasPrefix(job.Effect, reserved.OnceEffect) {
+		s.Hint("  decide first: if its work did not happen, run %s; if it did, run %s",
+			s.Invocation.Command("dlq", "retry", id.String()), s.Invocation.Command("dlq", "complete", id.String(), "--result", "null", "--why", "REASON"))
 	}
 	return nil
 }

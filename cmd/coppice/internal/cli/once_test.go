@@ -1,0 +1,261 @@
+//go:build unix
+
+package cli
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+// payrollPipeline has a payment between two ordinary steps. A program whose name is in the file "crash" is killed after its work.
+const payrollPipeline = yearlyPeriodsHeader + `  load: {command: [sh, do, load]}
+  pay: {after: load, once: true, script: 'sh do pay; if grep -sqx pay crash; then kill -9 $$; fi'}
+  book: {after: pay, script: 'sh do "book-$pay"'}
+`
+
+const payRowsPipeline = yearlyPeriodsHeader + `  list: {script: cat people}
+  pay: {each: list, once: true, script: 'sh do "$1"; if grep -sqx "$1" crash; then kill -9 $$; fi'}
+  book: {after: pay, command: [sh, do, book]}
+`
+
+const (
+	triggerPayday  = "schedule trigger p --param day=2025-01-01"
+	backfillPayday = "schedule backfill p --period 2025-01-01 --rerun --yes"
+)
+
+func newPayroll(t *testing.T, pipeline string) *pipelineDir {
+	t.Helper()
+	d := newServedDir(t, pipeline)
+	d.serveFile()
+	return d
+}
+
+func (d *pipelineDir) rerunPayday() string {
+	return "tree rerun --yes " + d.column("SELECT root_id FROM {s}.periods")
+}
+
+// undecided returns the dead letters that wait for a decision.
+func (d *pipelineDir) undecided() []string {
+	return strings.Fields(d.column("SELECT id FROM {s}.dead_jobs WHERE reason = 'effect_in_flight' ORDER BY id"))
+}
+
+func TestNoPathRepeatsAOnceOnlyStep(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(triggerPayday)
+	d.ran("book-pay load pay")
+	for _, command := range []func() string{
+		d.rerunPayday,
+		func() string { return backfillPayday },
+		func() string { return triggerPayday + " --yes" },
+		func() string { return "tree rerun --yes --where args.day=2025-01-01" },
+	} {
+		assert.Contains(t, d.runAndServe(command()), "once-only, and will not be repeated", command())
+		d.ran("book-pay load")
+	}
+	d.insertRun("day=2025-01-01")
+	d.serveFile()
+	d.ran("book-pay load")
+
+	d.expireHistory()
+	d.runAndServe(backfillPayday)
+	assert.NotContains(t, strings.Fields(d.read("ran")), "pay", "the record outlasts the history")
+	d.write("ran", "")
+
+	d.runAndServe("schedule trigger p --param day=2025-01-02")
+	d.ran("book-pay load pay")
+}
+
+func TestOnlyRepeatOverridesAOnceOnlyStep(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(triggerPayday)
+	d.ran("book-pay load pay")
+	d.runAndServe(d.rerunPayday() + " --downstream --repeat-once-only")
+	d.ran("book-pay load")
+	for _, command := range []func() string{
+		d.rerunPayday,
+		func() string { return backfillPayday },
+		func() string { return d.rerunPayday() + " --downstream" },
+	} {
+		refused := d.runWords(command() + " --repeat pya")
+		assert.NotZero(t, refused.code)
+		assert.Contains(t, refused.err, "pya")
+		assert.NotContains(t, d.runAndServe(command()+" --repeat pay"), "will not be repeated")
+		d.serveFile()
+		d.ran("book-pay load pay")
+		d.runAndServe(d.rerunPayday())
+		d.ran("book-pay load")
+	}
+}
+
+func TestAnInterruptedOnceOnlyStepWaitsForADecision(t *testing.T) {
+	t.Parallel()
+	for decision, want := range map[string]string{"dlq retry --yes ": "book-pay pay", `dlq complete --yes --why paid --result "bank" `: "book-bank"} {
+		t.Run(decision, func(t *testing.T) {
+			t.Parallel()
+			d := newPayroll(t, payrollPipeline)
+			d.write("crash", "pay\n")
+			d.runAndServe(triggerPayday)
+			d.ran("load pay")
+			d.write("crash", "")
+			pay := d.undecided()
+			require.Len(t, pay, 1)
+
+			for _, blind := range []string{"dlq retry --all --yes", "dlq retry --all --yes --again", "dlq retry --yes --tree " + d.column("SELECT root_id FROM {s}.periods")} {
+				got := d.runWords(blind)
+				assert.Contains(t, got.out+got.err, "may have happened", blind)
+				d.serveFile()
+				d.ran("")
+				require.Equal(t, pay, d.undecided(), blind)
+			}
+			d.exec(`UPDATE {s}.dead_jobs SET failed_at = failed_at - interval '10 years'`)
+			d.runWords("reaper run --drain").ok()
+			require.Equal(t, pay, d.undecided(), "retention spares it")
+
+			d.runAndServe(decision + pay[0])
+			d.ran(want)
+			d.runAndServe(backfillPayday)
+			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
+			assert.Empty(t, d.undecided())
+		})
+	}
+}
+
+func TestGivingUpOnAnInterruptedOnceOnlyStepDecidesNothing(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	d.ran("load pay")
+	for _, verb := range []string{"dismiss --why unknown", "delete"} {
+		d.runAndServe("dlq " + verb + " --yes " + d.undecided()[0])
+		d.write("ran", "")
+		assert.Contains(t, d.runAndServe(triggerPayday+" --yes"), "may have happened", verb)
+		d.ran("load")
+		require.Len(t, d.undecided(), 1, verb)
+	}
+}
+
+func TestOnceOnlyRowsAreKnownByTheirContent(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payRowsPipeline)
+	d.write("people", "ann\nbob\ncid\n")
+	d.write("crash", "bob\n")
+	d.write("broken", "cid\n")
+	d.runAndServe(triggerPayday)
+	d.ran("ann bob cid")
+	bob := d.undecided()
+	require.Len(t, bob, 1)
+
+	d.write("crash", "")
+	d.write("broken", "")
+	assert.Contains(t, d.runAndServe("dlq retry --all --yes"), bob[0])
+	d.ran("cid")
+	d.runAndServe("dlq retry --yes " + bob[0])
+	d.ran("bob book")
+
+	d.write("people", "cid\ndan\nbob\nann\n")
+	d.runAndServe(backfillPayday)
+	d.ran("")
+	dan := d.undecided()
+	require.Len(t, dan, 1, "a new row may be an old one with a correction")
+	d.runAndServe("dlq retry --yes " + dan[0])
+	d.ran("book dan")
+	d.runAndServe(d.rerunPayday())
+	d.ran("book")
+}
+
+func TestOnceCoversTheRunsFromBeforeItWasAdded(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, strings.Replace(payrollPipeline, "once: true, ", "", 1))
+	d.runAndServe(triggerPayday)
+	d.ran("book-pay load pay")
+	d.write("p.yaml", payrollPipeline)
+	d.serveFile()
+	d.runAndServe(d.rerunPayday())
+	d.ran("book-pay load")
+	d.runAndServe(backfillPayday)
+	d.ran("book-pay load")
+}
+
+func TestTheAdviceForAnOutdatedOnceOnlyStepIsToAcceptIt(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(triggerPayday)
+	d.ran("book-pay load pay")
+	assert.Contains(t, d.runAndServe(d.rerunPayday()+" --from load --downstream"), "load, pay (once-only, not repeated), book")
+	d.serveFile()
+	d.ran("book-pay load")
+
+	assert.Contains(t, d.run("tree", "show", d.column("SELECT root_id FROM {s}.periods")).ok(), "--repeat p:pay")
+	problems := slices.DeleteFunc(readJSON[view.Status](d.run("status", "--json")).Problems, func(p view.StatusProblem) bool { return !p.NeedsAttention })
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Text, "once-only")
+	require.Contains(t, problems[0].Command, "waive")
+	d.run(append(problems[0].Command, "--yes", "--why", "paid")...).ok()
+	d.run("status", "--strict").ok()
+}
+
+func TestALocalRunRemembersItsOnceOnlySteps(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.start().fails(exitFailed, "may have happened")
+	d.ran("load pay")
+	d.write("crash", "")
+	pay := d.undecided()
+	require.Len(t, pay, 1)
+	d.start().fails(exitFailed, "dlq retry "+pay[0])
+	d.ran("")
+
+	d.addStep("added")
+	d.start().fails(exitFailed, "may have happened")
+	d.ran("")
+	d.runWords("dlq retry --yes " + d.undecided()[0]).ok()
+	d.write("broken", "book-pay\n")
+	d.start().fails(exitFailed, "book")
+	d.ran("book-pay pay")
+
+	d.write("broken", "")
+	d.start("--from", "load").ok()
+	d.ran("book-pay load")
+}
+
+func TestOnceWarnsWhereItForgets(t *testing.T) {
+	t.Parallel()
+	const forgets = "remembered by name"
+	d := newPayroll(t, payrollPipeline)
+	d.addStep("added")
+	assert.NotContains(t, d.serveFile().err, forgets)
+
+	d.write("p.yaml", strings.NewReplacer("pay:", "transfer:", "after: pay", "after: transfer", "$pay", "$transfer").Replace(payrollPipeline))
+	assert.Contains(t, d.serveFile().err, "transfer seems to replace the once-only step pay")
+	assert.NotContains(t, d.serveFile().err, forgets)
+	d.edit("name: p", "name: q")
+	assert.Contains(t, d.serveFile().err, "q seems to replace p, which has the once-only step transfer")
+
+	assert.NotContains(t, d.start("--dry-run").err, "new work")
+	d.edit("params: {day: {date: 0d}}\n", "")
+	assert.Contains(t, d.start("--dry-run").err, "each tick, trigger or insert is new work")
+}
+
+func TestStatusAndDoctorNameAnOlderWorkerOfOnceOnlyJobs(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) VALUES
+		(901, now() + interval '1 hour', 11, '', 'old', '{p}', '{}'), (902, now() + interval '1 hour', 12, '', 'old', '{mail}', '{}')`)
+	for _, command := range []string{"status", "doctor"} {
+		got := d.run(command).out
+		assert.Contains(t, got, "worker 901 (old, pid 11) of an older release", command)
+		assert.NotContains(t, got, "worker 902", command)
+	}
+	d.runWords(`job insert --kind send --queue mail --dedup-key mail:1 --once-for 1h`).ok()
+	assert.Contains(t, d.run("status").out, "worker 902")
+}
