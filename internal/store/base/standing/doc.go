@@ -4,7 +4,7 @@
 // cancelled. The latest tree then says little: its steps are cancelled, although the mail went out. So the unit here is not a tree,
 // but a step of a period, and five rules apply to it:
 //
-//  1. Its last real completion stands, in whichever tree: steps.go.
+//  1. Its last real completion stands, in whichever tree: steps.go. plain_runs.go reads the runs in which that leaves no choice.
 //  2. It is outdated if an input has changed since, or is itself outdated: outdated.go, with the reads in outdated_read.go.
 //     The SQL functions need_state and _changed_inputs find the changes.
 //  3. It is pending from the moment that it is asked for: pending.go.

@@ -59,21 +59,22 @@ type Outdated struct {
 // origins therefore go first: an older one cannot get past anything that has stopped them.
 func spread(changed []*Input, uses map[*Work][]*Input) *Outdated {
 	out := &Outdated{changed: changed, uses: uses}
-	found := map[*Work]*OutdatedStep{}
+	found := make(map[*Work]*OutdatedStep, len(uses))
 	add := func(s *Work, source *OutdatedStep) *OutdatedStep {
-		if found[s] == nil {
-			o := &OutdatedStep{Work: s}
+		o := found[s]
+		if o == nil {
+			o = &OutdatedStep{Work: s}
 			o.Source = cmp.Or(source, o)
 			found[s] = o
 			out.Steps = append(out.Steps, o)
 		}
-		return found[s]
+		return o
 	}
 	for _, in := range changed {
 		o := add(in.User, nil)
 		o.Changed = append(o.Changed, in)
 	}
-	visited := map[*Work]bool{}
+	visited := make(map[*Work]bool, len(uses))
 	for _, origin := range slices.SortedStableFunc(slices.Values(changed), func(a, b *Input) int { return b.changedAt.Compare(*a.changedAt) }) {
 		for todo := []*Work{origin.User}; len(todo) > 0; todo = todo[1:] {
 			s := todo[0]

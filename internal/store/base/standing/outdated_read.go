@@ -25,27 +25,33 @@ const (
 		SELECT p.root_id FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)
 			AND (p.root_id = r.root_id OR p.state IN ('cancelled', 'dead', 'stalled'))) END`
 
-	// edgeColumns and joinUser describe the edge e of a released step. An acceptance counts the present work as used.
-	edgeColumns = `c.root, s.name, e.job_id, e.number, e.upstream, e.step, coalesce(e.value, ''), e.starts_at, e.outdated_at,
-		CASE WHEN e.used_at IS NOT NULL THEN e.waived_at END`
-	joinUser = ` CROSS JOIN LATERAL (SELECT root_id, name FROM {s}.need_steps WHERE job_id = e.job_id AND released_at IS NOT NULL OFFSET 0) s
-		CROSS JOIN LATERAL (SELECT ` + currentRun + ` AS root FROM {s}.period_runs r WHERE root_id = s.root_id OFFSET 0) c WHERE c.root IS NOT NULL`
+	// currentRunsSQL pairs the runs $1 with their currentRun, or 0.
+	currentRunsSQL = `SELECT root_id, coalesce(` + currentRun + `, 0) FROM {s}.period_runs r WHERE root_id = ANY ($1::bigint[])`
 
-	// changedEdgesSQL reads the newest entries of need_edges_outdated.
+	// edgeColumns and joinUser describe the edge e of a released step. An acceptance counts the present work as used.
+	edgeColumns = `s.root_id, s.name, e.job_id, e.number, e.upstream, e.step, coalesce(e.value, ''), e.starts_at, e.outdated_at,
+		CASE WHEN e.used_at IS NOT NULL THEN e.waived_at END`
+	joinUser = ` CROSS JOIN LATERAL (SELECT root_id, name FROM {s}.need_steps WHERE job_id = e.job_id AND released_at IS NOT NULL OFFSET 0) s`
+
+	// changedEdgesSQL reads the newest entries of need_edges_outdated. Those of runs that no longer matter do not count toward its limit.
 	changedEdgesSQL = `SELECT 0::bigint, (SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE, ` + edgeColumns + `
-		FROM (SELECT * FROM {s}.need_edges WHERE outdated_at IS NOT NULL ORDER BY job_id DESC OFFSET 0) e` + joinUser + ` LIMIT 100000`
+		FROM (SELECT * FROM {s}.need_edges WHERE outdated_at IS NOT NULL ORDER BY job_id DESC OFFSET 0) e` + joinUser + `
+		CROSS JOIN LATERAL (SELECT ` + currentRun + ` AS root FROM {s}.period_runs r WHERE root_id = s.root_id OFFSET 0) c
+		WHERE c.root IS NOT NULL LIMIT 100000`
 
 	// changedRunsSQL lists the current runs in which an input has changed. It uses period_steps_noted and the primary keys.
 	changedRunsSQL = `SELECT n.root_id FROM (SELECT DISTINCT root_id FROM {s}.period_steps WHERE outdated_at IS NOT NULL OFFSET 0) n
 		WHERE n.root_id = (SELECT ` + currentRun + ` FROM {s}.period_runs r WHERE root_id = n.root_id)`
 
 	// usersSQL lists the edges that need the steps $2 of the periods of the runs $1. Without $3, it leaves out those that did without
-	// the work. It uses need_edges_upstream and the primary keys.
+	// the work. A run can have a thousand steps and as many edges, so its steps are the keys of an object, which are found by bisection.
+	// It uses need_edges_upstream and the primary keys.
 	usersSQL = `SELECT u.root, false, ` + edgeColumns + `
-		FROM (SELECT root, array_agg(step) || ''::text AS steps FROM unnest($1::bigint[], $2::text[]) AS u(root, step) GROUP BY root) u
+		FROM (SELECT root, jsonb_object(array_agg(step), array_agg(''::text)) AS steps FROM unnest($1::bigint[], $2::text[]) AS u(root, step)
+			GROUP BY root OFFSET 0) u
 		CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) o
 		CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE (upstream, starts_at, position, kind) = (o.schedule, o.starts_at, o.position, o.kind)
-			AND (step = ANY (u.steps) AND (used_at IS NOT NULL OR $3::boolean)) IS TRUE OFFSET 0) e` + joinUser
+			AND (u.steps ? step AND (used_at IS NOT NULL OR $3::boolean)) IS TRUE OFFSET 0) e` + joinUser
 
 	// currentOfSQL pairs the trees $1 with the current runs of their periods. It uses the primary keys.
 	currentOfSQL = `SELECT r.root_id, coalesce((SELECT p.root_id FROM {s}.periods p
@@ -62,14 +68,42 @@ type stepName struct {
 	name string
 }
 
+// run is the recorded steps of a run, in the order of their jobs. The maps hold places in that list. They depend only on the names and
+// inputs of the steps, so the periods of a schedule share them.
+type run struct {
+	steps      []*Work
+	named      map[string][]int
+	dependents map[string][]int // by the name of their input
+}
+
+// newRun shares the maps of like, if they fit.
+func newRun(steps []*Work, like run) run {
+	if slices.EqualFunc(steps, like.steps, func(a, b *Work) bool { return a.Step == b.Step && slices.Equal(a.Inputs, b.Inputs) }) {
+		return run{steps, like.named, like.dependents}
+	}
+	r := run{steps, map[string][]int{}, map[string][]int{}}
+	for i, s := range steps {
+		r.named[s.Step] = append(r.named[s.Step], i)
+		for _, name := range s.Inputs {
+			r.dependents[name] = append(r.dependents[name], i)
+		}
+	}
+	return r
+}
+
+func (r run) at(places []int) []*Work {
+	return pgdb.Column(places, func(i int) *Work { return r.steps[i] })
+}
+
 // search reads what was built on some steps, without locks. It reads each run once, and all runs at one distance together.
 type search struct {
-	db *pgdb.DB
-	tx pgdb.Tx
+	*stepReader
 
-	runs       map[tree.ID][]*Work
-	named      map[stepName][]*Work
-	dependents map[stepName][]*Work
+	runs       map[tree.ID]run
+	current    map[tree.ID]tree.ID // the currentRun of each run that has needed a step, or 0
+	lastRuns   map[string]run      // by schedule
+	unrecorded map[tree.ID]*Work   // the steps beyond maxRecordedSteps, by job
+	examined   int                 // the number of recorded steps in runs
 	edges      map[Edge]*Input
 
 	uses    map[*Work][]*Input // has an entry for each step that was reached
@@ -78,31 +112,70 @@ type search struct {
 
 func newSearch(db *pgdb.DB, tx pgdb.Tx) *search {
 	return &search{
-		db: db, tx: tx, runs: map[tree.ID][]*Work{}, named: map[stepName][]*Work{}, dependents: map[stepName][]*Work{},
-		edges: map[Edge]*Input{}, uses: map[*Work][]*Input{},
+		stepReader: newStepReader(db, tx), runs: map[tree.ID]run{}, lastRuns: map[string]run{}, unrecorded: map[tree.ID]*Work{},
+		current: map[tree.ID]tree.ID{}, edges: map[Edge]*Input{}, uses: map[*Work][]*Input{},
 	}
 }
 
-func (x *search) readRuns(ctx context.Context, roots []tree.ID) error {
-	roots = pgdb.Without(pgdb.SortedUnique(roots), func(root tree.ID) bool { return x.runs[root] != nil })
-	if len(roots) == 0 {
-		return nil
+func (x *search) isRead(root tree.ID) bool { return x.runs[root].steps != nil }
+
+// readRuns reads those of the runs that are new to the search, and returns the ones that it has found.
+func (x *search) readRuns(ctx context.Context, roots []tree.ID, which selection) ([]tree.ID, error) {
+	if roots = pgdb.Without(pgdb.SortedUnique(roots), x.isRead); len(roots) == 0 {
+		return nil, nil
 	}
-	steps, err := ReadSteps(ctx, x.db, x.tx, roots)
-	for _, s := range steps {
-		x.add(s)
+	found, err := x.read(ctx, roots, which)
+	if err != nil {
+		return nil, err
+	}
+	for root, steps := range found {
+		schedule := steps[0].Schedule
+		x.runs[root] = newRun(steps, x.lastRuns[schedule])
+		x.lastRuns[schedule] = x.runs[root]
+		x.examined += len(steps)
+	}
+	return slices.Collect(maps.Keys(found)), nil
+}
+
+// readCurrentRuns finds the currentRun of each root, and reads it. The expression names every partition of the history, so planning it
+// in each round would take longer than the round's reads. It is needed only for the few runs that are not the latest of a period.
+func (x *search) readCurrentRuns(ctx context.Context, roots []tree.ID) error {
+	isKnown := func(root tree.ID) bool {
+		_, known := x.current[root]
+		return known
+	}
+	roots = pgdb.Without(pgdb.SortedUnique(roots), isKnown)
+	latest, err := x.readRuns(ctx, roots, latestRuns)
+	for _, root := range latest {
+		x.current[root] = root
+	}
+	if roots = pgdb.Without(roots, isKnown); err != nil || len(roots) == 0 {
+		return err
+	}
+	var root, current tree.ID
+	var others []tree.ID
+	err = pgdb.QueryTx(ctx, x.tx, x.db.SQL(currentRunsSQL), []any{pgdb.Bigints(roots)}, pgdb.ScanEach([]any{&root, &current}, func() {
+		x.current[root] = current
+		if current != 0 {
+			others = append(others, current)
+		}
+	}))
+	if err == nil {
+		_, err = x.readRuns(ctx, others, allRuns)
 	}
 	return err
 }
 
-func (x *search) add(s *Work) {
-	x.runs[s.Tree] = append(x.runs[s.Tree], s)
-	own := stepName{s.Tree, s.Step}
-	x.named[own] = append(x.named[own], s)
-	for _, name := range s.Inputs {
-		input := stepName{s.Tree, name}
-		x.dependents[input] = append(x.dependents[input], s)
-	}
+// named returns the recorded steps that have a name.
+func (x *search) named(name stepName) []*Work {
+	r := x.runs[name.root]
+	return r.at(r.named[name.name])
+}
+
+// dependents returns the steps that have the named step of their own run as an input.
+func (x *search) dependents(of stepName) []*Work {
+	r := x.runs[of.root]
+	return r.at(r.dependents[of.name])
 }
 
 // sibling returns the input that a step has in its own run.
@@ -123,22 +196,24 @@ func (x *search) eachEdge(ctx context.Context, text string, args []any, visit fu
 		user   stepName
 		edge   Edge
 	}
-	var rows []edgeRow
+	var rows []*edgeRow
 	var r edgeRow
 	targets := []any{
-		&r.needed, &r.Undone, &r.user.root, &r.user.name, &r.edge.Job, &r.edge.Number, &r.Schedule, &r.Step, &r.Period, &r.Start, &r.changedAt, &r.acceptedAt,
+		(*int64)(&r.needed), &r.Undone, (*int64)(&r.user.root), &r.user.name, (*int64)(&r.edge.Job), &r.edge.Number,
+		&r.Schedule, &r.Step, &r.Period, &r.Start, &r.changedAt, &r.acceptedAt,
 	}
-	if err := pgdb.QueryTx(ctx, x.tx, x.db.SQL(text), args, pgdb.ScanEach(targets, func() { rows = append(rows, r) })); err != nil {
+	if err := pgdb.QueryTx(ctx, x.tx, x.db.SQL(text), args, pgdb.ScanEach(targets, func() { rows = append(rows, new(r)) })); err != nil {
 		return err
 	}
-	if err := x.readRuns(ctx, pgdb.Column(rows, func(r edgeRow) tree.ID { return r.user.root })); err != nil {
+	if err := x.readCurrentRuns(ctx, pgdb.Column(rows, func(r *edgeRow) tree.ID { return r.user.root })); err != nil {
 		return err
 	}
 	for _, r := range rows {
 		r.Edge = &r.edge
-		if r.User = x.userOf(r.user, r.edge.Job); r.User != nil {
-			x.edges[r.edge] = cmp.Or(x.edges[r.edge], &r.Input)
-			visit(r.needed, x.edges[r.edge])
+		if r.User = x.userOf(stepName{x.current[r.user.root], r.user.name}, r.edge.Job); r.User != nil {
+			in := cmp.Or(x.edges[r.edge], &r.Input)
+			x.edges[r.edge] = in
+			visit(r.needed, in)
 		}
 	}
 	return nil
@@ -146,17 +221,22 @@ func (x *search) eachEdge(ctx context.Context, text string, args []any, visit fu
 
 // userOf returns the step whose work was built on the needs of a job, or nil if later work has replaced that.
 func (x *search) userOf(user stepName, job tree.ID) *Work {
-	if i := slices.IndexFunc(x.named[user], func(s *Work) bool { return s.hasEdgesOf(job) }); i >= 0 {
-		return x.named[user][i]
+	for _, s := range x.named(user) {
+		if s.hasEdgesOf(job) {
+			return s
+		}
 	}
-	recorded := x.runs[user.root]
+	if s := x.unrecorded[job]; s != nil {
+		return s
+	}
+	recorded := x.runs[user.root].steps
 	if len(recorded) < maxRecordedSteps || job < recorded[maxRecordedSteps-1].Job {
 		return nil
 	}
 	s := &Work{StepRef: recorded[0].StepRef, Start: recorded[0].Start, State: Completed, Recorded: period.Completed}
 	s.Step = user.name
 	s.Job = job
-	x.add(s)
+	x.unrecorded[job] = s
 	return s
 }
 
@@ -179,7 +259,7 @@ func (x *search) follow(ctx context.Context, next []*Work) error {
 		}
 	}
 	for round := 0; len(next) > 0; round++ {
-		if x.partial = round > 0 && (round == maxRounds || len(x.named) > maxSteps); x.partial {
+		if x.partial = round > 0 && (round == maxRounds || x.examined+len(x.unrecorded) > maxSteps); x.partial {
 			return nil
 		}
 		level := map[stepName][]*Work{} // an empty name has all of a run's steps, for the needs of whole runs
@@ -195,7 +275,7 @@ func (x *search) follow(ctx context.Context, next []*Work) error {
 			for _, name := range []stepName{{s.Tree, s.Step}, {s.Tree, ""}} {
 				level[name] = append(level[name], s)
 			}
-			for _, d := range x.dependents[stepName{s.Tree, s.Step}] {
+			for _, d := range x.dependents(stepName{s.Tree, s.Step}) {
 				link(s, d.sibling(s.Step))
 			}
 		}
@@ -235,9 +315,9 @@ func (x *search) readChanged(ctx context.Context) (changed []*Input, err error) 
 	if err := x.eachEdge(ctx, changedEdgesSQL, nil, func(_ tree.ID, in *Input) { changed = append(changed, in) }); err != nil {
 		return nil, err
 	}
-	err = x.readRuns(ctx, roots)
+	_, err = x.readRuns(ctx, roots, allRuns)
 	for _, root := range roots {
-		for _, s := range x.runs[root] {
+		for _, s := range x.runs[root].steps {
 			changed = append(changed, pgdb.Column(s.changedInputs, s.sibling)...)
 		}
 	}
@@ -260,7 +340,7 @@ func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]
 		return 0, err
 	}
 	x := newSearch(db, tx)
-	if err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root })); err != nil {
+	if _, err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root }), allRuns); err != nil {
 		return 0, err
 	}
 	var users []*Work
@@ -269,7 +349,7 @@ func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]
 	}
 	isNamed := pgdb.SetOf(repeated)
 	for _, name := range repeated {
-		for _, s := range x.dependents[name] { // those that are not repeated too are skipped, as the caller knows
+		for _, s := range x.dependents(name) { // those that are not repeated too are skipped, as the caller knows
 			if s.State == Completed && s.Start != nil {
 				isNamed[stepName{s.Tree, s.Step}] = true
 				users = append(users, s)

@@ -58,3 +58,24 @@ func TestSpread(t *testing.T) {
 		require.Len(t, out.Accepting(changed), len(out.Steps), test.name)
 	}
 }
+
+func TestARunIsSearchedByItsOwnStepsAfterTheyChange(t *testing.T) {
+	t.Parallel()
+	var last run
+	for _, test := range []struct{ steps, wantA, wantAfterA string }{ // each step is a name and its inputs
+		{"a ba cb", "a", "b"},
+		{"a ba cb", "a", "b"},
+		{"a ba ca", "a", "bc"},
+		{"d ba ca", "", "bc"},
+		{"d ba ca a", "a", "bc"},
+	} {
+		last = newRun(pgdb.Column(strings.Fields(test.steps), func(text string) *Work {
+			return &Work{StepRef: tree.StepRef{Step: text[:1]}, Inputs: strings.Split(text[1:], "")}
+		}), last)
+		names := func(places []int) string {
+			return strings.Join(pgdb.Column(last.at(places), func(s *Work) string { return s.Step }), "")
+		}
+		require.Equal(t, test.wantA, names(last.named["a"]), test.steps)
+		require.Equal(t, test.wantAfterA, names(last.dependents["a"]), test.steps)
+	}
+}

@@ -120,10 +120,10 @@ func ReadForeseen(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, own []string) ([
 		return nil, err
 	}
 	x := newSearch(db, tx)
-	if err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root })); err != nil {
+	if _, err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root }), allRuns); err != nil {
 		return nil, err
 	}
-	starts := slices.Concat(pgdb.Column(repeated, func(s stepName) []*Work { return x.named[s] })...)
+	starts := slices.Concat(pgdb.Column(repeated, x.named)...)
 	if err := x.eachEdge(ctx, usersSQL, usersArgs(repeated, false), func(_ tree.ID, in *Input) { starts = append(starts, in.User) }); err != nil {
 		return nil, err
 	}

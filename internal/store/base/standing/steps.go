@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -61,44 +62,114 @@ const stepsSQL = `SELECT (step).root_id, (step).job_id, (step).name, standing, c
 	(step).state = 'cancelled' AND (step).children = 0 AND num_nonnulls((step).started_at, (step).ran_in) = 0
 	FROM {s}.standing_steps({name}, $1::bigint[], NULL)`
 
-// periodsOfRunsSQL uses the primary keys, without locks.
-const periodsOfRunsSQL = `SELECT root_id, schedule, coalesce(value, named_value, ''), starts_at, (SELECT p.given_up_at FROM {s}.periods p
-		WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND r.state <> 'completed') IS NOT NULL
-	FROM {s}.period_runs r WHERE root_id = ANY ($1::bigint[])`
+// runsSQL describes the runs $1, with the outlines of those that are plain (plain_runs.go). With $2, it leaves out all but the latest
+// runs of periods. It uses the primary keys and period_runs_period, without locks.
+const runsSQL = `SELECT r.root_id, schedule, coalesce(value, named_value, ''), starts_at, p.given_up_at IS NOT NULL AND r.state <> 'completed',
+		coalesce((` + outlineSQL + `), '')
+	FROM {s}.period_runs r LEFT JOIN LATERAL (SELECT root_id, given_up_at FROM {s}.periods p
+		WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind) OFFSET 0) p ON true
+	WHERE r.root_id = ANY ($1::bigint[]) AND (p.root_id = r.root_id OR NOT $2::boolean) IS TRUE`
+
+// selection says which of the given runs are read.
+type selection int
+
+const (
+	allRuns    selection = iota
+	latestRuns           // those that have a period, and that no other run has replaced
+)
 
 // ReadSteps returns what stands of the steps of some runs, in the order of their jobs. Each run should be the current one of its period.
-func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (steps []*Work, err error) {
-	args := []any{pgdb.Bigints(roots)}
-	runs := map[tree.ID]Work{}
-	var run Work
-	err = pgdb.Queue(ctx, tx, db.SQL(periodsOfRunsSQL), args,
-		pgdb.ScanEach([]any{&run.Tree, &run.Schedule, &run.Period, &run.Start, &run.GivenUp}, func() { runs[run.Tree] = run }))
-	if err != nil {
-		return nil, err
+func ReadSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) ([]*Work, error) {
+	runs, err := newStepReader(db, tx).read(ctx, roots, allRuns)
+	steps := slices.Concat(slices.Collect(maps.Values(runs))...)
+	slices.SortFunc(steps, byJob)
+	return steps, err
+}
+
+func byJob(a, b *Work) int { return cmp.Compare(a.Job, b.Job) }
+
+// stepReader reads the steps of runs. Every period of a schedule has the same few lists of steps and inputs, so it parses each list once.
+type stepReader struct {
+	db *pgdb.DB
+	tx pgdb.Tx
+
+	outlines map[string][]Work   // by their JSON
+	after    map[string][]string // likewise
+}
+
+func newStepReader(db *pgdb.DB, tx pgdb.Tx) *stepReader {
+	return &stepReader{db: db, tx: tx, outlines: map[string][]Work{}, after: map[string][]string{}}
+}
+
+// read returns the steps of each run that has any, in the order of their jobs.
+func (r *stepReader) read(ctx context.Context, roots []tree.ID, which selection) (map[tree.ID][]*Work, error) {
+	steps := make(map[tree.ID][]*Work, len(roots))
+	others := map[tree.ID]runOfPeriod{}
+	args := []any{pgdb.Bigints(roots), which == latestRuns}
+	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(runsSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		var run runOfPeriod
+		var outline string
+		err := row.Scan((*int64)(&run.root), &run.schedule, &run.period, &run.start, &run.givenUp, &outline)
+		if err != nil || outline == "" {
+			others[run.root] = run
+			return err
+		}
+		steps[run.root], err = r.plainSteps(run, outline)
+		return err
+	}))
+	if err != nil || len(others) == 0 {
+		return steps, err
 	}
-	parsed := map[string][]string{} // every period has the same few lists
-	err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	return steps, r.readStanding(ctx, others, steps)
+}
+
+// readStanding asks standing_steps about some runs.
+func (r *stepReader) readStanding(ctx context.Context, runs map[tree.ID]runOfPeriod, into map[tree.ID][]*Work) error {
+	roots := slices.Collect(maps.Keys(runs))
+	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(stepsSQL), []any{pgdb.Bigints(roots)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		s := &Work{}
 		var after string
 		err := row.Scan((*int64)(&s.Tree), (*int64)(&s.Job), &s.Step, (*string)(&s.State), (*int64)(&s.DoneJob), (*int64)(&s.DoneTree),
 			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt, &s.unstarted)
-		if s.Inputs = parsed[after]; err == nil && s.Inputs == nil {
-			err = json.Unmarshal([]byte(after), &s.Inputs)
-			parsed[after] = s.Inputs
+		if err != nil {
+			return err
 		}
-		if s.conditions != nil {
-			s.Inputs = pgdb.SortedUnique(slices.Concat(s.Inputs, s.conditions))
-		}
-		of := runs[s.Tree]
-		s.Schedule = of.Schedule
-		s.Period = of.Period
-		s.Start = of.Start
-		s.GivenUp = of.GivenUp
-		steps = append(steps, s)
-		return err
+		runs[s.Tree].describe(s)
+		into[s.Tree] = append(into[s.Tree], s)
+		return r.setInputs(s, after)
 	}))
-	slices.SortFunc(steps, func(a, b *Work) int { return cmp.Compare(a.Job, b.Job) })
-	return steps, err
+	for _, root := range roots {
+		slices.SortFunc(into[root], byJob)
+	}
+	return err
+}
+
+// setInputs joins a step's conditions with the steps that it comes after, which are given as JSON.
+func (r *stepReader) setInputs(s *Work, after string) (err error) {
+	if s.Inputs = r.after[after]; s.Inputs == nil {
+		err = json.Unmarshal([]byte(after), &s.Inputs)
+		r.after[after] = s.Inputs
+	}
+	if s.conditions != nil {
+		s.Inputs = pgdb.SortedUnique(slices.Concat(s.Inputs, s.conditions))
+	}
+	return err
+}
+
+// runOfPeriod is what the steps of a run have in common.
+type runOfPeriod struct {
+	root             tree.ID
+	schedule, period string
+	start            *time.Time
+	givenUp          bool
+}
+
+func (r runOfPeriod) describe(s *Work) {
+	s.Tree = r.root
+	s.Schedule = r.schedule
+	s.Period = r.period
+	s.Start = r.start
+	s.GivenUp = r.givenUp
 }
 
 // revertsToSQL uses the primary keys and jobs_tree, without locks. A cancellation starts the undo job of a run that has one.
