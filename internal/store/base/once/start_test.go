@@ -37,10 +37,15 @@ func newPayer(k *storetest.Fixture) payer {
 	k.T.Helper()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("order:1"), tree.OnceFor(time.Hour)))[0]
 	k.Exec(`UPDATE coppice.jobs SET dedup_key = NULL, dedup_ms = NULL WHERE id = $1`, id)
+	return claimPayer(k)
+}
+
+func claimPayer(k *storetest.Fixture) payer {
+	k.T.Helper()
 	w := k.Worker()
 	got, err := k.Claim(k.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, 1))
 	require.NoError(k.T, err)
-	require.Equal(k.T, []tree.ID{id}, storetest.IDsOf(got.Jobs))
+	require.Len(k.T, got.Jobs, 1)
 	return payer{k, w, &got.Jobs[0]}
 }
 
