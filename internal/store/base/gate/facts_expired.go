@@ -34,13 +34,7 @@ type coveredPeriod struct {
 // readExpiredNeeds finds the needs that no record can meet any more. Only a new tree can have one, since a period does not expire while
 // a step that needs it may yet start.
 func (r *reader) readExpiredNeeds(ctx context.Context) error {
-	byPlace := map[place][]*runCase{}
-	var declared []needs.Declared
-	for _, c := range pgdb.Without(r.cases, func(c *runCase) bool { return c.Path.isInPlace() }) {
-		at := place{c.Schedule, c.Period.Key}
-		byPlace[at] = append(byPlace[at], c)
-		declared = append(declared, c.declaredNeeds()...)
-	}
+	declared, byPlace := needsOf(pgdb.Without(r.cases, func(c *runCase) bool { return c.Path.isInPlace() }))
 	covered, err := r.inExpiredRanges(ctx, declared)
 	covered = pgdb.Without(covered, func(p coveredPeriod) bool { return byPlace[place{p.Need.Schedule, p.needed.Key}] != nil })
 	if err != nil || len(covered) == 0 {
@@ -58,10 +52,8 @@ func (r *reader) readExpiredNeeds(ctx context.Context) error {
 	var i int
 	return r.query(ctx, unrecordedSQL, args, []any{&i}, func() {
 		p := covered[i]
-		for _, c := range byPlace[place{p.Schedule, p.Period.Key}] {
-			if c.Period.Value == p.Period.Value { // the runs with other params share the empty key
-				c.addExpiredNeed(p.Step, tree.StepRef{Schedule: p.Need.Schedule, Step: p.Need.Step, Period: p.needed.Value})
-			}
+		for _, c := range byPlace.having(p.Declared) {
+			c.addExpiredNeed(p.Step, tree.StepRef{Schedule: p.Need.Schedule, Step: p.Need.Step, Period: p.needed.Value})
 		}
 	})
 }

@@ -18,6 +18,25 @@ type place struct {
 	period.Key
 }
 
+// placed has cases by their periods.
+type placed map[place][]*runCase
+
+// needsOf returns the needs of the steps that run in some cases, and a way back from each need to its cases.
+func needsOf(cases []*runCase) (declared []needs.Declared, byPlace placed) {
+	byPlace = placed{}
+	for _, c := range cases {
+		at := place{c.Schedule, c.Period.Key}
+		byPlace[at] = append(byPlace[at], c)
+		declared = append(declared, c.declaredNeeds()...)
+	}
+	return declared, byPlace
+}
+
+// having returns the cases with a need. The runs with other params share the empty key, so their values tell them apart.
+func (p placed) having(d needs.Declared) []*runCase {
+	return pgdb.Without(p[place{d.Schedule, d.Period.Key}], func(c *runCase) bool { return c.Period.Value != d.Period.Value })
+}
+
 // staleStep is a step that is outdated, or is about to be.
 type staleStep struct {
 	standing.Foreseen
@@ -92,13 +111,7 @@ const unrepairedSQL = `SELECT job_id FROM {s}.period_steps WHERE root_id = ANY (
 	AND state <> 'skipped' AND (unrepaired OR state <> 'completed')`
 
 func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]staleStep) error {
-	byPlace := map[place][]*runCase{}
-	var declared []needs.Declared
-	for _, c := range r.cases {
-		at := place{c.Schedule, c.Period.Key}
-		byPlace[at] = append(byPlace[at], c)
-		declared = append(declared, c.declaredNeeds()...)
-	}
+	declared, byPlace := needsOf(r.cases)
 	if len(declared) == 0 {
 		return nil
 	}
@@ -143,10 +156,8 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]sta
 		}
 	}
 	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, p period.Period) {
-		for _, c := range byPlace[place{d.Schedule, d.Period.Key}] {
-			if c.Period.Value == d.Period.Value { // the runs with other params share the empty key
-				c.addOutdatedNeed(d, needed[place{d.Need.Schedule, p.Key}], unrepaired)
-			}
+		for _, c := range byPlace.having(d) {
+			c.addOutdatedNeed(d, needed[place{d.Need.Schedule, p.Key}], unrepaired)
 		}
 	})
 }
