@@ -24,6 +24,8 @@ func TestEveryOptionSurvivesADocument(t *testing.T) {
 	).Add(
 		tree.New(args, tree.Key("c"), tree.DedupByArgs(), tree.DedupFor(time.Hour), tree.OnDuplicate(tree.Skip), tree.Group("g"), tree.Limit("l")),
 		tree.New(args, tree.Timeout(time.Second), tree.At(time.Date(2099, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 3600)))).Add(),
+		tree.New(args, tree.Once()),
+		tree.New(args, tree.Dedup("o"), tree.OnceFor(time.Hour)),
 		tree.WaitFor("event", time.Minute, tree.Prompt("Now?"), tree.SkipOnTimeout()),
 	))
 	require.NoError(t, err)

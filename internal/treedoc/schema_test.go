@@ -79,6 +79,8 @@ func samples() map[string][]string {
 			`, "children": [{"kind": "c"}]`),
 		"on_failure_when":   {`["dead"]`, `["stalled", "cancelled"]`, `["x"]`, `[null]`, `"dead"`},
 		"on_failure_undoes": {`true`, `false`, `"true"`},
+		"once":              {`true`, `false`, `"true"`},
+		"once_for":          long,
 	}
 }
 

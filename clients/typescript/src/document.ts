@@ -96,6 +96,10 @@ export interface JobDocument {
   on_lost?: "retry" | "dead_letter";
   /** What a finalizer does if a child is cancelled or deleted. */
   on_missing?: "proceed" | "cancel";
+  /** Of a step or one of its rows: its work happens at most once for its period, whoever runs it again. */
+  once?: boolean;
+  /** Of the jobs with its dedup key, no other does the work for this long after one has. It implies dedup_for. */
+  once_for?: Duration;
   /** Leaves it open to more children; it must be sealed within this time. */
   open?: Duration;
   /** Where it comes from, which determines its impact. Children inherit it. */

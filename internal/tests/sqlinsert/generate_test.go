@@ -93,6 +93,8 @@ func fields() map[string]values {
 		"on_failure":        {list(`null`), list(`{"kind":"f","args":{}} | {"kind": ""} | {"kind": "f", "x": 1} | "f"`)},
 		"on_failure_when":   {list(`[]`), list(`["dead"] | ["x"] | "dead"`)},
 		"on_failure_undoes": {list(`false`), list(`true | 1`)},
+		"once":              {list(`false`), list(`true | 1 | "true"`)},
+		"once_for":          durations(`0`),
 		"wait_for": {
 			list(`{"name": "ok"} | {"name": "é", "timeout": "1h", "prompt": "Ship <it>?"} | {"name": "a", "timeout": 600, "skip_on_timeout": true}`),
 			append(list(`{} | {"name": " "} | {"name": 1} | {"NAME": "a", "timeout": "none", "prompt": ""} | {"name": "a", "timeout": 0} | `+

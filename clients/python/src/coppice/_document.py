@@ -77,6 +77,8 @@ class JobDocument(_JobDocument, total=False):
     on_failure_when: Sequence[str]
     on_lost: Literal["retry", "dead_letter"]
     on_missing: Literal["proceed", "cancel"]
+    once: bool
+    once_for: Duration
     open: Duration
     origin: str
     priority: int

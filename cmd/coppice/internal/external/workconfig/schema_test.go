@@ -80,6 +80,7 @@ func TestTheSchemaAndTheParserAgreeOnValues(t *testing.T) {
 		{step + "tolerate_ratio: ", "0.5|5%", "-0.1|1.5"},
 		{step + "fatal_codes: ", "1|[]|[2, 255]", "0|[256]"},
 		{step + "allow_options: ", "true|no", "1|maybe"},
+		{step + "once: ", "true|no", "1|maybe"},
 	} {
 		for valid, values := range map[bool]string{true: c.valid, false: c.invalid} {
 			for value := range strings.SplitSeq(values, "|") {
