@@ -196,3 +196,22 @@ func TestClusterInsertsEventsAndCredentials(t *testing.T) {
 	post(guarded, revokedHeartbeat, object{}, "Authorization", revoked).requireProblem(503, "database-unavailable")
 	require.Contains(t, post(guarded, "/workers", registration, "Authorization", bearer).requireProblem(503, "database-unavailable"), "home")
 }
+
+func TestClusterRemembersOnceOnlyWorkOnItsNode(t *testing.T) {
+	t.Parallel()
+	c := testcluster.New(t, 2)
+	f := serveFixture(t, &storetest.Fixture{T: t, Store: c.Store})
+	w := newRemoteWorker(t, "default", f)
+	pay := func(node int) tree.ID {
+		job := object{"kind": "task", "dedup_key": "order:7", "once_for": "1h"}
+		return decode[struct{ ID tree.ID }](f.post("/jobs?tenant="+c.TenantOn(node), job)).ID
+	}
+	pay(2)
+	require.Equal(t, []string{"recorded"}, w.settle(ending(w.claimOne(), "release")))
+	asking := pay(2)
+	require.Empty(t, w.claim(10))
+	require.Contains(t, f.do(http.MethodGet, "/jobs/"+asking.String(), nil).body, "was interrupted in it")
+
+	elsewhere := pay(1)
+	require.Equal(t, elsewhere, w.claimOne().ID)
+}

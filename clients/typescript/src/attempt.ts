@@ -2,7 +2,7 @@ import { createChildren, createJob, readInputs } from "./arguments.js";
 import { Claim } from "./claim.js";
 import { context } from "./context.js";
 import type { Duration } from "./document.js";
-import { clean, describe, unwrap } from "./failures.js";
+import { clean, describe, isInterruption, isNotDone, unwrap } from "./failures.js";
 import type { AnyHandler, Finalizer, Job } from "./job.js";
 import { encode } from "./json.js";
 import type { LogStatus } from "./logs.js";
@@ -42,6 +42,8 @@ export class Attempt extends Claim {
   sent = false;
   /** The server has refused an outcome. */
   refused = false;
+  /** Its error is not the handler's own, so the work may have happened. */
+  unclear = false;
   /** What the handler started may still be running. */
   abandoned = false;
   /** The slots that it blocks if it hangs. */
@@ -120,7 +122,14 @@ export class Attempt extends Claim {
 
   /** Sets the outcome for an error. */
   fail(error: unknown, failure?: "panic"): void {
-    this.conclude(this.#failure(error, failure));
+    const fields = this.#failure(error, failure);
+    if (!failure && fields.outcome !== "fan_out" && this.#saysNotDone(error)) fields.not_done = true;
+    this.conclude(fields);
+  }
+
+  /** Gives back a job whose handler was not called, and will not be. */
+  releaseUnstarted(): void {
+    this.conclude({ outcome: "release", not_done: this.facts.once });
   }
 
   conclude(fields: Fields): void {
@@ -195,6 +204,16 @@ export class Attempt extends Claim {
   /** What the signal's listeners throw belongs to this job. */
   #signal(reason: Error): void {
     context.run(this, () => this.controller().abort(reason));
+  }
+
+  /** Reports whether an error shows that once-only work did not happen. After an interruption, the request may have gone out. */
+  #saysNotDone(error: unknown): boolean {
+    if (!this.facts.once || this.unclear) return false;
+    try {
+      return isNotDone(error) || !(this.reason ?? isInterruption(error));
+    } catch {
+      return false; // the error cannot be read
+    }
   }
 
   #failure(thrown: unknown, failure?: "panic"): Fields {

@@ -57,10 +57,18 @@ export class Batch extends Attempt {
     super.conclude({ outcome: "retry" });
   }
 
+  override releaseUnstarted(): void {
+    for (const member of this.#passed) member.releaseUnstarted();
+    super.conclude({ outcome: "release" });
+  }
+
   override conclude({ outcome, result }: Fields): void {
     if (outcome !== "complete") for (const member of this.#passed) member.conclude({ outcome });
     else if (types.isMap(result)) for (const member of this.#passed) assign(member, result);
-    else return this.fail("a batch handler returns a Map from job id to outcome");
+    else {
+      for (const member of this.#passed) member.unclear = true;
+      return this.fail("a batch handler returns a Map from job id to outcome");
+    }
     super.conclude({ outcome });
   }
 
@@ -86,6 +94,7 @@ export class Batch extends Attempt {
 
 function assign(member: Attempt, outcomes: ReadonlyMap<unknown, unknown>): void {
   const result = outcomes.get(member.facts.id);
+  member.unclear = !outcomes.has(member.facts.id) || types.isPromise(result);
   if (!outcomes.has(member.facts.id)) member.fail("the batch handler returned no outcome for this job");
   else if (result instanceof Error || types.isNativeError(result)) member.fail(result);
   else if (types.isPromise(result)) member.fail("the batch handler returned a promise for this job; await it first");

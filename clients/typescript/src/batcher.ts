@@ -192,7 +192,7 @@ export class Batcher {
       if (all || member.reason) {
         this.size--;
         if (waiting.collector) waiting.collector.surplus--;
-        member.conclude({ outcome: "release" });
+        member.releaseUnstarted();
         this.ended(member);
       } else waiting.members.push(member);
     }

@@ -20,6 +20,7 @@ export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "atte
     timeout?: number;
     group?: string;
     on_lost?: string;
+    once?: boolean;
     limited?: boolean;
     unstarted?: boolean;
     keep_slot?: boolean;

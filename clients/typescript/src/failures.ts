@@ -60,6 +60,12 @@ export function isNotDone(error: unknown): boolean {
   return all.some(marked) && all.every((one) => marked(one) || inner(one).length > 0);
 }
 
+/** Reports whether an error is or wraps a timeout or an abort. Libraries share no class for these. */
+export function isInterruption(error: unknown): boolean {
+  const names = (one: Error & { code?: unknown }) => `${one.name} ${one.constructor.name} ${String(one.code)}`;
+  return flatten(error).some((one) => isError(one) && /time_?d?_?out|abort|interrupted/i.test(names(one)));
+}
+
 /** Returns the messages and stacks of an error and those inside it. It omits their other properties, which may hold secrets. */
 export function describe(error: unknown): { text: string; stack?: string } {
   try {

@@ -46,7 +46,10 @@ export class FanOut extends Error {
   }
 }
 
-/** Thrown by a once-only step that certainly did not happen, so that it may run again. Its cause may be a RetryAfter or the like. */
+/**
+ * Thrown by a once-only step that certainly did not happen, so that it may run again. Its cause may be a RetryAfter or the like.
+ * The handler of a once-only job throws it to say the same of its whole work, which it needs only after a timeout or an interruption.
+ */
 export class NotDone extends Error {
   override name = "NotDone";
 }

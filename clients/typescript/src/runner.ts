@@ -249,7 +249,7 @@ export class Runner {
       await setImmediate();
       await this.#admit(this.#prefetched.splice(0, this.settings.concurrency - this.#running));
       for (const attempt of this.#prefetchLimit() ? [] : this.#prefetched.splice(0)) {
-        attempt.conclude({ outcome: "release" });
+        attempt.releaseUnstarted();
         this.#settler.add(attempt);
       }
       this.#slotFreed.fire();
@@ -372,7 +372,7 @@ export class Runner {
       const stopped = this.stops > 0 && !(attempt instanceof Batch); // batches that have begun to fill get the grace period
       if (stopped || attempt.reason || this.#registration?.gone || expired || this.#pool?.idle === 0) {
         this.#beatNow.fire();
-        attempt.conclude({ outcome: "release" });
+        attempt.releaseUnstarted();
         this.#onEnd(attempt);
       } else this.#start(attempt, time);
     }

@@ -139,6 +139,8 @@ func dedupScenarios() []insertScenario {
 	return []insertScenario{
 		scenario("duplicate", 2, keyed("a", 1, tree.Ignore), keyed("a", 2, tree.Ignore), keyed("A", 3, tree.Ignore)),
 		scenario("key with a period", 1, job(`"dedup_key":"e","dedup_for":"1h"`, tree.Dedup("e"), tree.DedupFor(time.Hour))),
+		scenario("once-only jobs", 2, job(`"once":true`, tree.Once()), job(`"dedup_key":"f","once_for":"1h"`, tree.Dedup("f"), tree.OnceFor(time.Hour)),
+			job(`"once_for":"1h"`, tree.OnceFor(time.Hour)).refused("needs a key")),
 		scenario("replaced duplicate", 1, keyed("b", 1, tree.Ignore), keyed("b", 2, tree.Replace)),
 		scenario("skipped child", 3, keyed("c", 1, tree.Ignore), job("").above(keyed("c", 2, tree.Skip).above(job("")), job(""))),
 		scenario("tree with a held key", 1,

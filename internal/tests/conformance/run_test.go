@@ -58,6 +58,7 @@ func runScenarios() []runScenario {
 		{"failure job", failureJob},
 		{"once-only effects", onceOnlySteps},
 		{"killed in a step", killedInAStep},
+		{"once-only job", onceOnlyJob},
 		{"tick", scheduledTick},
 		{"skipped signal", skippedSignal},
 		{"trace context", traceContext},

@@ -41,3 +41,19 @@ func killedInAStep(r *trial) {
 	r.dies(id, tree.ReasonEffectInFlight)
 	assert.Len(r.t, r.events(id, "charge"), 1)
 }
+
+func onceOnlyJob(r *trial) {
+	options := func(key string) []tree.Option {
+		return []tree.Option{tree.Dedup(key + " " + string(r.path)), tree.OnceFor(time.Hour), tree.DedupFor(time.Millisecond)}
+	}
+	paid := r.begin(r.job(do("retry", "declined").inAttempt(1), do("complete", "receipt")), options("paid")...)
+	assert.Equal(r.t, 2, r.reaches(paid, tree.Completed).Attempt)
+	again := r.begin(r.job(do("complete", "second receipt")), options("paid")...)
+	assert.NotEqual(r.t, paid, again)
+	assert.JSONEq(r.t, `"receipt"`, string(r.result(again)))
+
+	interrupted := r.begin(r.job(do("wait", "never")), append(options("interrupted"), tree.Timeout(time.Second))...)
+	assert.Equal(r.t, 1, r.dies(interrupted, tree.ReasonEffectInFlight).Attempt)
+	asking := r.begin(r.job(), options("interrupted")...)
+	assert.Contains(r.t, r.dies(asking, tree.ReasonEffectInFlight).Error, "job "+interrupted.String()+" was interrupted")
+}

@@ -264,7 +264,8 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 		}
 		sendable = append(sendable, c)
 		job.Key, job.KeepSlot, job.Tick = details[c.ID].Key, claim.KeepsSlot(c), ticks.Read(job.Meta)
-		if details[c.ID].DiesIfLost || claim.IsOnce(c) {
+		job.Once = claim.IsOnce(c)
+		if details[c.ID].DiesIfLost || job.Once {
 			job.OnLost = tree.LostDeadLetter
 		}
 		out = append(out, job)

@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // The server makes the check of once-only jobs, so it holds for every client. It does that before it sends a job, or when the worker
@@ -59,23 +58,15 @@ func (s *Service) startReported(ctx context.Context, w *remote.Worker, jobs []jo
 	return append(started, pgdb.Without(unchecked, func(f jobsql.Fence) bool { return !mayRun[f] })...), err
 }
 
-// saysNotDone reports whether a handler has itself said that its work did not happen. A release, or any failure after a request to stop,
-// may have cut the work short.
-func (r *Report) saysNotDone(j *claim.Running) bool {
-	switch r.Outcome {
-	case Skip:
-		return true
-	case Retry, Fatal, Snooze, Cancel:
-		return !j.Terminating && slices.Contains([]tree.Outcome{"", tree.OutcomeError, tree.OutcomeUndecodable}, r.Failure)
-	}
-	return false
-}
+// saysNotDone reports whether the worker knows that the work did not happen. The outcome alone cannot tell: a worker that has lost its
+// lease interrupts a payment and reports an ordinary retry. So a client that knows nothing of once-only jobs never causes a repeat.
+func (r *Report) saysNotDone() bool { return r.NotDone || r.Outcome == Skip }
 
 // removeMarkers lets the once-only jobs whose work did not happen end like any others.
 func (t *settlement) removeMarkers(ctx context.Context) error {
 	for i := range t.jobs {
 		j := &t.jobs[i]
-		if j.InFlight != reserved.OnceEffect || t.reports[i].Invalid != nil || !t.reports[i].saysNotDone(j) {
+		if j.InFlight != reserved.OnceEffect || t.reports[i].Invalid != nil || !t.reports[i].saysNotDone() {
 			continue
 		}
 		if _, err := attempt.EndStep(ctx, t.db, t.worker.ID, j.Fence, reserved.OnceEffect, attempt.Tracked, false, nil); err != nil {

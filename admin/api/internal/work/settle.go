@@ -60,6 +60,7 @@ type Report struct {
 	Failure      tree.Outcome // "": an error
 	Delay        *time.Duration
 	Logged       bool
+	NotDone      bool // the work of a once-only job certainly did not happen
 }
 
 // fatalCause returns the cause of a fatal report, and the reason of its dead letter.

@@ -16,10 +16,10 @@ from typing import Any
 
 from . import _trace
 from ._claim import Claim, current
-from ._failures import clean, describe, stack, unwrap
+from ._failures import clean, describe, is_interruption, stack, unwrap
 from ._http import log
 from ._job import Children, Job
-from ._outcomes import Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze
+from ._outcomes import Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze
 from ._spans import end_span, start_span
 from ._typed import BadArgs
 
@@ -33,6 +33,7 @@ class Attempt(Claim):
     cancelled = False  # the handler has ended with CancelledError
     outcome: bytes | None = None  # the item to settle
     refused = False  # the server has refused an outcome
+    unclear = False  # its error is not the handler's own, so the work may have happened
     if_unsent: str | None = None
     log_status = "interrupted"  # until the handler has ended
     weight = 1  # the slots that it blocks if it hangs
@@ -56,7 +57,7 @@ class Attempt(Claim):
     def call(self, handler: Callable[..., object]) -> bytes | Coroutine[None, None, bytes]:
         """Returns the item to settle, whatever the handler does, or a coroutine that does. It needs a context of its own."""
         if self.reason in ("cancelled", "shutdown", "lost"):
-            return self.item(outcome="release")
+            return self.unstarted()
         try:
             self._begin()
             value = self._invoke(handler, self._argument(handler))
@@ -68,6 +69,8 @@ class Attempt(Claim):
 
     async def call_async(self, handler: Callable[..., object]) -> bytes:
         """Is like call, but never blocks. It needs a task of its own."""
+        if self.reason in ("cancelled", "shutdown", "lost"):
+            return self.unstarted()
 
         async def invoke() -> object:
             self._begin()
@@ -137,10 +140,22 @@ class Attempt(Claim):
             if outcome == "fan_out" and self._span is not None:  # otherwise the server passes on the job's own context
                 context = _trace.current()
                 fields["children"] = [_trace.add(child, context) for child in fields["children"]]
+            if isinstance(value, BaseException) and outcome != "fan_out" and self._says_not_done(value):
+                fields["not_done"] = True
             return self.item(**fields)
         except BaseException as error:
             what = {"complete": "result", "fan_out": "children"}.get(outcome, "outcome")
             return self.fatal(f"the {what} cannot be encoded as JSON: {describe(error)}")
+
+    def _says_not_done(self, raised: BaseException) -> bool:
+        """Reports whether an error shows that once-only work did not happen. After an interruption, the request may have gone out."""
+        if not self.facts.get("once") or self.unclear:
+            return False
+        return all(isinstance(error, NotDone) or not (self.reason or is_interruption(error)) for error in unwrap(raised))
+
+    def unstarted(self) -> bytes:
+        """Returns the item to settle for a job whose handler was not called, and will not be."""
+        return self.item(outcome="release", not_done=True) if self.facts.get("once") else self.item(outcome="release")
 
     def given_up(self) -> bytes:
         """Returns the item to settle for an interrupted handler that has not ended, with the place where it hangs."""

@@ -169,7 +169,7 @@ class Batcher:
         for member in members:
             if unwanted or member.reason is not None:
                 self._surplus[waiting.options] -= 1
-                self._settle(member, member.item(outcome="release"))
+                self._settle(member, member.unstarted())
             else:
                 waiting.members.append(member)
         if not waiting.members:

@@ -22,6 +22,20 @@ def unwrap(error: BaseException) -> list[BaseException]:
     return sorted(leaves or [error], key=lambda e: (not isinstance(e, Fatal), not isinstance(e, RetryAfter), isinstance(e, _CONTROLS)))
 
 
+def is_interruption(error: BaseException) -> bool:
+    """Reports whether an error or one that led to it is a timeout, a cancellation or an exit. Libraries share no class for timeouts."""
+    seen: set[int] = set()
+    unread = [error]
+    while unread:
+        for one in unwrap(unread.pop()):
+            if not isinstance(one, Exception) or any("timeout" in base.__name__.lower() for base in type(one).__mro__):
+                return True
+            if id(one) not in seen:
+                seen.add(id(one))
+                unread += [cause for cause in (one.__cause__, one.__context__) if cause is not None]
+    return False
+
+
 def describe(error: BaseException) -> str:
     name = type(error).__name__
     try:

@@ -59,6 +59,7 @@ class NotDone(Exception):
     """Raised in a once-only step that certainly had no effect, so that it may run again.
 
     `job.once` then raises `error`, such as a RetryAfter, or a CoppiceError if that is a message.
+    The handler of a once-only job raises it to say the same of its whole work, which it needs only after a timeout or an interruption.
     """
 
     def __init__(self, error: BaseException | str = "the step was not done") -> None:

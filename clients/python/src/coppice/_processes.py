@@ -174,7 +174,7 @@ class ProcessExecutor:
     def _run(self, child: _Child, attempt: Attempt) -> bool:
         """Returns whether the child can have another job."""
         if attempt.reason is not None:
-            self._finish(attempt, attempt.item(outcome="release"))
+            self._finish(attempt, attempt.unstarted())
             return True
         attempt.deadline = time.monotonic() + attempt.timeout
         child.can_interrupt, child.attempt = False, attempt

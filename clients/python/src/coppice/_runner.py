@@ -165,7 +165,7 @@ class Runner:
             with self._taking:
                 while self._prefetched:
                     attempt = self._prefetched.popleft()
-                    self._settler.add(attempt, attempt.item(outcome="release"))
+                    self._settler.add(attempt, attempt.unstarted())
 
     def _forget(self, attempts: list[Attempt]) -> None:
         for attempt in attempts:
@@ -333,7 +333,7 @@ class Runner:
         if unwanted:
             self._beat_now.set()
             for attempt in attempts:
-                self._settler.add(attempt, attempt.item(outcome="release"))
+                self._settler.add(attempt, attempt.unstarted())
         elif self._settings.prefetch:
             if any(a.facts["max_attempts"] == 1 or a.facts.get("on_lost") == "dead_letter" for a in attempts):
                 self._prefetch_from = time.monotonic() + _PREFETCH_PAUSE

@@ -1,0 +1,56 @@
+import { deepEqual, rejects } from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { NotDone, RetryAfter, Snooze } from "@coppicehq/client";
+import { aborted, setUp } from "./support.js";
+
+function withPayments(t: TestContext) {
+  const tools = setUp(t);
+  const fields = (name: string) => ({ args: name, dedup_key: `${tools.queue} ${name}`, once_for: "1h", backoff: { cap: 0.01 } });
+  return { ...tools, fields };
+}
+
+const undecided = { reason: "effect_in_flight" };
+const timeout = () => new DOMException("no response", "TimeoutError");
+
+test("a once-only job that reports a failure is tried again", async (t) => {
+  const { fields, insert, start, wait, worker } = withPayments(t);
+  const errors = new Map<unknown, Error>([
+    ["error", new Error("declined")],
+    ["snooze", new Snooze(0)],
+    ["not done", new NotDone("not sent", { cause: timeout() })],
+  ]);
+  const next = (name: unknown) => {
+    const error = errors.get(name);
+    errors.delete(name);
+    return error ?? "paid";
+  };
+  start(worker((job) => next(job.args)));
+  for (const name of ["error", "snooze", "not done"]) deepEqual(await wait(await insert(fields(name))), "paid");
+});
+
+test("a once-only job with an unclear end is not tried again", async (t) => {
+  const { fields, insert, start, wait, worker } = withPayments(t);
+  const ends: Record<string, (signal: AbortSignal) => unknown> = {
+    "own timeout": timeout,
+    "wrapped timeout": () => new Error("fetch failed", { cause: Object.assign(new Error("read"), { code: "ETIMEDOUT" }) }),
+    "delay after the job's timeout": async (signal) => (await aborted(signal), new RetryAfter(0)),
+  };
+  start(worker((job) => (job.attempt === 1 ? ends[job.args as string]!(job.signal) : "paid twice")));
+  for (const name of Object.keys(ends)) await rejects(wait(await insert({ ...fields(name), timeout: 1 })), undecided, name);
+});
+
+test("a once-only job without an outcome from its batch call is not tried again", async (t) => {
+  const { fields, insert, start, wait, worker } = withPayments(t);
+  start(worker(() => 0).handlerBatch("batch", { size: 10 }, () => new Map()));
+  await rejects(wait(await insert({ ...fields("empty"), kind: "batch" })), undecided);
+});
+
+test("a prefetched once-only job that never started returns to its queue", async (t) => {
+  const { fields, insert, wait, worker } = withPayments(t);
+  await insert();
+  await insert();
+  const last = await insert(fields("last"));
+  await worker((job) => job.attempt, { concurrency: 1, prefetch: 5 }).run({ untilIdle: true });
+  deepEqual(await wait(last), 1);
+});
