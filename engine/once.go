@@ -94,7 +94,7 @@ func (a *jobAttempt) didNoWork() bool {
 	switch {
 	case a.once == onceMarked, a.declined != holding.Ignore, a.gate != nil && !a.gate.passed:
 		return true
-	case a.panicked:
+	case a.panicked, walk(a.err, isMissingBatchResult):
 		return false
 	case a.err == nil:
 		return a.skipped != ""
@@ -104,6 +104,11 @@ func (a *jobAttempt) didNoWork() bool {
 		return false
 	}
 	return find[badResultError](a.err) == nil && find[badFanOutError](a.err) == nil && !walk(a.err, isInterruption)
+}
+
+// isMissingBatchResult reports whether a batch handler has returned without a word about the job, whose work it may well have done.
+func isMissingBatchResult(err error) bool {
+	return err == errNoBatchResult //nolint:errorlint // walk visits the chain
 }
 
 // isInterruption reports whether an error is a timeout, such as that of the handler's own HTTP client, or the crash of a program.

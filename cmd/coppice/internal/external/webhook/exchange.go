@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/secret"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -51,12 +54,17 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 	}
 	requestCtx, abort := context.WithCancel(ctx)
 	defer abort()
+	var connected atomic.Bool
+	requestCtx = httptrace.WithClientTrace(requestCtx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	request, err := e.newRequest(requestCtx, id, body)
 	if err != nil {
 		return nil, engine.Fatal(e.errorf("%w", err))
 	}
 	// Unlike an http.Client, the transport follows no redirects and puts no URL in its errors.
 	response, err := e.transport.RoundTrip(request)
+	if err != nil && connected.Load() {
+		return nil, mayHaveWorked(e.interrupted(ctx, "no response", err))
+	}
 	if err != nil {
 		return nil, e.interrupted(ctx, "no response", err)
 	}
@@ -75,17 +83,20 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 	switch {
 	case errors.Is(err, errCoding):
 		codings := e.quotable(ctx, strings.Join(codingsOf(response), ", "), false)
-		return nil, engine.Fatal(e.errorf("the response has Content-Encoding %q, which was not requested; %w", codings, err))
+		return nil, engine.Fatal(mayHaveWorked(e.errorf("the response has Content-Encoding %q, which was not requested; %w", codings, err)))
 	case errors.As(err, new(*bounded.Error)):
 		r.tooLarge, err = true, nil
 	case err == nil && looksCut(response, r):
 		err = errors.New("it has no Content-Length, and is not complete JSON")
 	}
 	if err != nil {
-		return nil, e.interrupted(ctx, statusText(r.status)+", but the body was cut short", err)
+		return nil, mayHaveWorked(e.interrupted(ctx, statusText(r.status)+", but the body was cut short", err))
 	}
 	return r, nil
 }
+
+// mayHaveWorked marks an error that is not the receiver's own report of a failure, so that a once-only job is not sent again.
+func mayHaveWorked(err error) error { return &startgate.CrashError{Err: err} }
 
 func outcomeOf(header http.Header) string {
 	return strings.NewReplacer("-", "_", " ", "").Replace(strings.ToLower(strings.Join(header.Values(outcomeHeader), ",")))

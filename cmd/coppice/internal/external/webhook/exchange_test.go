@@ -20,6 +20,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -89,8 +90,12 @@ func TestABrokenResponseIsRetried(t *testing.T) {
 			conn, _ := writeRaw(w, c.response)
 			_ = conn.Close()
 		})
-		assert.Contains(t, r.call(t, enginetest.Input{}).Require(t, engine.StatusRetrying).Message, c.want, name)
+		attempt := r.call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
+		assert.Contains(t, attempt.Message, c.want, name)
+		assert.ErrorAs(t, attempt.Err, new(*startgate.CrashError), "a once-only job must not be sent again: %s", name)
 	}
+	refused := replying(t, http.StatusServiceUnavailable, "busy").call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
+	assert.NotErrorAs(t, refused.Err, new(*startgate.CrashError))
 }
 
 func TestAResponseWithoutALengthCompletes(t *testing.T) {

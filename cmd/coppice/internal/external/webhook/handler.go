@@ -201,8 +201,8 @@ func (e *Endpoint) conclude(ctx context.Context, r *reply) (json.RawMessage, err
 		}
 		return nil, engine.Cancel(nil)
 	}
-	return nil, engine.Fatal(e.errorf("unknown %s %q; expected complete, fan_out, skip, snooze or cancel, and a status for a failure",
-		outcomeHeader, e.quotable(ctx, r.outcome, false)))
+	return nil, engine.Fatal(mayHaveWorked(e.errorf("unknown %s %q; expected complete, fan_out, skip, snooze or cancel, and a status for a failure",
+		outcomeHeader, e.quotable(ctx, r.outcome, false))))
 }
 
 func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
