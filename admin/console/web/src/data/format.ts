@@ -120,3 +120,9 @@ export function bytes(n: number): string {
   const power = Math.floor(Math.log2(n) / 10);
   return `${(n / 1024 ** power).toFixed(1)} ${"KMGTPE".charAt(power - 1)}iB`;
 }
+
+/** Separates the marker of a once-only job from the effects that its handler has named. */
+export function effectsInFlight(text = ""): { isOnce: boolean; steps: string } {
+  const steps = text.replace(/^coppice\.once(, |$)/, "");
+  return { isOnce: steps !== text, steps };
+}

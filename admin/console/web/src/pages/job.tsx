@@ -1,6 +1,6 @@
 import { Network } from "lucide";
 import { Problem, type Schema } from "../data/api";
-import { capitalize, count, duration, label, plural, reasonLabel } from "../data/format";
+import { capitalize, count, duration, effectsInFlight, label, plural, reasonLabel } from "../data/format";
 import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
@@ -157,11 +157,14 @@ export function Explanation({ id }: { id: string }) {
   );
 }
 
+const undecidedAdvice = "May have happened. If it did, complete this job. If it did not, retry it.";
+
 function Details({ job }: { job: Job }) {
   const at = (time?: string | null) => time && <Time exact at={time} />;
   const { pending, completed, dead, cancelled } = job.children;
   const children = stateParts({ live: pending, completed, dead, cancelled });
   const schedule = scheduleOf(job);
+  const inFlight = effectsInFlight(job.step_in_flight);
   return (
     <div class="stack">
       <Card title="Details">
@@ -195,7 +198,8 @@ function Details({ job }: { job: Job }) {
               <a href={href(`/trees/${job.parent}`, { tab: "graph", job: job.id })}>{job.after.join(", ")}</a>
             ),
             "Dedup key": job.dedup_key ?? job.dropped_key,
-            "Step in flight": job.step_in_flight,
+            "Once-only work": inFlight.isOnce && (job.place === "live" ? "In progress" : undecidedAdvice),
+            "Step in flight": inFlight.steps || undefined,
             Tags: job.tags.length > 0 && <Tags tags={job.tags} />,
             Fingerprint: job.fingerprint && (
               <a class="mono" href={href("/dead-letters", { tab: "entries", fingerprint: job.fingerprint })}>

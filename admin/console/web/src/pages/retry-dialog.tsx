@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get, send, type Schema } from "../data/api";
-import { capitalize, count, parseNumber, plural, sum } from "../data/format";
+import { capitalize, count, effectsInFlight, parseNumber, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import { FieldInput } from "../search/completion";
 import { Unevaluated } from "../search/coverage";
@@ -96,11 +96,18 @@ function examples(plan: Plan, warning: Schema["Warning"]): ComponentChildren[] {
         </>
       ));
     case "in_flight":
-      return plan.half_done.map((s) => (
-        <>
-          <JobLink id={s.id} /> in step <code>{s.step}</code>
-        </>
-      ));
+      return plan.half_done.map((s) => {
+        const { isOnce, steps } = effectsInFlight(s.step);
+        return isOnce ? (
+          <>
+            <JobLink id={s.id} /> is once-only, and its work may have happened. If it did, complete the job instead.
+          </>
+        ) : (
+          <>
+            <JobLink id={s.id} /> in step <code>{steps}</code>
+          </>
+        );
+      });
     default:
       return plan.refusals.filter((r) => r.because === warning.because).map((r) => r.sentence);
   }
