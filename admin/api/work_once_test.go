@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"testing"
@@ -117,8 +116,8 @@ func TestARemoteOnceOnlyJobIsSkippedWithTheEarlierResult(t *testing.T) {
 		second := f.insertPayment(queue, queue)
 		require.Empty(t, w.claim(10))
 		f.RequireState(tree.Completed, second)
-		got := decode[struct{ Result json.RawMessage }](f.do(http.MethodGet, "/jobs/"+second.String(), nil))
-		require.JSONEq(t, `"`+secret+`"`, string(got.Result))
+		require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.history a, coppice.history b
+			WHERE a.id = $1 AND b.id = $2 AND b.skipped AND a.result::text = b.result::text`, first, second))
 		require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.once_work WHERE done_by = $1`, first))
 	}
 	require.NotContains(t, plain.QueryText(`SELECT string_agg(result::text, '') FROM coppice.history WHERE queue = 'encrypted'`), secret)

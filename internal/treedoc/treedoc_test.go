@@ -3,6 +3,7 @@ package treedoc_test
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,10 +56,16 @@ func TestDocumentPlansLikeTheOptionsOfPackageTree(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, want, step)
 
-	specs := []tree.Spec{got.Specs[0], got.Specs[1], step.Specs[0]}
+	want, err = tree.NewPlan(tree.New(part{}).Add(tree.New(part{}, tree.Once()), tree.New(part{}, tree.Dedup("d"), tree.OnceFor(time.Hour))))
+	require.NoError(t, err)
+	once, err := plan(`{"kind": "part", "children": [{"kind": "part", "once": true}, {"kind": "part", "dedup_key": "d", "once_for": "1h"}]}`)
+	require.NoError(t, err)
+	require.Equal(t, want, once)
+
+	specs := slices.Concat(got.Specs, step.Specs, once.Specs)
 	for f := range reflect.TypeFor[tree.Spec]().Fields() {
-		isSet := func(i int) bool { return !reflect.ValueOf(specs[i]).FieldByIndex(f.Index).IsZero() }
-		require.True(t, !f.IsExported() || f.Name == "Root" || isSet(0) || isSet(1) || isSet(2), "the document cannot set Spec.%s", f.Name)
+		isSet := func(s tree.Spec) bool { return !reflect.ValueOf(s).FieldByIndex(f.Index).IsZero() }
+		require.True(t, !f.IsExported() || f.Name == "Root" || slices.ContainsFunc(specs, isSet), "the document cannot set Spec.%s", f.Name)
 	}
 }
 

@@ -14,7 +14,7 @@ func TestOnceOnlyJobsAreTreatedAsInGo(t *testing.T) {
 		`"once": true`, `"once": true, "once_for": 0`, `"once": true, "dedup_key": "k"`, `"once": false, "children": []`,
 		`"once_for": "1h", "dedup_key": "k"`, `"once_for": 90, "dedup_key": "k", "dedup_for": "2h"`, `"once_for": 0, "children": []`,
 		`"children": [{"kind": "c", "key": "pay", "once": true}, {"kind": "c", "once_for": "1h", "dedup_key": "k"}]`,
-		`"on_failure": {"kind": "f", "once": true}`,
+		`"on_failure": {"kind":"f","args":{},"once":true}`,
 	}
 	refused := []string{
 		`"once": "true"`, `"once": true, "children": []`, `"once": true, "open": "1h"`, `"once": true, "once_for": "1h", "dedup_key": "k"`,
