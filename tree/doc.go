@@ -33,6 +33,9 @@
 // [DedupBy] from the kind and values of your choice. A key is free when its job ends, unless [DedupFor] keeps it for a
 // period after the job completes. [OnDuplicate] decides what happens to a second job.
 //
+// A retry or a rerun drops the key. Where a repeat is worse than a delay, as for a payment, add [OnceFor], or [Once] for the step
+// of a schedule.
+//
 // # Dependencies, signals and failure jobs
 //
 // Siblings run concurrently. To make them a pipeline, name each step with [Key], and list its dependencies with [After].
