@@ -145,7 +145,9 @@ func TestGivingUpOnAnInterruptedOnceOnlyStepDecidesNothing(t *testing.T) {
 
 func TestOnceOnlyRowsAreKnownByTheirContent(t *testing.T) {
 	t.Parallel()
-	d := newPayroll(t, payRowsPipeline)
+	d := newServedDir(t, payRowsPipeline)
+	d.env["COPPICE_ENCRYPTION_KEYS"] = "k1:" + strings.Repeat("A", 42) + "E=" // under which equal rows are stored differently
+	d.serveFile()
 	d.write("people", "ann\nbob\ncid\n")
 	d.write("crash", "bob\n")
 	d.write("broken", "cid\n")
