@@ -68,7 +68,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 // RerunBulk is the Rerun field of a [Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
-//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Replace: as in [RerunBulkSpec].
+//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace: as in [RerunBulkSpec].
 //   - Downstream (bool): [Store.StartDownstream] started it. Where then describes only where its plan began.
 //   - Unevaluated (int64): as in [RerunBulkPlan].
 //   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,

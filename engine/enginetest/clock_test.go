@@ -44,6 +44,7 @@ func fixedColumns() map[string][]string {
 		"need_edges":    {"starts_at", "tick"},
 		"need_checks":   {"starts_at"},
 		"need_repeats":  {"starts_at"},
+		"once_work":     {"starts_at"},
 		"schedule_runs": {"scheduled_at", "through_at", "started_at", "resumed_at"},
 	}
 }

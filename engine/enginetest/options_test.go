@@ -18,7 +18,7 @@ func TestEveryFieldOfASpecIsReadFromTheStoredJob(t *testing.T) {
 	env := enginetest.New(t, nil, enginetest.Config{})
 	samples := map[reflect.Type]any{}
 	for _, v := range []any{
-		3, 0.5, "word", time.Hour, new(time.Hour), time.Now().Add(time.Hour), new(tree.Backoff{}.WithDefaults()),
+		true, 3, 0.5, "word", time.Hour, new(time.Hour), time.Now().Add(time.Hour), new(tree.Backoff{}.WithDefaults()),
 		[]string{"tag"},
 		map[string]string{"key": "value"},
 		tree.Proceed, tree.LostDeadLetter,
@@ -44,7 +44,7 @@ func TestEveryFieldOfASpecIsReadFromTheStoredJob(t *testing.T) {
 		if field.Name == "ChildKey" {
 			node = tree.New(Album{}).Add(node)
 		}
-		if field.Name == "DedupFor" {
+		if field.Name == "DedupFor" || field.Name == "OnceFor" {
 			node = node.With(tree.DedupByArgs())
 		}
 		env.Insert(t, node)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/aliases"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -123,12 +122,12 @@ func runTargets(r *period.Run) []any {
 // runSQL reads the tree $1. A failure job has the metadata of its tree's schedule, but is no run. It uses the primary keys and history_id,
 // without locks.
 const runSQL = `SELECT ` + runColumns + `, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint), $1::bigint),
-		coalesce(j.kind, ''), coalesce(j.queue, ''), j.args,
-		(strpos(j.meta::text, '"` + reserved.Schedule + `":') > 0 AND strpos(j.meta::text, '"` + reserved.FailedTree + `":') = 0) IS TRUE
+		coalesce(j.kind, ''), coalesce(j.queue, ''), j.args, j.is_scheduled IS TRUE
 	FROM (SELECT) one LEFT JOIN (SELECT * FROM {s}.period_runs WHERE root_id = $1::bigint OFFSET 0) r ON true
-	LEFT JOIN (SELECT kind, queue, args, meta FROM {s}.jobs WHERE id = $1::bigint
+	LEFT JOIN (SELECT kind, queue, args, ` + jobsql.RootMayHaveSchedule + ` AND ` + jobsql.RootIsNoFailureJob + ` AS is_scheduled FROM (
+		SELECT kind, queue, args, meta FROM {s}.jobs WHERE id = $1::bigint
 		UNION ALL SELECT kind, queue, args, meta FROM {s}.dead_jobs WHERE id = $1::bigint
-		UNION ALL SELECT kind, queue, args, meta FROM {s}.history WHERE id = $1::bigint LIMIT 1) j ON true`
+		UNION ALL SELECT kind, queue, args, meta FROM {s}.history WHERE id = $1::bigint LIMIT 1) r) j ON true`
 
 func readRun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID) (r *run, err error) {
 	r = &run{readable: true}
