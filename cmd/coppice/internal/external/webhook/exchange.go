@@ -144,6 +144,9 @@ func (e *Endpoint) refusal(ctx context.Context, response *http.Response) error {
 		}
 	}
 	err := e.errorf("%s", text)
+	if status == http.StatusBadGateway || status == http.StatusGatewayTimeout { // a proxy does not know what the receiver has done
+		err = mayHaveWorked(err)
+	}
 	if !slices.Contains(e.retryStatuses, strconv.Itoa(status)) && !slices.Contains(e.retryStatuses, strconv.Itoa(status/100)+"xx") {
 		return engine.Fatal(err)
 	}

@@ -96,6 +96,10 @@ func TestABrokenResponseIsRetried(t *testing.T) {
 	}
 	refused := replying(t, http.StatusServiceUnavailable, "busy").call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
 	assert.NotErrorAs(t, refused.Err, new(*startgate.CrashError))
+	for _, status := range []int{http.StatusBadGateway, http.StatusGatewayTimeout} {
+		unknown := replying(t, status, "proxy").call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
+		assert.ErrorAs(t, unknown.Err, new(*startgate.CrashError), status)
+	}
 }
 
 func TestAResponseWithoutALengthCompletes(t *testing.T) {
