@@ -38,6 +38,14 @@ func jobCases() []Case {
 				onJobs(tree.Timeout(time.Hour), tree.MaxAge(time.Hour), tree.KeepFor(time.Hour))),
 		},
 		{Name: "job/dedup", Title: "Dedup keys", Jobs: noOps, with: ownKeys(tree.Dedup)},
+		{
+			Name: "job/kept", Title: "Dedup keys with `DedupFor`", Jobs: noOps,
+			with: all(ownKeys(tree.Dedup), onJobs(tree.DedupFor(time.Hour)), leaves("coppice.kept_keys")),
+		},
+		{
+			Name: "job/once", Title: "Dedup keys with `OnceFor`", Jobs: noOps,
+			with: all(ownKeys(tree.Dedup), onJobs(tree.OnceFor(time.Hour)), leaves("coppice.once_work WHERE done_by IS NOT NULL")),
+		},
 		{Name: "job/delay", Title: "A `Delay` that has passed", Jobs: noOps, with: onJobs(tree.Delay(time.Millisecond))},
 		{Name: "job/lost", Title: "`OnLost(LostDeadLetter)`", Jobs: noOps, with: onJobs(tree.OnLost(tree.LostDeadLetter))},
 		{Name: "job/signals", Title: "A signal starts each job, against an insert", Jobs: 1_500, with: signals, without: singleInserts},
