@@ -64,6 +64,10 @@ func TestEveryTableLevelsOff(t *testing.T) {
 			s.unattendedFailures()
 			s.interruptedLocalRun()
 			s.useAPI()
+			s.payOnce()
+			if testspeed.All(t) { // the question outlasts its dead letter by 30 days
+				s.dismissInterruptedPayment()
+			}
 		}
 		s.RunUntilBlocked(t)
 		s.noteWrites()
@@ -113,7 +117,8 @@ func newSite(t *testing.T, keep time.Duration) *site {
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, s.work)
 	engine.MustFinalize(reg, func(context.Context, *engine.Job[stamped], *engine.Children) (string, error) { return "ok", nil })
-	pipeline := tree.New(stamped{}, tree.OnFailure(tree.New(stamped{"alert"}))).Add(stamp("extract"), stamp("load", "extract"))
+	pipeline := tree.New(stamped{}, tree.OnFailure(tree.New(stamped{"alert"}))).
+		Add(stamp("extract"), stamp("load", "extract"), stamp("pay", "extract").With(tree.Once()))
 	s.Env = enginetest.New(t, reg, enginetest.Config{
 		Client:        engine.ClientConfig{Logger: slog.New(slog.DiscardHandler)},
 		Worker:        engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}}},
@@ -146,6 +151,8 @@ func (s *site) work(_ context.Context, job *engine.Job[stamped]) (string, error)
 	switch name := job.Args.Name; {
 	case name == "bad", name == "load" && s.down:
 		return "", engine.Fatal(fmt.Errorf("day %d: %w", s.day, errDown))
+	case name == "crash":
+		panic("the bank has not answered")
 	case name == "load":
 		return "", engine.FanOut(stamp("part"))
 	}
@@ -194,6 +201,25 @@ func (s *site) unattendedFailures() {
 	s.Insert(s.t, tree.New(stamped{"part"}, tree.DedupBy(s.day), tree.DedupFor(12*time.Hour)))
 	s.Insert(s.t, stamps(stamp("bad"), stamp("report", "bad")))
 	s.Insert(s.t, tree.New(stamped{"bad"}, tree.UndoOnFailure(tree.New(stamped{"undo"}))))
+}
+
+// payOnce leaves records of once-only work outside the schedule: of a dedup key, and of a step.
+func (s *site) payOnce() {
+	s.Insert(s.t, tree.New(stamped{"pay"}, tree.DedupBy("pay", s.day), tree.OnceFor(12*time.Hour)))
+	s.Insert(s.t, stamps(stamp("pay").With(tree.Once())))
+	s.RunUntilBlocked(s.t)
+	for _, rows := range []string{"once_ms > 0", "once_ms = 0 AND schedule = ''", "schedule = 'nightly'"} {
+		found, err := pgdb.QueryOne(s.t.Context(), s.db, pgdb.AdHoc(), pgx.RowTo[bool], "SELECT EXISTS (SELECT FROM {s}.once_work WHERE "+rows+")")
+		require.NoError(s.t, err)
+		require.True(s.t, found, "once_work has no row with %s", rows)
+	}
+}
+
+// dismissInterruptedPayment leaves a question that nobody answers.
+func (s *site) dismissInterruptedPayment() {
+	id := s.Insert(s.t, tree.New(stamped{"crash"}, tree.DedupBy("crash", s.day), tree.OnceFor(12*time.Hour)))
+	s.RunUntilBlocked(s.t)
+	s.must(s.letters.Dismiss(s.t.Context(), s.by, dlq.Decision{Filter: dlq.Filter{IDs: []tree.ID{id}}}))
 }
 
 // interruptedLocalRun leaves a tree in a queue of its own. Its worker has enough kinds to get rows in worker_kinds.
