@@ -13,6 +13,14 @@
 //  2. Apart from further attempts, a step runs only if a tick or a plan named it. What a plan named runs, or a reason is reported.
 //  3. Following the advice of the status reaches a clean status, and repeats nothing fresh.
 //
+// And at any time:
+//
+//  4. A once-only step happens at most once for its period, and a row once for its content. It may happen again after an undo, once
+//     for each --repeat, and if the operator retries its undecided dead letter by id.
+//
+// Every other once-only program that is interrupted has done its work. Before it follows the advice, the operator decides each
+// undecided dead letter from the ledger. From 1000 on, the seeds that are no multiples of 4 have once-only steps.
+//
 // All exceptions are in exceptions_test.go. Add one only for behavior that the manual states, and quote the statement.
 //
 // # Scripts
@@ -31,6 +39,7 @@
 //	pipeline NAME days|hours|ticks at=HOUR  periods are dates, half days or plain ticks; also overlap=POLICY and undo
 //	step PIPELINE:STEP                      also after=, before=, needs=, if=, optional, rows, signal and twice (two attempts)
 //	drop PIPELINE:STEP                      removes a step from its file, until the next judgement
+//	once PIPELINE:STEP                      makes a step once-only, or ordinary again
 //	cron PIPELINE                           moves the ticks, or moves them back
 //	param PIPELINE, shops PIPELINE          changes the params or the rows, or changes them back
 //	night                                   a day passes, tick by tick; the first day is 2025-03-01
@@ -41,6 +50,7 @@
 //	flip PIPELINE:STEP                      its result becomes false, or true again
 //	gate PIPELINE:STEP, open                it keeps running, until all gates open
 //	lift                                    opens the gates, and ends all holds and pauses
+//	decide                                  completes the undecided dead letters whose work has happened, and retries the others
 //	judge                                   checks the properties, as at the end
 //	coppice ...                             runs the command with --yes and --json
 //

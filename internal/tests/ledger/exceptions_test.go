@@ -40,6 +40,8 @@ func (s *scenario) mayLack(e *execution, input unit) bool {
 		return true
 	case s.step(input.kind()).optional: // pipeline-file.md, of a dead optional step: "Later steps see it as skipped."
 		return true
+	case s.isOnceAndExpired(input): // an expired result that no run may make again
+		return s.record(u).warned
 	case s.record(input).skippedAt > 0, s.wasAddedLater(input):
 		// schedules.md: a step starts once its needs "have completed or been skipped". Within a run, a step then goes without a
 		// result that it is written to read. That is the operator's decision only if a plan has warned.
@@ -47,6 +49,12 @@ func (s *scenario) mayLack(e *execution, input unit) bool {
 	default:
 		return false
 	}
+}
+
+// isOnceAndExpired reports whether a once-only step has completed, and its result is no longer stored.
+func (s *scenario) isOnceAndExpired(u unit) bool {
+	output := s.record(u).output
+	return s.step(u.kind()).onceAt > 0 && output != nil && output.job.Place == gone
 }
 
 // mayBeStale excuses an output that is older than its inputs. A skip or an acceptance covers the work that had been asked for by
@@ -69,7 +77,7 @@ func (s *scenario) mayNotRun(u unit) bool {
 	r := s.record(u)
 	whole := s.runRecord(u.run)
 	switch {
-	case max(r.skippedAt, whole.abandonedAt, whole.cancelledAt, s.step(u.kind()).addedAt) > r.promisedAt: // later decisions and files
+	case max(r.skippedAt, whole.abandonedAt, whole.cancelledAt, s.step(u.kind()).addedAt, s.step(u.kind()).onceAt) > r.promisedAt: // later decisions and files
 		return true
 	case whole.failedAt > r.promisedAt: // a dead letter has reported the reason
 		return true
@@ -189,3 +197,12 @@ func (s *scenario) afterAnUndo() (commands []commandLine) {
 	}
 	return commands
 }
+
+// decisionAfterAnUndo returns the command that says of an undecided step in an undone tree that its work has not happened. By the
+// statement at [scenario.afterAnUndo], that cannot be a retry, and a plain rerun would ask again.
+func decisionAfterAnUndo(j *job) commandLine {
+	return commandLine{"tree", "rerun", fmt.Sprint(j.Root), "--repeat=" + j.unit.step}
+}
+
+// isUndoneAndReplaced reports whether such a rerun has left nothing to decide about a dead letter.
+func (s *scenario) isUndoneAndReplaced(j *job) bool { return s.pipeline(j.Queue).undoes && !s.isLatest(j) }

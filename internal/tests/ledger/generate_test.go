@@ -27,7 +27,8 @@ type generator struct {
 // repertoire names all actions, and all features of pipelines.
 func repertoire() []string {
 	names := []string{"days", "hours", "ticks", "after", "needs", "whole run", "previous", "if", "optional", "rows", "twice", "undo", "advice"}
-	for _, a := range new(generator).actions() {
+	names = append(names, "once with rows", "once with needs", "once with if", "once with undo")
+	for _, a := range slices.Concat(new(generator).actions(), new(generator).onceActions()) {
 		names = append(names, a.name)
 	}
 	return names
@@ -40,7 +41,9 @@ func repertoire() []string {
 func generate(s *scenario, seed uint64) []string {
 	g := &generator{scenario: s, random: rand.New(rand.NewPCG(seed, 0))}
 	actions := g.outline()
-	for range oneOf(g, 1, 2) {
+	nights := oneOf(g, 1, 2)
+	hasOnce := g.markOnce(seed)
+	for range nights {
 		g.do("night")
 	}
 	for i, a := range actions {
@@ -50,6 +53,9 @@ func generate(s *scenario, seed uint64) []string {
 		}
 		if g.chance(0.1) {
 			g.do("lift")
+		}
+		if hasOnce {
+			g.actOnOnce(seed, i)
 		}
 	}
 	if g.anyJob(func(j *job) bool { return j.Kind == undoKind }) {

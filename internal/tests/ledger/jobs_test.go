@@ -32,14 +32,17 @@ type columns struct {
 	Period, Mode, Label     string // params of a root
 	Tick                    *time.Time
 	Skipped                 bool
+	Shop                    string // in the args of a row
+	Reason                  string // of a dead letter
 }
 
 const jobsSQL = `SELECT id, root_id, coalesce(parent_id, 0), place, kind, queue, coalesce(child_key, ''), state,
 	coalesce(args::jsonb ->> 'period', ''), coalesce(args::jsonb ->> 'mode', ''), coalesce(args::jsonb ->> 'label', ''),
-	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped
-FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped FROM coppice.jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false FROM coppice.dead_jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE FROM coppice.history) j
+	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped, coalesce(substring(args::text FROM 'north|south'), ''), reason
+FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped, '' AS reason
+		FROM coppice.jobs
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false, reason::text FROM coppice.dead_jobs
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE, '' FROM coppice.history) j
 ORDER BY id`
 
 type job struct {
@@ -51,6 +54,9 @@ type job struct {
 	retry     *permit // a retry has named it since it last started
 	withdrawn bool    // a plan has said that it is skipped
 	started   bool    // a program of its own
+
+	retriedAt  moment
+	overridden bool // the operator has retried it by id while it was undecided
 }
 
 func (j *job) isTree() bool       { return j.Parent == 0 && j.Kind != undoKind }
@@ -59,6 +65,15 @@ func (j *job) isRow() bool        { return j.Parent != 0 && !j.isStep() }
 func (j *job) isLive() bool       { return j.Place == live }
 func (j *job) isDead() bool       { return j.Place == dead }
 func (j *job) isUnfinished() bool { return j.isLive() || j.isDead() }
+func (j *job) isUndecided() bool  { return j.isDead() && j.Reason == "effect_in_flight" }
+
+// content tells the rows of a step from each other, and from the step itself.
+func (j *job) content() string {
+	if j.isRow() {
+		return "row " + j.Shop
+	}
+	return ""
+}
 
 func (s *scenario) readJobs() {
 	rows, _ := s.db.Pool.Query(s.t.Context(), jobsSQL)

@@ -42,6 +42,7 @@ type step struct {
 	optional, rows, signal, twice bool
 	dropped                       bool
 	addedAt                       moment
+	onceAt                        moment // since when it is once-only; 0: it is not
 }
 
 func (st *step) dependencies() []string {
@@ -117,6 +118,17 @@ func (s *scenario) addStep(kind string, words []string) {
 	for _, later := range siblings("before") {
 		st := s.step(owner + ":" + later)
 		st.after = append(st.after, name)
+	}
+}
+
+// switchOnce adds "once" to a step that runs a program, or removes it.
+func (s *scenario) switchOnce(kind string) {
+	switch st := s.step(kind); {
+	case st == nil || st.signal:
+	case st.onceAt > 0:
+		st.onceAt = 0
+	default:
+		st.onceAt = s.next()
 	}
 }
 
@@ -251,7 +263,7 @@ func (p *pipeline) fields(st *step) object {
 	}
 	shops := []string{"north", "south"}
 	if p.changes["shops"] {
-		shops = shops[:1]
+		shops = shops[1:] // which also gives the row another number
 	}
 	set(!st.signal, "command", stepCommand())
 	set(st.signal, "wait_for", st.name)
@@ -259,6 +271,7 @@ func (p *pipeline) fields(st *step) object {
 	set(len(st.needs) > 0, "needs", st.needs)
 	set(st.condition != "", "if", st.condition)
 	set(st.optional, "optional", true)
+	set(st.onceAt > 0, "once", true)
 	set(st.rows, "each", shops)
 	set(st.rows, "finalizer", stepCommand())
 	set(st.twice, "max_attempts", 2)
@@ -266,11 +279,14 @@ func (p *pipeline) fields(st *step) object {
 	return fields
 }
 
-// document is the tree of a pipeline with an undo job. Its steps have only the option after.
+// document is the tree of a pipeline with an undo job. Its steps have only the options after and once.
 func (p *pipeline) document() object {
 	var children []object
 	for _, st := range filter(p.steps, func(st *step) bool { return !st.dropped }) {
 		children = append(children, object{"kind": "step", "key": st.name, "queue": p.name, "after": st.after, "max_attempts": 1})
+		if st.onceAt > 0 {
+			children[len(children)-1]["once"] = true
+		}
 	}
 	return object{
 		"kind": "total", "queue": p.name, "children": children, "on_missing": "cancel",

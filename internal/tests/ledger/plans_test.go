@@ -65,7 +65,7 @@ func (s *scenario) operate(c commandLine) reply {
 	} else {
 		s.noteDecision(c, r)
 		if byHand != nil {
-			s.complete(byHand)
+			s.completeByHand(byHand)
 		}
 	}
 	if r.code == 0 || (plan.stdout != "" && plan.code == 0) {
@@ -83,6 +83,15 @@ func (s *scenario) suppliedResult(c commandLine) *execution {
 		return nil
 	}
 	return s.newExecution(j, version, s.storedResults(j.Root))
+}
+
+// completeByHand enters a result that the operator has supplied. That of a row is no output yet.
+func (s *scenario) completeByHand(e *execution) {
+	r := s.record(e.job.unit)
+	r.deeds = append(r.deeds, deed{job: e.job, at: e.version})
+	if e.isRow = e.job.isRow(); !e.isRow {
+		s.complete(e)
+	}
 }
 
 func decode[T any](s *scenario, r reply) (value T) {
@@ -164,8 +173,10 @@ func (s *scenario) notePlan(c commandLine, r reply) {
 	case name == "schedule trigger", name == "tree insert":
 		s.noteNewRun(c, r)
 	}
+	s.noteOverrides(c, before)
+	s.noteOnceFindings(r, before)
 	for _, record := range s.records {
-		if slices.ContainsFunc(record.permits, func(p *permit) bool { return p.at > before }) && r.warns() {
+		if record.wasAllowedAfter(before) && r.warns() {
 			record.warned = true
 		}
 	}
@@ -281,6 +292,7 @@ func (s *scenario) noteRetry(plan retryPlan) {
 	}
 	for _, j := range s.jobsWhere(func(j *job) bool { return j.isDead() && trees[j.Root] }) {
 		j.retry = &permit{at: s.next()}
+		j.retriedAt = s.clock
 		j.withdrawn = false
 	}
 }

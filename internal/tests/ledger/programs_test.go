@@ -62,7 +62,7 @@ func (s *scenario) observe() {
 		}
 		if !j.isLive() || j.State != "running" {
 			s.logf(eventIndent+"%v is interrupted", j.unit)
-			delete(s.programs, j.ID)
+			s.interrupt(j)
 		}
 	}
 }
@@ -138,6 +138,9 @@ func (s *scenario) end(j *job) {
 	default:
 		s.complete(e)
 		answer = fmt.Sprint("0 ", e.version)
+	}
+	if strings.HasPrefix(answer, "0 ") {
+		s.perform(j, p.execution)
 	}
 	pipe, err := os.OpenFile(s.path(p.Pipe), os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	s.check(err)

@@ -23,6 +23,7 @@ const (
 	waitsForAReason     rule = "property 2, a step is said to wait for work that is fresh"
 	adviceEnds          rule = "property 3, the advice does not reach a clean status"
 	repeatsNothingFresh rule = "property 3, the advice repeats fresh work"
+	happensOnce         rule = "property 4, once-only work happens again"
 	seesItsParams       rule = "a program does not see the params of its run"
 	invariantsHold      rule = "an invariant is broken"
 	commandsWork        rule = "a command fails"
@@ -55,6 +56,9 @@ func (s *scenario) judge() {
 	tried := map[string]int{}
 	for range maxAdvice {
 		s.finishRequestedWork()
+		if s.decide() {
+			s.finishRequestedWork()
+		}
 		status := s.call("status", "--strict")
 		s.logf("  $ coppice status --strict")
 		s.logOutput(status.stdout)

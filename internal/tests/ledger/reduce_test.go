@@ -59,7 +59,7 @@ func isOption(words []string, n int) bool {
 		return n > 3
 	case "coppice":
 		name, _, _ := strings.Cut(words[n], "=")
-		return slices.Contains([]string{"--from", "--skip", "--replace", "--downstream", "--again", "--only"}, name)
+		return slices.Contains([]string{"--from", "--skip", "--replace", "--downstream", "--again", "--only", "--repeat"}, name)
 	default:
 		return true
 	}

@@ -35,6 +35,7 @@ type scenario struct {
 	held                   map[int64]bool // by the operator
 	lastBulk               int64
 	restartedAt            moment
+	interruptions          int // of once-only programs
 
 	jobs       map[int64]*job     // all that were ever seen
 	programs   map[int64]*program // those that wait for the test, by job
@@ -162,7 +163,9 @@ func (s *scenario) do(line string) bool {
 		s.expireHistory()
 	case "restart":
 		s.stopWorker()
-		clear(s.programs)
+		for _, j := range s.jobsWhere(s.hasProgram) {
+			s.interrupt(j)
+		}
 		s.restartedAt = s.next()
 		s.startWorker()
 	case "break":
@@ -177,6 +180,8 @@ func (s *scenario) do(line string) bool {
 		clear(s.gated)
 	case "lift":
 		s.lift()
+	case "decide":
+		return s.decide()
 	case "judge":
 		s.judge()
 	default:
@@ -197,6 +202,8 @@ func (s *scenario) edit(words []string) bool {
 		if s.canDrop(words[1]) {
 			s.step(words[1]).dropped = true
 		}
+	case "once":
+		s.switchOnce(words[1])
 	case "cron", "param", "shops":
 		if p := s.pipeline(words[1]); p != nil {
 			p.changes[words[0]] = !p.changes[words[0]]

@@ -91,6 +91,14 @@ type record struct {
 	promisedAt moment // when a plan last said that it would run
 
 	skippedAt, acceptedAt, waivedAt moment // by the operator
+
+	deeds       []deed         // of the step and its rows, unless they were undone
+	repeats     int            // how many plans have had --repeat for it
+	repeatsUsed map[string]int // by content
+}
+
+func (r *record) wasAllowedAfter(m moment) bool {
+	return slices.ContainsFunc(r.permits, func(p *permit) bool { return p.at > m })
 }
 
 type runRecord struct {
@@ -101,7 +109,7 @@ type runRecord struct {
 
 func (s *scenario) record(u unit) *record {
 	if s.records[u] == nil {
-		s.records[u] = &record{}
+		s.records[u] = &record{repeatsUsed: map[string]int{}}
 	}
 	return s.records[u]
 }
@@ -197,6 +205,7 @@ func (s *scenario) undo(root *job) {
 		r := s.record(u)
 		r.undoneAt = s.next()
 		r.touchedAt = r.undoneAt
+		r.deeds = filter(r.deeds, func(d deed) bool { return d.job.Root != root.ID })
 		if r.output != nil && r.output.job.Root == root.ID {
 			r.output = nil
 		}
