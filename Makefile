@@ -31,7 +31,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 # make test does not compile the tests of these packages. Most have too few quick tests to be worth linking twice, and make test
 # covers internal/store through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade compat/previous paging product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade compat/previous paging payments product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 QUICK_PACKAGES = $$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
