@@ -116,7 +116,7 @@ func isInterruption(err error) bool {
 	if _, crashed := err.(*startgate.CrashError); crashed { //nolint:errorlint // walk visits the chain
 		return true
 	}
-	timeout, ok := err.(interface{ Timeout() bool }) //nolint:errorlint // likewise
+	timeout, ok := err.(interface{ Timeout() bool })
 	return ok && timeout.Timeout()
 }
 

@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"sync/atomic"
@@ -163,7 +162,7 @@ func TestOnceOnlyJobsInTransactionsAndBatches(t *testing.T) {
 			require.True(t, k.insert(payment(1)).Duplicate, "OnceFor implies DedupFor")
 			again := k.await(k.rerun(paid.ID), tree.Completed)
 			require.True(t, again.Skipped)
-			require.Equal(t, json.RawMessage("7"), again.Result)
+			require.JSONEq(t, "7", string(again.Result))
 			require.Equal(t, int32(2), calls.Load())
 		})
 	}

@@ -95,7 +95,8 @@ func TestEveryJobFlagSetsItsField(t *testing.T) {
 	}
 	renamed := map[string]string{"limit-key": "limit", "attempt-timeout": "timeout", "tag": "tags"}
 	for _, o := range flagsInGroup(findCommand("job insert"), app.OptionGroup) {
-		if value, ok := map[string]string{"on-failure-when": "=dead", "on-failure-undoes": "", "dedup-for": "=1h"}[o.Name]; ok {
+		dependent := map[string]string{"on-failure-when": "=dead", "on-failure-undoes": "", "dedup-for": "=1h", "once-for": "=1h"}
+		if value, ok := dependent[o.Name]; ok {
 			out := newConsole(t).run("job", "insert", "--kind", "k", "--dry-run", "--on-failure", "f", "--dedup-key", "d", "--"+o.Name+value).ok()
 			assert.Contains(t, out, strings.ReplaceAll(o.Name, "-", "_"))
 			continue

@@ -184,7 +184,7 @@ func stepLocks(jobs []*job) (keys []int64) {
 		if j.work.Schedule != "" {
 			hash := fnv.New64a()
 			fmt.Fprintf(hash, "%q %q %q", j.work.Schedule, j.work.Period, j.work.name)
-			keys = append(keys, int64(hash.Sum64())) //nolint:gosec // any 64 bits will do
+			keys = append(keys, int64(hash.Sum64()))
 		}
 	}
 	return pgdb.SortedUnique(keys)
