@@ -205,4 +205,6 @@ func decisionAfterAnUndo(j *job) commandLine {
 }
 
 // isUndoneAndReplaced reports whether such a rerun has left nothing to decide about a dead letter.
-func (s *scenario) isUndoneAndReplaced(j *job) bool { return s.pipeline(j.Queue).undoes && !s.isLatest(j) }
+func (s *scenario) isUndoneAndReplaced(j *job) bool {
+	return s.pipeline(j.Queue).undoes && !s.isLatest(j)
+}
