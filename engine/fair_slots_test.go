@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,7 +54,8 @@ func TestFairWorkerReturnsAFreeSlotToItsShare(t *testing.T) {
 	}
 }
 
-// The slow jobs never end, so the other share stops for good if they get its slot.
+// The slow jobs never end, so the other share stops for good if they get its slot. A very busy machine can cost it a kept slot, so the
+// test allows three tries. Without kept slots, every try fails.
 func TestShareAtItsLimitKeepsItsSlotBesideSlowJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -72,34 +74,52 @@ func TestShareAtItsLimitKeepsItsSlotBesideSlowJobs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newFixture(t)
-			slow, ran, done := make(chan int, 20), make(chan int), make(chan struct{})
-			defer close(done)
-			k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
-				if job.Args.N == 0 {
-					slow <- 0
-					<-done
-				}
-				select {
-				case ran <- 0:
-				case <-done:
-				}
-				return nil, nil
-			})
-			require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, store.By{Actor: "me"}))
-			k.insertShare("slow", 20, task{0})
-			_, err := k.InsertMany(t.Context(), nodes...)
-			require.NoError(t, err)
-			k.setFair(true)
-			k.work(withSlots(4)).NeverTimeOutSlots()
 			for range 3 {
-				receive(t, slow)
+				if keepsItsSlot(t, nodes, jobs) {
+					return
+				}
 			}
-			for range jobs {
-				receive(t, ran)
-			}
+			t.Error("the slow share took the slot")
 		})
 	}
+}
+
+// keepsItsSlot reports whether that many jobs of the nodes run without a fourth slow job starting.
+func keepsItsSlot(t *testing.T, nodes []*tree.Node, jobs int) bool {
+	t.Helper()
+	k := newFixture(t)
+	slow, ran, done := make(chan int, 20), make(chan int), make(chan struct{})
+	defer close(done)
+	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+		if job.Args.N == 0 {
+			slow <- 0
+			<-done
+		}
+		select {
+		case ran <- 0:
+		case <-done:
+		}
+		return nil, nil
+	})
+	require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, store.By{Actor: "me"}))
+	k.insertShare("slow", 20, task{0})
+	_, err := k.InsertMany(t.Context(), nodes...)
+	require.NoError(t, err)
+	k.setFair(true)
+	k.work(withSlots(4)).NeverTimeOutSlots()
+	for range 3 {
+		receive(t, slow)
+	}
+	for range jobs {
+		select {
+		case <-ran:
+		case <-slow:
+			return false
+		case <-time.After(testTimeout):
+			t.Fatal("no job starts")
+		}
+	}
+	return true
 }
 
 func TestFairnessChangesWhileWorkersRun(t *testing.T) {

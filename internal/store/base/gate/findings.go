@@ -104,7 +104,7 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	own := c.selected()
 	if steps, inputs := c.inputsThat(func(input string) bool { return c.usesOldWork(input) && c.isOutdated(input) }); len(steps) > 0 {
 		remedy := c.outdated[inputs[0]]
-		if c.schedule.once[inputs[0]] { // no repair repeats it
+		if c.isOnce(inputs[0]) { // no repair repeats it
 			remedy = inspect(own)
 		}
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))

@@ -16,7 +16,7 @@ import (
 // readOnce asks about the once-only steps that would run. It costs statements only for the intents that have some.
 func (r *reader) readOnce(ctx context.Context) error {
 	for _, c := range r.cases {
-		steps := c.runningThat(func(step string) bool { return c.schedule.once[step] && !c.asksToRepeat(step) })
+		steps := c.runningThat(func(step string) bool { return c.isOnce(step) && !c.asksToRepeat(step) })
 		if len(steps) == 0 {
 			continue
 		}
@@ -43,6 +43,22 @@ type onceAnswer struct {
 	once.Answer
 }
 
+// isOnce reports whether a step is once-only. Adding the option to a definition protects the old trees too, but removing it leaves them
+// as they are.
+func (c *runCase) isOnce(step string) bool {
+	return c.schedule.once[step] || (!c.FromDefinition && c.selected().step(step).Once)
+}
+
+// Running returns some steps of a selected tree, without the once-only ones that will not run.
+func (a Assessed) Running(root tree.ID, steps []string) []string {
+	for i, in := range a.intents {
+		if in.Tree == root {
+			steps = pgdb.Without(steps, func(step string) bool { return slices.Contains(a.notRun[i], step) })
+		}
+	}
+	return steps
+}
+
 func (c *runCase) asksToRepeat(step string) bool {
 	return slices.Contains(c.Repeat, step) || (step == "" && slices.Contains(c.Repeat, c.schedule.kind))
 }
@@ -61,15 +77,17 @@ func (c *runCase) prospect(steps []string) once.Prospect {
 // onceOnly says which steps will be skipped, and which will become dead letters.
 func (c *runCase) onceOnly() []tree.Finding {
 	return pgdb.Column(c.notRun, func(a onceAnswer) tree.Finding {
-		steps := []string{a.step}
-		if a.Verdict == once.Ask {
-			return c.finding(tree.FindingUndecided, c.selected(), steps, tree.Remedy{},
-				"%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s", c.name(a.step), a.Cause())
-		}
+		code := tree.FindingOnceOnly
 		text := "%s is once-only, and will not be repeated: %s"
-		if slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
-			text += "; the option repeat overrides that"
+		override := "; the option repeat overrides that"
+		if a.Verdict == once.Ask {
+			code = tree.FindingUndecided
+			text = "%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s"
+			override = "; if you know that it has not, or was reversed, the option repeat runs it"
 		}
-		return c.finding(tree.FindingOnceOnly, c.selected(), steps, tree.Remedy{}, text, c.name(a.step), a.Cause())
+		if slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
+			text += override
+		}
+		return c.finding(code, c.selected(), []string{a.step}, tree.Remedy{}, text, c.name(a.step), a.Cause())
 	})
 }

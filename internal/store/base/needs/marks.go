@@ -35,7 +35,7 @@ func ReadMarks(ctx context.Context, db *pgdb.DB, schedules ...string) (byRoot ma
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the waiting and outdated runs: %w", err)
+		return nil, fmt.Errorf("read the waiting and outdated runs: %w", db.ExplainMissing(err))
 	}
 	wanted := pgdb.SetOf(schedules)
 	for _, s := range outdated.Steps {

@@ -116,6 +116,7 @@ type Step struct {
 	State                    State
 	ByOperator               bool // an operator completed or skipped it
 	Reused                   bool // the times are those of the job that did the work
+	Once                     bool // it was once-only when its run started
 	StartedAt, EndedAt       time.Time
 	Children, FailedChildren int
 

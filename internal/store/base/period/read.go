@@ -121,7 +121,7 @@ const (
 	runsSQL    = selectRuns + `WHERE r.schedule = $1::text
 		AND r.starts_at BETWEEN coalesce($2::timestamptz, '-infinity') AND coalesce($3::timestamptz, 'infinity')
 		ORDER BY r.starts_at, r.position, r.root_id`
-	stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, started_at, ended_at, children, failed_children, coalesce(dependencies, '[]')
+	stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, once, started_at, ended_at, children, failed_children, coalesce(dependencies, '[]')
 		FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) ORDER BY root_id, job_id`
 )
 
@@ -154,7 +154,7 @@ func Runs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, from, t
 }
 
 func (s *Step) targets() []any {
-	return []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, utc{&s.StartedAt}, utc{&s.EndedAt}, &s.Children, &s.FailedChildren, &s.after}
+	return []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, &s.Once, utc{&s.StartedAt}, utc{&s.EndedAt}, &s.Children, &s.FailedChildren, &s.after}
 }
 
 // Inputs returns the steps of its own run that the step comes after.

@@ -43,7 +43,7 @@ type Run struct {
 
 	Shown      bool     // its schedule has not been removed, and the reader may see it
 	Planned    []string // the steps that a backfill, a trigger or a bulk operation is going to repeat; "" is all of them
-	Once       []string // the once-only steps of its schedule
+	Once       []string // its once-only steps
 	PausedBulk int64    // that operation, if it is paused
 }
 

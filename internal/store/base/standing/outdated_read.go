@@ -299,7 +299,7 @@ func ReadOutdated(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (*Outdated, erro
 		err = x.follow(ctx, pgdb.Column(changed, func(in *Input) *Work { return in.User }))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the outdated steps: %w", db.ExplainMissing(err))
+		return nil, fmt.Errorf("find the outdated steps: %w", err)
 	}
 	out := spread(changed, x.uses)
 	out.Partial = x.partial

@@ -2,6 +2,7 @@ package waits
 
 import (
 	"context"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -25,6 +26,8 @@ const (
 			FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind)) x
 		WHERE r.root_id = ANY ($1::bigint[])`
 	schedulesSQL = `SELECT name, queues, {s}.once_steps({name}, name) FROM {s}.schedules WHERE name > ''`
+	wasOnceSQL   = `SELECT u.job FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)
+		WHERE (SELECT once FROM {s}.period_steps WHERE root_id = u.root AND job_id = u.job)`
 )
 
 // outdated is the outdated steps as one reader may see them.
@@ -33,23 +36,27 @@ type outdated struct {
 
 	reader Reader
 	runs   map[tree.ID]*outdatedRun
-	queues map[string][]string // by schedule
-	once   map[string][]string // likewise: the once-only steps
+	queues map[string][]string  // by schedule
+	once   map[tree.ID][]string // by run: the once-only steps among the sources of outdated work
 }
 
 func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
-	o := &outdated{reader: r, runs: map[tree.ID]*outdatedRun{}, queues: map[string][]string{}, once: map[string][]string{}}
+	o := &outdated{reader: r, runs: map[tree.ID]*outdatedRun{}, queues: map[string][]string{}, once: map[tree.ID][]string{}}
 	err := pgdb.Pipeline(ctx, r.DB, pgdb.TxOptions{Snapshot: true}, func(tx pgdb.Tx) (err error) {
 		if o.Outdated, err = standing.ReadOutdated(ctx, r.DB, tx); err != nil || o.Steps == nil {
 			return err
 		}
 		var name string
 		var queues, once []string
+		declared := map[string][]string{}
 		read := pgdb.ScanEach([]any{&name, &queues, &once}, func() {
 			o.queues[name] = queues
-			o.once[name] = once
+			declared[name] = once
 		})
 		if err := pgdb.Queue(ctx, tx, r.DB.SQL(schedulesSQL), nil, read); err != nil {
+			return err
+		}
+		if err := o.readOnce(ctx, tx, declared); err != nil {
 			return err
 		}
 		var root tree.ID
@@ -58,7 +65,25 @@ func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
 		return pgdb.QueryTx(ctx, tx, r.DB.SQL(outdatedRunsSQL), []any{roots},
 			pgdb.ScanEach(append([]any{&root, &run.queues, &run.planned, &run.paused}, run.targets()...), func() { o.runs[root] = new(run) }))
 	})
-	return o, err
+	return o, r.DB.ExplainMissing(err)
+}
+
+// readOnce finds the sources that no repair repeats: those that are once-only in their runs, or that their schedules declare so.
+func (o *outdated) readOnce(ctx context.Context, tx pgdb.Tx, declared map[string][]string) error {
+	sources := pgdb.Without(o.Steps, func(s *standing.OutdatedStep) bool { return s.Source != s })
+	args := []any{
+		pgdb.Column(sources, func(s *standing.OutdatedStep) int64 { return int64(s.Tree) }),
+		pgdb.Column(sources, func(s *standing.OutdatedStep) int64 { return int64(s.Job) }),
+	}
+	wasOnce := map[tree.ID]bool{}
+	var job tree.ID
+	err := pgdb.QueryTx(ctx, tx, o.reader.DB.SQL(wasOnceSQL), args, pgdb.ScanEach([]any{&job}, func() { wasOnce[job] = true }))
+	for _, s := range sources {
+		if wasOnce[s.Job] || slices.Contains(declared[s.Schedule], s.Step) {
+			o.once[s.Tree] = append(o.once[s.Tree], s.Step)
+		}
+	}
+	return err
 }
 
 // hides reports whether a schedule has jobs in queues that the reader may not see.

@@ -65,7 +65,7 @@ func (o *outdated) problems() []*standing.Problem {
 	runs := map[tree.ID]standing.Run{}
 	for _, s := range o.Steps {
 		r := o.runs[s.Tree]
-		runs[s.Tree] = standing.Run{Obstacles: r.Obstacles, Shown: r.queues != nil && known[s.Schedule], Planned: r.planned, PausedBulk: r.paused, Once: o.once[s.Schedule]}
+		runs[s.Tree] = standing.Run{Obstacles: r.Obstacles, Shown: r.queues != nil && known[s.Schedule], Planned: r.planned, PausedBulk: r.paused, Once: o.once[s.Tree]}
 	}
 	return o.Problems(runs, known)
 }

@@ -192,7 +192,7 @@ func (o *outdated) describe(into *tree.StepNeeds, s *standing.OutdatedStep, list
 	into.Outdated = true
 	if source := s.Source; !o.hides(source.Schedule) {
 		into.Repair = o.runs[source.Tree].Detour(source.Tree, source.Start != nil).Command(s.Repair())
-		if slices.Contains(o.once[source.Schedule], source.Step) && slices.Contains(into.Repair, "--downstream") { // or it would stop there
+		if slices.Contains(o.once[source.Tree], source.Step) && slices.Contains(into.Repair, "--downstream") { // or it would stop there
 			into.Repair = append(into.Repair, "--repeat", source.Schedule+":"+source.Step)
 		}
 	}

@@ -296,8 +296,13 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 		r.Jobs = nil // to save memory
 		planned = append(planned, r)
 	}
-	if _, p.Findings, err = rerun.Assess(ctx, db, db.Autocommit(), planned...); err != nil {
+	assessed, findings, err := rerun.Assess(ctx, db, db.Autocommit(), planned...)
+	if err != nil {
 		return err
+	}
+	p.Findings = findings
+	for root := range steps {
+		steps[root] = assessed.Running(root, steps[root])
 	}
 	for roots := range slices.Chunk(p.Trees[checked:], entriesPerList) {
 		if err := warnings.AddUnchecked(ctx, db, roots); err != nil {

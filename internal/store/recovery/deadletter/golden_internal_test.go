@@ -31,7 +31,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"delete_lock_live":       lockParentsSQL(forUpdate),
 		"delete_lock_dead":       lockRemovedSQL(forUpdate),
 		"delete":                 removeSQL().text,
-		"purge_candidates":       purgeableSQL.text,
+		"purge_candidates":       purgeableSQL().text,
 		"bulk_next_named":        namedNextSQL,
 		"bulk_reload_entries":    reloadEntriesSQL,
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -59,7 +60,7 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 		}
 		var ids []int64
 		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
-			SQL: db.SQL(purgeableSQL.text), Args: purgeableSQL.args(next),
+			SQL: db.SQL(purgeableSQL().text), Args: purgeableSQL().args(next),
 			Rows: func(rows pgx.Rows) error {
 				ids = nil
 				return pgdb.ScanEach([]any{&after, &afterID}, func() { ids = append(ids, afterID) })(rows)
@@ -91,7 +92,8 @@ const purgePages = 50
 // purgeableSQL lists a page of a queue's expired dead letters, oldest first, using dead_jobs_due. For the few with dead children,
 // it checks that these have all expired too (dead_jobs_tree); with @leaves_only it omits such parents. The scan starts only if
 // the first row has expired, and ends because rows past the expired range bypass the filter and fill the limit (see indexRange).
-var purgeableSQL = named(`SELECT d.failed_at, d.id
+var purgeableSQL = sync.OnceValue(func() statement {
+	return named(`SELECT d.failed_at, d.id
 	FROM (SELECT now() - (` + DeadRetention + `) AS before FROM {s}.queues q WHERE q.name = @queue::text AND q.dead_retention IS NOT NULL) r
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at FROM {s}.dead_jobs d
@@ -106,6 +108,7 @@ var purgeableSQL = named(`SELECT d.failed_at, d.id
 						AND NOT ` + jobsql.HasOnceEffect("c") + `)))
 		ORDER BY d.queue, d.failed_at, d.id LIMIT @limit::integer) d
 	WHERE oldest.queue = @queue::text AND oldest.failed_at < r.before AND d.queue = @queue::text AND d.failed_at < r.before`)
+})
 
 // PurgeableQueues lists the queues that have a dead-letter retention, in ascending order. It scans all of queues.
 func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {

@@ -17,8 +17,8 @@ import (
 var interruptedSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `
 SELECT b.id, d.undecided FROM subtree b
-CROSS JOIN LATERAL (SELECT ` + Undecided + ` AS undecided FROM {s}.dead_jobs d WHERE d.id = b.id AND d.effect IS NOT NULL OFFSET 0) d
-WHERE (d.undecided OR b.id NOT IN (SELECT unnest(@entries::bigint[])))
+CROSS JOIN LATERAL (SELECT ` + Undecided + ` AS undecided, d.effect FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) d
+WHERE d.effect IS NOT NULL AND (d.undecided OR b.id NOT IN (SELECT unnest(@entries::bigint[])))
 	AND (SELECT true FROM unnest(@trees::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`)
 })

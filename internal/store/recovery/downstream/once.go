@@ -16,10 +16,17 @@ import (
 
 // staysOnce reports whether a step is once-only, has completed, and is not to be repeated.
 func (p *planner) staysOnce(s *step) bool {
-	isOnce := s.run.definition != nil && slices.ContainsFunc(s.run.definition.steps, func(d *tree.Spec) bool { return d.Once && nameOf(d) == s.Name })
 	foundItDone := s.state == period.Skipped && s.Output != rerun.NoOutput // no other skipped step has a result
 	hasHappened := (s.state == period.Completed || foundItDone) && !s.run.undone
-	return isOnce && hasHappened && !slices.Contains(p.repeatedIn(s.run), s.Name)
+	return s.isOnce() && hasHappened && !slices.Contains(p.repeatedIn(s.run), s.Name)
+}
+
+// isOnce reports whether the step is once-only in its run, or in the current definition.
+func (s *step) isOnce() bool {
+	if s.wasOnce || s.run.definition == nil {
+		return s.wasOnce
+	}
+	return slices.ContainsFunc(s.run.definition.steps, func(d *tree.Spec) bool { return d.Once && nameOf(d) == s.Name })
 }
 
 // repeatedIn returns the steps of a run that the option Repeat names.

@@ -241,7 +241,7 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 
 // stepsSQL reads the recorded steps of the trees $1. It uses the primary keys. A repair starts only from the steps that are directly
 // outdated, and reaches those that inherit from them. Repeated alone, such a step would read the same old input again.
-const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result,
+const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.once, p.children > 0, p.has_result,
 		d.outdated IS TRUE OR ` + standing.RepairsWithinRun + `, d.waived IS TRUE, p.started_at,
 		coalesce((SELECT declared FROM {s}.need_steps WHERE job_id = p.job_id), '')
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
@@ -276,7 +276,7 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 		s.Presence = rerun.Expired // unless its job is found
 		var hadResult *bool
 		var declared string
-		err := row.Scan(&n, &s.Job, &s.Name, &s.state, &s.ByOperator, &s.reused, &s.HasChildren, &hadResult, &s.Outdated, &s.waived,
+		err := row.Scan(&n, &s.Job, &s.Name, &s.state, &s.ByOperator, &s.reused, &s.wasOnce, &s.HasChildren, &hadResult, &s.Outdated, &s.waived,
 			&s.startedAt, &declared)
 		if err != nil {
 			return err

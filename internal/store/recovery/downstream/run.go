@@ -73,6 +73,7 @@ type step struct {
 	dependents []*step
 
 	reused    bool // it is the copy of a step of an earlier tree
+	wasOnce   bool // it was once-only when its run started
 	lacksNeed bool // the definition has given it a further one
 	waived    bool
 }

@@ -133,6 +133,7 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	}
 	assessed, findings, err := Assess(ctx, db, tx, d.out)
 	d.out.Findings = findings
+	d.out.Steps = assessed.Running(d.out.Source, d.out.Steps)
 	if err := cmp.Or(err, gate.Strict(o.Strict, findings.All, "")); err != nil || o.DryRun {
 		return d.out, err
 	}

@@ -52,7 +52,7 @@ func jobOptions() (options []jobOption) {
 		"on_lost":        {help: "if its worker dies: retry or dead_letter"},
 		"dedup_key":      {scope: ofJob, help: "key that only one live job can hold"},
 		"dedup_for":      {scope: ofJob, help: "how long it keeps the dedup key after it completes"},
-		"once_for":       {scope: ofJob, help: "how long no other job with the dedup key repeats its work, even after a retry"},
+		"once_for":       {scope: ofJob, help: "how long no job with the dedup key repeats the work"},
 		"on_duplicate":   {scope: ofJob, help: "if the dedup key is taken: ignore or replace"},
 		"on_dead":        {scope: ofTree, help: "if a child dies: wait, proceed or fail"},
 		"tolerate":       {scope: ofTree},

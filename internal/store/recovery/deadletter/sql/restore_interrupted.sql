@@ -21,7 +21,7 @@ WITH RECURSIVE picked AS (
 	WHERE b.with_descendants AND b.round > 0
 )
 SELECT b.id, d.undecided FROM subtree b
-CROSS JOIN LATERAL (SELECT (starts_with(d.effect, 'coppice.once') IS TRUE) AS undecided FROM "coppice".dead_jobs d WHERE d.id = b.id AND d.effect IS NOT NULL OFFSET 0) d
-WHERE (d.undecided OR b.id NOT IN (SELECT unnest($9::bigint[])))
+CROSS JOIN LATERAL (SELECT (starts_with(d.effect, 'coppice.once') IS TRUE) AS undecided, d.effect FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) d
+WHERE d.effect IS NOT NULL AND (d.undecided OR b.id NOT IN (SELECT unnest($9::bigint[])))
 	AND (SELECT true FROM unnest($10::bigint[]) AS u(root)
 		WHERE (SELECT true FROM "coppice".dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)
