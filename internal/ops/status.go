@@ -210,7 +210,7 @@ type sharedProblem struct {
 
 // key is the same for problems that one text can describe. That of a purge names its own finalizers.
 func (p sharedProblem) key() [6]string {
-	namesJobs := p.PurgeAt != nil || p.Type == summary.PurgedChildren || p.Type == summary.StalledKey
+	namesJobs := p.PurgeAt != nil || slices.Contains([]string{summary.PurgedChildren, summary.StalledKey, summary.Undecided}, p.Type)
 	if namesJobs || p.Schedule != "" || p.Workers != nil {
 		return [6]string{p.Text, p.nodes[0]}
 	}

@@ -1,4 +1,4 @@
--- Coppice schema version 133, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 134, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4175,7 +4175,11 @@ BEGIN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
-      IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
+      -- A run may have changed nothing: it was cancelled, or its once-only steps found their work done and its root does none. Without
+      -- steps, the record does not tell whether it began.
+      IF newer AND (outcome = 'cancelled' OR (met AND e.used_at IS NOT NULL
+          AND (SELECT bool_or(once AND state = 'skipped') FROM period_steps WHERE root_id = root)
+          AND (SELECT starts_with(kind, 'pipeline:') FROM schedules WHERE name = e.upstream))) THEN
         newer := (SELECT bool_or((coalesce(changed_at, (step).started_at) > e.used_at) IS TRUE) FROM standing_steps(schema_name, ARRAY[root], NULL)) IS NOT FALSE;
       END IF;
     ELSIF e.own THEN -- a new step has no predecessor
@@ -5036,7 +5040,8 @@ $$$$ BEGIN
   ), uses AS MATERIALIZED ( -- a step that its condition skipped has used only that condition
     SELECT d.step, n.name COLLATE "C" AS input, CASE WHEN c.skipped THEN d.step ELSE d.done END AS work, c.skipped
     FROM steps d CROSS JOIN LATERAL (SELECT json_array_elements_text((d.step).dependencies::json) UNION SELECT unnest((d.step).conditions)) n(name)
-    CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions) AS skipped) c
+    CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions)
+      AND NOT ((d.step).once AND (d.step).started_at IS NOT NULL) AS skipped) c -- such a step has found its work done
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
     UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
   ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
@@ -5243,7 +5248,6 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs
   ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps ADD COLUMN once boolean NOT NULL DEFAULT false;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN checks_once boolean;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 133; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._with_once(job "${COPPICE_SCHEMA:-coppice}".jobs, fields jsonb) RETURNS "${COPPICE_SCHEMA:-coppice}".jobs
 LANGUAGE plpgsql AS
 $$$$ DECLARE
@@ -5317,3 +5321,4 @@ BEGIN
     AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._apply_once_steps FROM PUBLIC;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 134; oldest program version 1';

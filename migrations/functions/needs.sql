@@ -50,7 +50,11 @@ BEGIN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
-      IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
+      -- A run may have changed nothing: it was cancelled, or its once-only steps found their work done and its root does none. Without
+      -- steps, the record does not tell whether it began.
+      IF newer AND (outcome = 'cancelled' OR (met AND e.used_at IS NOT NULL
+          AND (SELECT bool_or(once AND state = 'skipped') FROM period_steps WHERE root_id = root)
+          AND (SELECT starts_with(kind, 'pipeline:') FROM schedules WHERE name = e.upstream))) THEN
         newer := (SELECT bool_or((coalesce(changed_at, (step).started_at) > e.used_at) IS TRUE) FROM standing_steps(schema_name, ARRAY[root], NULL)) IS NOT FALSE;
       END IF;
     ELSIF e.own THEN -- a new step has no predecessor

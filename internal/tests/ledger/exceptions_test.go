@@ -40,7 +40,7 @@ func (s *scenario) mayLack(e *execution, input unit) bool {
 		return true
 	case s.step(input.kind()).optional: // pipeline-file.md, of a dead optional step: "Later steps see it as skipped."
 		return true
-	case s.isOnceAndExpired(input): // an expired result that no run may make again
+	case s.isOnceAndExpired(input): // once.md: the skipped job "has that job's result while the history stores it"
 		return s.record(u).warned
 	case s.record(input).skippedAt > 0, s.wasAddedLater(input):
 		// schedules.md: a step starts once its needs "have completed or been skipped". Within a run, a step then goes without a
@@ -198,10 +198,20 @@ func (s *scenario) afterAnUndo() (commands []commandLine) {
 	return commands
 }
 
-// decisionAfterAnUndo returns the command that says of an undecided step in an undone tree that its work has not happened. By the
-// statement at [scenario.afterAnUndo], that cannot be a retry, and a plain rerun would ask again.
-func decisionAfterAnUndo(j *job) commandLine {
-	return commandLine{"tree", "rerun", fmt.Sprint(j.Root), "--repeat=" + j.unit.step}
+// decisionAfterAnUndo returns the command that decides about the once-only steps of an undone tree. once.md: "So rerun the
+// tree with `--skip STEP` for each such step whose work stands, and `--repeat STEP` for the others."
+func (s *scenario) decisionAfterAnUndo(j *job) commandLine {
+	c := commandLine{"tree", "rerun", fmt.Sprint(j.Root)}
+	for _, u := range s.unitsOf(j.unit.run) {
+		switch {
+		case s.stepIn(j.Root, u.step) == nil, s.step(u.kind()).signal:
+		case s.step(u.kind()).onceAt > 0 && len(s.record(u).deeds) > 0:
+			c = c.with("--skip=" + u.step)
+		default:
+			c = c.with("--repeat=" + u.step)
+		}
+	}
+	return c
 }
 
 // isUndoneAndReplaced reports whether such a rerun has left nothing to decide about a dead letter.

@@ -112,10 +112,10 @@ func (s *scenario) decide() bool {
 		}
 		c := commandLine{"dlq", "retry", fmt.Sprint(j.ID)}
 		switch {
+		case s.pipeline(j.Queue).undoes:
+			c = s.decisionAfterAnUndo(j)
 		case len(s.deedsLike(j)) > 0:
 			c = commandLine{"dlq", "complete", fmt.Sprint(j.ID), fmt.Sprint("--result=", s.next()), "--why=it-happened"}
-		case s.pipeline(j.Queue).undoes:
-			c = decisionAfterAnUndo(j)
 		}
 		if s.operate(c).code != 0 {
 			refused[j] = true

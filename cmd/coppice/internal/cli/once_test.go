@@ -107,6 +107,7 @@ func TestAnInterruptedOnceOnlyStepWaitsForADecision(t *testing.T) {
 			d.write("crash", "")
 			pay := d.undecided()
 			require.Len(t, pay, 1)
+			assert.Regexp(t, `work of job `+pay[0]+` \(p:pay\) may have happened.*\n.* dlq show `+pay[0], d.runWords("status").ok())
 
 			for _, blind := range []string{"dlq retry --all --yes", "dlq retry --all --yes --again", "dlq retry --yes --tree " + d.column("SELECT root_id FROM {s}.periods")} {
 				got := d.runWords(blind)

@@ -83,7 +83,7 @@ func (c *runCase) onceOnly() []tree.Finding {
 		if a.Verdict == once.Ask {
 			code = tree.FindingUndecided
 			text = "%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s"
-			override = "; if you know that it has not, or was reversed, the option repeat runs it"
+			override = "; to decide now, use the option skip if the work stands, or repeat if it does not"
 		}
 		if slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
 			text += override

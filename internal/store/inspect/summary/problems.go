@@ -34,6 +34,7 @@ const (
 	NoArchive       = "no_archive"
 	PurgedChildren  = "purged_children" // about the past, so it has no gauge
 	StalledKey      = "stalled_key"     // it has no gauge, because that of stalled trees covers it
+	Undecided       = "undecided"       // it has no gauge, because that of dead letters covers it
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
 
 	PossiblyOutdated = "possibly_outdated" // only a note, so it has no gauge
@@ -133,9 +134,10 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	beyond := pgdb.Step{SQL: db.SQL(moreJobsSQL), Args: []any{int32(limit)}, Rows: pgdb.ScanRow(&unexamined)}
 	var purged []purgedTrees
 	var keys []stalledKeys
+	var undecided []undecidedLetters
 	var possibly []standing.PossiblyOutdated
 	steps := append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged), readStalledKeys(db, queues, limit, &keys),
-		standing.ReadPossiblyOutdated(db, queues, &possibly))
+		readUndecided(db, queues, limit, &undecided), standing.ReadPossiblyOutdated(db, queues, &possibly))
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, steps...); err != nil {
 		return err
 	}
@@ -150,8 +152,8 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	for _, m := range f.missing {
 		s.MissingPeriods += m.Count
 	}
-	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(purged, purgedTrees.problem), pgdb.Column(keys, stalledKeys.problem),
-		possiblyOutdatedProblems(possibly)), unexamined)
+	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(undecided, undecidedLetters.problem), pgdb.Column(purged, purgedTrees.problem),
+		pgdb.Column(keys, stalledKeys.problem), possiblyOutdatedProblems(possibly)), unexamined)
 	return addChanges(ctx, db, s.Problems, limit)
 }
 

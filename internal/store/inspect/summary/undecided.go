@@ -1,0 +1,49 @@
+package summary
+
+import (
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The usual advice for dead letters is a retry by filter, which leaves a once-only job whose work may have happened. After an outage, one
+// such payment would be lost among 3,000 others, so it is a problem of its own.
+
+// undecidedLetters is a row of undecidedSQL: those dead letters of one queue, with the oldest of them.
+type undecidedLetters struct {
+	Queue     string
+	Count     int64
+	Job, Tree tree.ID
+	Kind      string
+}
+
+// undecidedSQL reads the first $2 entries of dead_jobs_effect, without locks. It leaves out the trees that a later run has replaced,
+// because that run has asked in their place, or has had its answer. It also uses the indexes of reruns and of [endstate.PeriodOf].
+func undecidedSQL() string {
+	return `SELECT DISTINCT ON (queue) queue, count(*) OVER (PARTITION BY queue), id, root_id, kind
+	FROM (SELECT id, root_id, queue, kind, effect FROM {s}.dead_jobs WHERE effect IS NOT NULL ORDER BY root_id DESC LIMIT $2::integer) d
+	WHERE ` + inQueues + ` AND ` + deadletter.Undecided + ` AND greatest(d.root_id, (SELECT p.superseded_by FROM ` + endstate.PeriodOf("d.root_id") + ` p),
+		(SELECT max(root_id) FROM {s}.reruns WHERE original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = d.root_id))) = d.root_id
+	ORDER BY queue, id`
+}
+
+func readUndecided(db *pgdb.DB, queues []string, limit int, into *[]undecidedLetters) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(undecidedSQL()), Args: []any{queues, int32(limit)}, Rows: pgdb.ScanRows(into, pgx.RowToStructByPos[undecidedLetters])}
+}
+
+func (u undecidedLetters) problem() Problem {
+	text := fmt.Sprintf("the once-only work of job %d (%s) may have happened", u.Job, human.OneLine(u.Kind, 60))
+	if u.Count > 1 {
+		text += fmt.Sprintf(", and so may that of %s in queue %s", human.Plural(u.Count-1, "more job"), u.Queue)
+	}
+	return Problem{
+		Type: Undecided, NeedsAttention: true, Queue: u.Queue, Job: u.Job, Tree: u.Tree, Count: Count{N: u.Count},
+		Text: text + "; find out, and then complete the job or retry it by its ID", Command: []string{"dlq", "show", u.Job.String()},
+	}
+}
