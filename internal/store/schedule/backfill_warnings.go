@@ -25,7 +25,7 @@ func (s *Selection) warn(ctx context.Context, running []*BackfillPeriod) error {
 	for _, c := range running {
 		if c.record.Root != 0 && !c.Continues() {
 			repeated[c.record.Root] = c.stepsThat(func(step period.Step) bool { return !slices.Contains(c.Skip, step.Name) })
-			repeated[c.record.Root] = c.assessed.Running(c.record.Root, repeated[c.record.Root])
+			repeated[c.record.Root] = c.assessed.Changing(c.record.Root, repeated[c.record.Root])
 		}
 	}
 	if s.state.Outdates, err = standing.Outdates(ctx, s.db, s.tx, repeated); err != nil {

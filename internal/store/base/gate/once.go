@@ -49,14 +49,19 @@ func (c *runCase) isOnce(step string) bool {
 	return c.schedule.once[step] || (!c.FromDefinition && c.selected().step(step).Once)
 }
 
-// Running returns some steps of a selected tree, without the once-only ones that will not run.
-func (a Assessed) Running(root tree.ID, steps []string) []string {
+// Changing returns those of the steps to run in a selected tree whose work will change, with "" for the run as a whole. A once-only step
+// that will not run changes nothing, and nor does a run that has only such steps.
+func (a Assessed) Changing(root tree.ID, steps []string) []string {
+	changing := steps
 	for i, in := range a.intents {
 		if in.Tree == root {
-			steps = pgdb.Without(steps, func(step string) bool { return slices.Contains(a.notRun[i], step) })
+			changing = pgdb.Without(changing, func(step string) bool { return slices.Contains(a.notRun[i], step) })
 		}
 	}
-	return steps
+	if len(changing) == 0 && len(steps) > 0 {
+		return nil
+	}
+	return slices.Concat([]string{""}, changing)
 }
 
 func (c *runCase) asksToRepeat(step string) bool {

@@ -324,7 +324,7 @@ func (x *search) readChanged(ctx context.Context) (changed []*Input, err error) 
 	return changed, err
 }
 
-// Outdates counts the other steps that are outdated once some steps run again, which are given by their trees.
+// Outdates counts the other steps that are outdated once some steps run again, which are given by their trees. The name "" is a whole run.
 func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]string) (int64, error) {
 	if len(steps) == 0 {
 		return 0, nil
@@ -332,7 +332,7 @@ func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]
 	var repeated []stepName
 	var root, current tree.ID
 	err := pgdb.QueryTx(ctx, tx, db.SQL(currentOfSQL), []any{pgdb.Bigints(slices.Collect(maps.Keys(steps)))}, pgdb.ScanEach([]any{&root, &current}, func() {
-		for _, name := range append([]string{""}, steps[root]...) {
+		for _, name := range steps[root] {
 			repeated = append(repeated, stepName{current, name})
 		}
 	}))

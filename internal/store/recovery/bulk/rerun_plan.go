@@ -302,7 +302,7 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 	}
 	p.Findings = findings
 	for root := range steps {
-		steps[root] = assessed.Running(root, steps[root])
+		steps[root] = assessed.Changing(root, steps[root])
 	}
 	for roots := range slices.Chunk(p.Trees[checked:], entriesPerList) {
 		if err := warnings.AddUnchecked(ctx, db, roots); err != nil {

@@ -83,7 +83,7 @@ type Result struct {
 	CancelledJobs, CancelledDeadLetters int
 	Schedule, Period                    string
 
-	Steps    []string // of a period's run, those that run again
+	Steps    []string // of a period's run, those that run again; the function Run passes them through [gate.Assessed.Changing]
 	Outdates int64    // set by the function Run
 	Findings Findings // likewise
 
@@ -133,7 +133,7 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	}
 	assessed, findings, err := Assess(ctx, db, tx, d.out)
 	d.out.Findings = findings
-	d.out.Steps = assessed.Running(d.out.Source, d.out.Steps)
+	d.out.Steps = assessed.Changing(d.out.Source, d.out.Steps)
 	if err := cmp.Or(err, gate.Strict(o.Strict, findings.All, "")); err != nil || o.DryRun {
 		return d.out, err
 	}
