@@ -233,7 +233,8 @@ type downstreamPlan struct {
 
 func (s *scenario) noteDownstream(c commandLine, plan downstreamPlan) {
 	for _, planned := range plan.Runs {
-		r := run{planned.Schedule, s.pipeline(planned.Schedule).named(planned.Period), usualMode}
+		period, _, _ := strings.Cut(planned.Period, " ") // a run with other params says so after its period
+		r := run{planned.Schedule, s.pipeline(planned.Schedule).named(period), usualMode}
 		if old := s.jobs[planned.Tree]; old != nil {
 			r.mode = old.unit.mode
 		}

@@ -257,8 +257,15 @@ func (s *scenario) isFresh(u unit) bool {
 		return true
 	}
 	return !slices.ContainsFunc(s.inputs(u), func(input unit) bool {
-		return s.record(input).touchedAt > since || s.hasMissed(r.output, input) || !s.isFresh(input)
+		return s.record(input).touchedAt > since || s.hasMissed(r.output, input) || s.hasNewRoot(u, input, since) || !s.isFresh(input)
 	})
+}
+
+// hasNewRoot reports whether a unit needs a whole run whose root has a program of its own, and has run again. That is new work even if
+// all its steps were once-only.
+func (s *scenario) hasNewRoot(u, input unit, since moment) bool {
+	needsRoot := s.pipeline(input.pipeline).undoes && slices.Contains(s.step(u.kind()).needs, input.pipeline)
+	return needsRoot && slices.ContainsFunc(s.trees(input.pipeline, input.period), func(tree *job) bool { return tree.seenAt > since })
 }
 
 // isPossiblyStale reports whether a unit is built on work that has since run with other params, which may have replaced the data.

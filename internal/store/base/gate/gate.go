@@ -94,7 +94,7 @@ type Assessed struct {
 	intents   []Intent
 	findings  [][]tree.Finding      // of each intent
 	overruled [][]standing.Decision // likewise
-	notRun    [][]string            // likewise: the once-only steps that will be skipped, or ask
+	unchanged [][]string            // likewise: the steps that it would run, if they were not once-only
 }
 
 // Assess compares intents with the work that stands. They are judged as one action: an outdated step that one of them repeats is no
@@ -109,7 +109,7 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 	for _, c := range cases {
 		a.findings[c.index] = c.findings()
 		a.overruled[c.index] = c.overruled
-		a.notRun[c.index] = pgdb.Column(c.notRun, func(answer onceAnswer) string { return answer.step })
+		a.unchanged[c.index] = c.unchanged()
 	}
 	return a, nil
 }
@@ -119,7 +119,7 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 // when it was asked for, and whose turn has now come.
 func Accepted(intents ...Intent) Assessed {
 	n := len(intents)
-	return Assessed{intents: slices.Clone(intents), findings: make([][]tree.Finding, n), overruled: make([][]standing.Decision, n), notRun: make([][]string, n)}
+	return Assessed{intents: slices.Clone(intents), findings: make([][]tree.Finding, n), overruled: make([][]standing.Decision, n), unchanged: make([][]string, n)}
 }
 
 // Start records the tree that tx has inserted for the one intent. At the commit, it becomes the current tree of its period.
@@ -132,7 +132,7 @@ func (a Assessed) Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r period.R
 
 // Of returns the part for the intent with an index.
 func (a Assessed) Of(i int) Assessed {
-	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.notRun[i : i+1]}
+	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.unchanged[i : i+1]}
 }
 
 // Overruled returns the decisions behind the findings with the code decided, for the paths that refuse some kinds.

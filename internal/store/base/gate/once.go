@@ -3,7 +3,9 @@ package gate
 import (
 	"context"
 	"slices"
+	"strings"
 
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -49,19 +51,25 @@ func (c *runCase) isOnce(step string) bool {
 	return c.schedule.once[step] || (!c.FromDefinition && c.selected().step(step).Once)
 }
 
-// Changing returns those of the steps to run in a selected tree whose work will change, with "" for the run as a whole. A once-only step
-// that will not run changes nothing, and nor does a run that has only such steps.
+// Changing returns those of the steps to run in a selected tree whose work will change, with "" for the run as a whole.
 func (a Assessed) Changing(root tree.ID, steps []string) []string {
-	changing := steps
+	steps = slices.Concat([]string{""}, steps)
 	for i, in := range a.intents {
 		if in.Tree == root {
-			changing = pgdb.Without(changing, func(step string) bool { return slices.Contains(a.notRun[i], step) })
+			steps = pgdb.Without(steps, func(step string) bool { return slices.Contains(a.unchanged[i], step) })
 		}
 	}
-	if len(changing) == 0 && len(steps) > 0 {
-		return nil
+	return steps
+}
+
+// unchanged lists the once-only steps that will not run. If no other does, the run of a pipeline file changes nothing either, because its
+// root does no work.
+func (c *runCase) unchanged() []string {
+	steps := pgdb.Column(c.notRun, func(a onceAnswer) string { return a.step })
+	if len(steps) > 0 && len(c.running()) == 0 && strings.HasPrefix(c.schedule.kind, params.RootKindPrefix) {
+		return append(steps, "")
 	}
-	return slices.Concat([]string{""}, changing)
+	return steps
 }
 
 func (c *runCase) asksToRepeat(step string) bool {
