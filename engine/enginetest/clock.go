@@ -51,7 +51,7 @@ func movedColumns() map[string][]string {
 		"api_sessions":     {"expires_at"},
 		"api_nonces":       {"expires_at"},
 		"kept_keys":        {"expires_at", "worked_at"},
-		"once_work":        {"due_at", "begun_at", "interrupted_at", "done_at"},
+		"once_work":        {"due_at", "begun_at", "interrupted_at", "done_at", "undo_at"},
 		"idempotency_keys": {"expires_at"},
 	}
 }

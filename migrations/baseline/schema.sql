@@ -1,4 +1,4 @@
--- Coppice schema version 134, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 136, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -2491,6 +2491,9 @@ BEGIN
     WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
     UPDATE failures SET job_id = job WHERE root_id = root;
     INSERT INTO failure_jobs (job_id, root_id, undoes) VALUES (job, root, undo);
+    IF undo THEN -- it may also reverse the once-only work that the tree has skipped (once_work_skipped)
+      UPDATE once_work SET undo_in = root, undo_at = clock_timestamp() WHERE skipped_in = root;
+    END IF;
   EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded OR plpgsql_error THEN
     UPDATE failures SET error = SQLERRM WHERE root_id = root;
     RAISE WARNING 'the failure job of tree % cannot be inserted: %', root, SQLERRM;
@@ -5321,4 +5324,8 @@ BEGIN
     AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._apply_once_steps FROM PUBLIC;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 134; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work
+  ADD COLUMN skipped_in bigint,
+  ADD COLUMN undo_in bigint, ADD COLUMN undo_at timestamptz;
+CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skipped_in) WHERE skipped_in IS NOT NULL;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 136; oldest program version 1';

@@ -114,6 +114,9 @@ BEGIN
     WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
     UPDATE failures SET job_id = job WHERE root_id = root;
     INSERT INTO failure_jobs (job_id, root_id, undoes) VALUES (job, root, undo);
+    IF undo THEN -- it may also reverse the once-only work that the tree has skipped (once_work_skipped)
+      UPDATE once_work SET undo_in = root, undo_at = clock_timestamp() WHERE skipped_in = root;
+    END IF;
   EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded OR plpgsql_error THEN
     UPDATE failures SET error = SQLERRM WHERE root_id = root;
     RAISE WARNING 'the failure job of tree % cannot be inserted: %', root, SQLERRM;

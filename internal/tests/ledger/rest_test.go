@@ -33,13 +33,17 @@ type activity struct {
 	State          string // changes whenever any of them achieves something
 }
 
+// awaitsTwin is true for a once-only job j that has gone back to its queue, because a program that waits for the test has the same work.
+const awaitsTwin = `(once_ms IS NOT NULL AND run_at > now() + interval '100 milliseconds'
+	AND EXISTS (SELECT FROM coppice.jobs o WHERE o.id = ANY ($1::bigint[]) AND o.kind = j.kind AND o.effect IS NOT NULL))`
+
 // activitySQL takes the jobs whose programs wait for the test, and the kinds that have left their files. It scans small tables, and
 // locks nothing.
 const activitySQL = `SELECT
-	EXISTS (SELECT FROM coppice.jobs WHERE closing IS NOT NULL OR CASE state::text
+	EXISTS (SELECT FROM coppice.jobs j WHERE closing IS NOT NULL OR CASE state::text
 			WHEN 'running' THEN id <> ALL (coalesce($1::bigint[], '{}'))
 			WHEN 'waiting' THEN false
-			ELSE NOT held AND kind <> ALL (coalesce($2::text[], '{}'))
+			ELSE NOT ` + awaitsTwin + ` AND NOT held AND kind <> ALL (coalesce($2::text[], '{}'))
 				AND queue NOT IN (SELECT name FROM coppice.queues WHERE paused_at IS NOT NULL) END)
 		OR EXISTS (SELECT FROM coppice.need_checks WHERE due_at < now() + interval '10 seconds')
 		OR EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_xid IS NOT NULL

@@ -262,3 +262,77 @@ func TestStatusAndDoctorNameAnOlderWorkerOfOnceOnlyJobs(t *testing.T) {
 	d.runWords(`job insert --kind send --queue mail --dedup-key mail:1 --once-for 1h`).ok()
 	assert.Contains(t, d.run("status").out, "worker 902")
 }
+
+func TestANewRowOfAnUnfinishedStepAsksOnlyIfAPaidRowIsGone(t *testing.T) {
+	t.Parallel()
+	for people, want := range map[string]struct {
+		ran  string
+		asks int
+	}{
+		"ann\nbob\ncy\n":   {"cy", 1}, // bob was interrupted
+		"ann.0\nbob\ncy\n": {"", 3},
+		"ann\nbob.0\n":     {"", 1},
+	} {
+		t.Run(people, func(t *testing.T) {
+			t.Parallel()
+			d := newPayroll(t, payRowsPipeline)
+			d.write("people", "ann\nbob\n")
+			d.write("crash", "bob\n")
+			d.runAndServe(triggerPayday)
+			d.ran("ann bob")
+			d.write("people", people)
+			d.write("crash", "")
+			assert.Contains(t, d.runWords(backfillPayday+" --dry-run").err, "a row of p:pay for 2025-01-01 may have happened")
+			d.runAndServe(backfillPayday)
+			d.ran(want.ran)
+			assert.Len(t, strings.Fields(d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'")), want.asks)
+		})
+	}
+}
+
+func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
+	t.Parallel()
+	const pipeline = yearlyPeriodsHeader + `  pay:
+    each: [ann, bob]
+    once: true
+    tolerate: 1
+    script: 'if [ $1 = bob ]; then (exit $(cat status)); fi; sh do $1'
+`
+	for name, c := range map[string]struct{ status, decision, ran string }{
+		"it failed":               {"1", "", "bob"},
+		"it was killed, and paid": {"137", "dlq complete ID --result null --why paid --yes", ""},
+		"it was killed, not paid": {"137", "tree rerun 1 --from id:ID --repeat id:ID --yes", "bob"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newPayroll(t, pipeline)
+			d.write("status", c.status)
+			d.runAndServe(triggerPayday)
+			d.ran("ann")
+			d.write("status", "0")
+			bob := d.column("SELECT id FROM {s}.dead_jobs")
+			if c.decision != "" {
+				d.runAndServe(strings.ReplaceAll(c.decision, "ID", bob))
+			}
+			d.runAndServe(backfillPayday)
+			d.ran(c.ran)
+			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
+		})
+	}
+}
+
+func TestANewParamDoesNotMakeAnInvoiceNewWork(t *testing.T) {
+	t.Parallel()
+	const pipeline = "name: p\nparams: {day: {date: 0d}, invoice: {required: true}}\nsteps:\n  pay: {once: true, script: sh do $invoice}\n"
+	const trigger = "schedule trigger p --param day=2025-01-01 --param invoice="
+	d := newPayroll(t, pipeline)
+	d.runAndServe(trigger + "7")
+	assert.Contains(t, d.runWords(trigger+"7 --dry-run").err, "will not be repeated")
+	d.runAndServe(trigger + "8")
+	d.ran("7 8")
+	d.write("p.yaml", strings.Replace(pipeline, "}}\n", "}, verbose: no}\n", 1))
+	d.serveFile()
+	d.runAndServe(trigger + "7")
+	d.ran("")
+	assert.Len(t, d.undecided(), 1)
+}

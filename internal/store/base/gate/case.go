@@ -29,7 +29,8 @@ type runCase struct {
 
 	actions   map[string]Action   // set by completeSteps
 	overruled []standing.Decision // set by decided
-	notRun    []onceAnswer        // set by readOnce
+	notRun    []onceAnswer        // set by readOnce: the once-only steps that will not run
+	onceRows  []onceAnswer        // likewise: all that were to run, for what is known of their rows
 }
 
 // outdatedNeed is an outdated step that another one needs, and that the action does not repeat.

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -34,12 +35,13 @@ func (r *reader) readOnce(ctx context.Context) error {
 				}
 				c.notRun = append(c.notRun, onceAnswer{steps[i], a})
 			}
+			c.onceRows = append(c.onceRows, onceAnswer{steps[i], a})
 		}
 	}
 	return nil
 }
 
-// onceAnswer is a step that the check at its start would not let run.
+// onceAnswer is what the check at its start would say of a step.
 type onceAnswer struct {
 	step string
 	once.Answer
@@ -84,15 +86,41 @@ func (c *runCase) prospect(steps []string) once.Prospect {
 	}
 	p.New = period.Run{Schedule: c.Schedule, Period: c.Period, Cause: string(c.Path)}
 	p.New.Tick = c.schedule.now
+	if c.schedule.cron != nil {
+		values, _ := params.Resolve(c.schedule.params, c.Params, c.schedule.now.In(c.schedule.cron.Location())) // the path has checked them
+		p.Args, _ = json.Marshal(values)                                                                        // strings always encode
+	}
 	return p
 }
 
-// onceOnly says which steps will be skipped, and which will become dead letters.
-func (c *runCase) onceOnly() []tree.Finding {
+// onceOnly returns the findings about once-only work.
+func (c *runCase) onceOnly() []tree.Finding { return append(c.stepsNotRun(), c.rowsNotRun()...) }
+
+// rowsNotRun says which steps have a row that will ask, or rows that will be skipped without their results.
+func (c *runCase) rowsNotRun() (found []tree.Finding) {
+	for _, a := range c.onceRows {
+		steps := []string{a.step}
+		if a.Rows.Undecided != 0 {
+			found = append(found, c.finding(tree.FindingUndecided, c.selected(), steps, tree.Remedy{},
+				"a row of %s may have happened in job %d, so it will wait as a dead letter for your decision", c.name(a.step), a.Rows.Undecided))
+		}
+		if a.Rows.ResultsLost && a.Verdict == once.Run {
+			found = append(found, c.finding(tree.FindingAbsentInput, c.selected(), steps, tree.Remedy{},
+				"the result of %s would lack those of its rows that have completed, which are not repeated (expired)", c.name(a.step)))
+		}
+	}
+	return found
+}
+
+// stepsNotRun says which steps will be skipped, and which will become dead letters.
+func (c *runCase) stepsNotRun() []tree.Finding {
 	return pgdb.Column(c.notRun, func(a onceAnswer) tree.Finding {
 		code := tree.FindingOnceOnly
 		text := "%s is once-only, and will not be repeated: %s"
 		override := "; the option repeat overrides that"
+		if a.ResultLost {
+			text += `; its result has expired, so a step that names it in "if" is skipped`
+		}
 		if a.Verdict == once.Ask {
 			code = tree.FindingUndecided
 			text = "%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s"

@@ -5,7 +5,7 @@
 // that is the only check:
 //
 //   - work.go says which work a job does.
-//   - earlier.go reads what other jobs have done about that work.
+//   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one.
 //   - decide.go, a pure function, says whether the job runs.
 //   - start.go is the transaction around them. complete.go records what an operator has done by hand.
 //   - plans.go gives the same answer to a plan in advance, and records that an operator wants a repeat.
@@ -41,7 +41,9 @@ type Answer struct {
 	Result  []byte        // for Skip: that of the job which did the work, as stored; nil: none, or no longer stored
 	Delay   time.Duration // for Release
 
-	ResultLost bool // for Skip, in a plan: that result has expired
+	// These are set only in a plan.
+	ResultLost bool // for Skip: that result has expired
+	Rows       Rows
 
 	cause event
 }
@@ -59,6 +61,7 @@ const (
 	unchecked                      // it started before the step was once-only, and did not complete
 	doneElsewhere                  // it has completed in a run that only may be the same work, or that came too early
 	stepCompleted                  // the asking job is a row, and this is its step in an earlier run
+	rowLacking                     // the asking job is a new row, and its run lacks this row of an earlier one
 	undoStarted                    // an undo job may have reversed a completion
 	rowRan                         // the asking job finalizes a step, and this row has done its work
 	unrecorded                     // the asking job's own run has no record, so nothing can be known
@@ -88,16 +91,11 @@ const retryDelay = time.Second
 // An operator's word covers only what had happened by then. Suppose that jobs 1 and 2 are dead letters for one payment, and both are
 // retried by id. Job 1 runs and loses its worker. That is later than the decision, so job 2 asks again.
 func (q question) decide() Answer {
-	var done, doubt *event
-	for i, e := range q.events {
-		switch {
-		case e.kind == running:
-			return Answer{Verdict: Release, Delay: retryDelay}
-		case e.kind == completed && e.at.After(q.repeatAt) && (done == nil || e.at.After(done.at)):
-			done = &q.events[i]
-		}
+	if slices.ContainsFunc(q.events, func(e event) bool { return e.kind == running }) {
+		return Answer{Verdict: Release, Delay: retryDelay}
 	}
-	if done != nil {
+	var doubt *event
+	if done := q.latest(func(e event) bool { return e.kind == completed && e.at.After(q.repeatAt) }); done != nil {
 		doubt = q.questioned(*done)
 		if doubt == nil {
 			why := fmt.Sprintf("not repeated: job %d has completed this once-only work", done.job)
@@ -116,10 +114,14 @@ func (q question) decide() Answer {
 }
 
 // questioned returns the latest event after which a completion may no longer stand, or nil.
-func (q question) questioned(done event) (latest *event) {
+func (q question) questioned(done event) *event {
+	return q.latest(func(e event) bool { return (e.kind == undoStarted || e.kind == rowRan) && !e.at.Before(done.at) })
+}
+
+// latest returns the latest event that matches, or nil.
+func (q question) latest(matches func(event) bool) (latest *event) {
 	for i, e := range q.events {
-		isLater := (e.kind == undoStarted || e.kind == rowRan) && !e.at.Before(done.at)
-		if isLater && (latest == nil || e.at.After(latest.at)) {
+		if matches(e) && (latest == nil || e.at.After(latest.at)) {
 			latest = &q.events[i]
 		}
 	}
@@ -152,6 +154,8 @@ func (e event) String() string {
 		return fmt.Sprintf("job %d has done it in tree %d, and one of the two runs has other params or came before its period was over", e.job, e.tree)
 	case stepCompleted:
 		return fmt.Sprintf("its step has completed in tree %d, which is not known to have had this row", e.tree)
+	case rowLacking:
+		return fmt.Sprintf("this row is new, and may be another form of the row of job %d, which this run lacks", e.job)
 	case undoStarted:
 		return fmt.Sprintf("it has completed, but the undo job of tree %d may have reversed that", e.tree)
 	case rowRan:

@@ -25,7 +25,9 @@ type record struct {
 	doneBy        tree.ID
 	doneIn        tree.ID
 	doneAt        time.Time
-	hasUndo       bool // the tree doneIn has an undo job, which has not completed
+	hasUndo       bool    // the tree doneIn has an undo job, which has not completed
+	undoIn        tree.ID // a tree that skipped the work, and whose undo job was then started
+	undoAt        time.Time
 }
 
 // recordsSQL reads the rows for the work $1 to $4 in all runs. It uses the primary keys, without locks.
@@ -33,25 +35,25 @@ var recordsSQL = `SELECT u.n, w.run, coalesce(w.begun_by, 0), coalesce(w.interru
 		j.marked IS NOT NULL, j.marked IS TRUE,
 		CASE WHEN w.once_ms = 0 OR w.done_at + w.once_ms * interval '1 millisecond' > clock_timestamp() THEN coalesce(w.done_by, 0) ELSE 0 END,
 		coalesce(w.done_in, 0), coalesce(w.done_at, 'epoch'),
-		(SELECT undoes AND NOT retried AND job_id IS NOT NULL FROM {s}.failures WHERE root_id = w.done_in) IS TRUE
+		(SELECT undoes AND NOT retried AND job_id IS NOT NULL FROM {s}.failures WHERE root_id = w.done_in) IS TRUE,
+		coalesce(w.undo_in, 0), coalesce(w.undo_at, 'epoch')
 	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, item, n)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.once_work w WHERE (w.name, w.schedule, w.period, w.item) = (u.name, u.schedule, u.period, u.item) OFFSET 0) w
 	LEFT JOIN LATERAL (SELECT ` + jobsql.HasOnceEffect("j") + ` AS marked FROM {s}.jobs j WHERE j.id = w.begun_by OFFSET 0) j ON true`
 
-// readRecords adds the events in once_work to the jobs, and returns those whose own work has a row.
-func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (hasRow map[*job]bool, err error) {
-	hasRow = map[*job]bool{}
+// readRecords adds the events in once_work to the jobs.
+func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
 	var n int
 	var r record
 	targets := []any{
 		&n, &r.run, (*int64)(&r.begunBy), &r.begunAt, &r.isInterrupted, &r.isLive, &r.isRunning, (*int64)(&r.doneBy), (*int64)(&r.doneIn), &r.doneAt, &r.hasUndo,
+		(*int64)(&r.undoIn), &r.undoAt,
 	}
-	err = pgdb.QueryTx(ctx, tx, db.SQL(recordsSQL), workArgs(jobs)[:4], pgdb.ScanEach(targets, func() {
+	return pgdb.QueryTx(ctx, tx, db.SQL(recordsSQL), workArgs(jobs)[:4], pgdb.ScanEach(targets, func() {
 		j := jobs[n-1]
-		hasRow[j] = hasRow[j] || r.run == j.work.Run
+		j.hasRecord = j.hasRecord || r.run == j.work.Run
 		j.events = append(j.events, r.events(j.work.Identity)...)
 	}))
-	return hasRow, err
 }
 
 // events says what the row means to a job in a run with some identity.
@@ -77,6 +79,9 @@ func (r record) events(own standing.Identity) (found []event) {
 	}
 	if r.doneBy != 0 && r.hasUndo {
 		found = append(found, event{kind: undoStarted, tree: r.doneIn, at: r.doneAt})
+	}
+	if r.undoIn != 0 {
+		found = append(found, event{kind: undoStarted, tree: r.undoIn, at: r.undoAt})
 	}
 	return found
 }
@@ -168,6 +173,8 @@ func (j *job) pastEvents(steps []pastStep) (found []event) {
 			if e.kind = unchecked; !j.mayHaveBegun(s) {
 				continue
 			}
+		case !j.isStep && j.hasRecord && s.wasOnce: // the record says how this row ended, as when the step has tolerated its failure
+			continue
 		case !j.isStep:
 			e.kind = stepCompleted
 		case other == j.run.identity:
@@ -192,7 +199,7 @@ func (r *run) identityOf(other pastStep) standing.Identity {
 	if r.schedule.UsesArgs(other.Run) && other.original == r.original {
 		return r.identity
 	}
-	return r.schedule.Identify(other.Run, standing.Args{})
+	return r.schedule.Identify(other.Run, standing.Args{}, standing.Args{})
 }
 
 // rowsSQL finds, for each step $1 to $3, the last row that has done its work in the tree $4. It uses once_work_pkey, without locks.

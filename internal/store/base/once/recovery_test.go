@@ -196,3 +196,25 @@ func TestARecordIsPurgedWhenNoJobCanAskAboutIt(t *testing.T) {
 	require.Zero(t, purgeAfter("29 days"))
 	require.EqualValues(t, 1, purgeAfter("2 days"))
 }
+
+func TestAnUndoMayHaveReversedTheWorkThatItsTreeSkipped(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	first := newPayer(k)
+	require.Equal(t, once.Run, first.start())
+	first.complete()
+
+	pay := tree.New(storetest.Task{}, tree.Dedup("order:1"), tree.OnceFor(time.Hour))
+	k.MustInsert(storetest.FailFastParent(pay, tree.New(storetest.Task{})).With(tree.UndoOnFailure(tree.New(storetest.Task{}))))
+	second := claimPayer(k)
+	require.Equal(t, once.Skip, second.start())
+	second.complete()
+	k.Kill(second.worker, tree.DefaultQueue, 1)
+	sweep(k)
+	claimPayer(k).complete() // the refund
+
+	k.Exec(`DELETE FROM coppice.kept_keys`)
+	answer := newPayer(k).startOn(k.Store)
+	require.Equal(t, once.Ask, answer.Verdict)
+	require.Contains(t, answer.Why, "undo job")
+}

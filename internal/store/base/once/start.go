@@ -60,6 +60,14 @@ const (
 	// forgetExpired keeps a longer period of the new job from reviving a completion that has expired.
 	forgetExpired = `done_by = CASE WHEN w.once_ms = 0 OR w.done_at + w.once_ms * interval '1 millisecond' > clock_timestamp() THEN w.done_by END`
 
+	// noteSkipSQL notes the trees $6 on the locked rows $1 to $5 of once_work, if those trees have an undo job. An order that skips its payment
+	// and then fails may well be refunded. It uses the primary keys.
+	noteSkipSQL = `UPDATE {s}.once_work w SET skipped_in = u.root
+		FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::text[], $6::bigint[]) AS u(name, schedule, period, item, run, root)
+		WHERE w.ctid = ANY (ARRAY(SELECT ctid FROM {s}.once_work o
+			WHERE (o.name, o.schedule, o.period, o.item, o.run) = (u.name, u.schedule, u.period, u.item, u.run)
+				AND (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = u.root)))`
+
 	// markSQL prepares the locked jobs $1, which do not do their work, for their outcomes. Those with $2 get the marker, so that they become
 	// dead letters that wait for a decision. Those with $3 have had their turn. It uses jobs_pkey.
 	markSQL = `UPDATE {s}.jobs j SET effect = CASE WHEN u.asks THEN '` + reserved.OnceEffect + `' END, started_at = CASE WHEN u.started THEN now() END
@@ -167,12 +175,14 @@ func (s *starter) lockAndRead(ctx context.Context, jobs []*job) (_ []*job, locke
 	if err := pgdb.Queue(ctx, s.tx, s.db.SQL(lockWorkSQL), workArgs(jobs), pgdb.ScanEach([]any{&n}, func() { locked[jobs[n-1]] = true })); err != nil {
 		return nil, nil, err
 	}
-	hasRow, err := readRecords(ctx, s.db, s.tx, jobs)
-	if err != nil {
+	if err := readRecords(ctx, s.db, s.tx, jobs); err != nil {
 		return nil, nil, err
 	}
-	rest := pgdb.Without(jobs, func(j *job) bool { return hasRow[j] && !locked[j] })
+	rest := pgdb.Without(jobs, func(j *job) bool { return j.hasRecord && !locked[j] })
 	if err := readPastSteps(ctx, s.db, s.tx, rest); err != nil {
+		return nil, nil, err
+	}
+	if err := readLackingRows(ctx, s.db, s.tx, rest); err != nil {
 		return nil, nil, err
 	}
 	return rest, locked, readRows(ctx, s.db, s.tx, rest)
@@ -257,6 +267,12 @@ func (s *starter) write(ctx context.Context, begin, others []*job, locked map[*j
 			pgdb.Column(others, func(j *job) bool { return verdict(j) == Ask }),
 			pgdb.Column(others, func(j *job) bool { return verdict(j) == Skip || verdict(j) == Run }))
 		if err != nil {
+			return err
+		}
+	}
+	if skipped := pgdb.Without(others, func(j *job) bool { return verdict(j) != Skip || !locked[j] || j.ID == j.root }); len(skipped) > 0 {
+		roots := pgdb.Column(skipped, func(j *job) int64 { return int64(j.root) })
+		if err := s.db.ExecTx(ctx, s.tx, noteSkipSQL, append(workArgs(skipped), roots)...); err != nil {
 			return err
 		}
 	}

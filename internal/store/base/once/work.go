@@ -42,8 +42,9 @@ type job struct {
 	isStep     bool   // it is the root, or that child and has a key
 	stepIsOnce bool
 
-	work work
-	run  *run // nil: it has a key
+	work      work
+	hasRecord bool // its work has a row in once_work
+	run       *run // nil: it has a key
 }
 
 // run is the tree of a step or a row.
@@ -103,9 +104,9 @@ func identify(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (unread
 		j.work = work{Identity: j.run.identity, name: j.step}
 		unreadable[j] = !j.run.readable
 		if !j.isStep {
-			args := standing.ArgsOf(db.Cipher(), j.kind, j.args)
-			j.work.item = j.kind + " " + args.Hash()
-			unreadable[j] = unreadable[j] || !args.Readable
+			item, readable := itemOf(db, j.kind, j.args)
+			j.work.item = item
+			unreadable[j] = unreadable[j] || !readable
 		}
 	}
 	return unreadable, followRenames(ctx, db, tx, jobs)
@@ -156,14 +157,15 @@ func (r *run) identify(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.S
 	if r.schedule, err = standing.ReadSchedule(ctx, db, tx, r.Schedule); err != nil {
 		return err
 	}
-	var args standing.Args
+	var args, required standing.Args
 	if r.schedule.UsesArgs(r.Run) {
 		args = standing.ArgsOf(db.Cipher(), root.Kind, root.Args)
+		required = r.schedule.RequiredArgs(db.Cipher(), root.Kind, root.Args)
 		r.readable = args.Readable
 		named, _ := period.NewCalendar(r.schedule.Cron, r.schedule.Params).Parse(r.Value) // a value that no longer parses names no period
 		r.Start = named.Start
 	}
-	r.identity = r.schedule.Identify(r.Run, args)
+	r.identity = r.schedule.Identify(r.Run, args, required)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -30,18 +31,30 @@ func (a Identity) MayBe(b Identity) bool {
 	return a.Schedule == b.Schedule && a.Period == b.Period && !areTicks
 }
 
-// Identify returns the identity of a run whose root has some args. They matter only if [Schedule.UsesArgs]. Its tick is when it was asked for.
-func (s Schedule) Identify(r period.Run, args Args) Identity {
+// Identify returns the identity of a run whose root has some args, of which required is the part from [Schedule.RequiredArgs]. They matter
+// only if [Schedule.UsesArgs]. Its tick is when it was asked for.
+//
+// With a required param such as invoice=7, each caller names its own work. The other params do not: if the file gains verbose=no, invoice 7
+// must not become new work.
+func (s Schedule) Identify(r period.Run, args, required Args) Identity {
 	id := Identity{Schedule: r.Schedule, Period: r.Value, Run: fmt.Sprint(tickRun, r.Position)}
 	switch {
-	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, params.Param.Required): // as with invoice=7, each caller names its own work
-		id.Period += " " + args.Hash()
+	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, params.Param.Required):
+		id.Period += " " + required.Hash()
+		id.Run = "params " + args.Hash()
 	case s.UsesArgs(r):
 		id.Run = "params " + args.Hash()
 	case s.cameEarly(r):
 		id.Run = "early"
 	}
 	return id
+}
+
+// RequiredArgs identifies the values of the required params among the stored args of a root.
+func (s Schedule) RequiredArgs(cipher payload.Cipher, kind string, stored []byte) Args {
+	return argsWithout(cipher, kind, stored, func(name string) bool {
+		return !slices.ContainsFunc(s.Params, func(p params.Param) bool { return p.Name == name && p.Required() })
+	})
 }
 
 // UsesArgs reports whether a run has a date or time, and other params than a tick with that value.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 )
@@ -17,6 +19,10 @@ type Args struct {
 
 // ArgsOf identifies the stored args of a root, whatever the order of their fields, and apart from the ignored ones.
 func ArgsOf(cipher payload.Cipher, kind string, stored []byte, ignored ...string) Args {
+	return argsWithout(cipher, kind, stored, func(name string) bool { return slices.Contains(ignored, name) })
+}
+
+func argsWithout(cipher payload.Cipher, kind string, stored []byte, isIgnored func(name string) bool) Args {
 	plain, err := cipher.Decrypt(payload.Args(kind), stored)
 	var value any
 	decoder := json.NewDecoder(bytes.NewReader(plain))
@@ -25,9 +31,7 @@ func ArgsOf(cipher payload.Cipher, kind string, stored []byte, ignored ...string
 		return Args{digest: sha256.Sum256(stored)}
 	}
 	fields, _ := value.(map[string]any)
-	for _, name := range ignored {
-		delete(fields, name)
-	}
+	maps.DeleteFunc(fields, func(name string, _ any) bool { return isIgnored(name) })
 	sorted, _ := json.Marshal(value) // it was just decoded
 	return Args{Readable: true, Empty: len(fields) == 0, digest: sha256.Sum256(sorted)}
 }

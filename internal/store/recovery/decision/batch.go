@@ -18,6 +18,7 @@ type entry struct {
 	pending, dead                int
 	kind                         string
 	producer, blocked, encrypted bool
+	undecided                    bool       // its once-only work may have happened
 	parentState                  tree.State // "": it has no live or dead parent
 }
 
@@ -61,9 +62,9 @@ func (b *batch) roots() []int64 {
 func (b *batch) read(ctx context.Context, table string, ids []int64) error {
 	b.entries = nil
 	var e entry
-	targets := []any{&e.id, &e.root, &e.parent, &e.pending, &e.dead, &e.kind, &e.producer, &e.blocked, &e.encrypted, &e.parentState}
+	targets := []any{&e.id, &e.root, &e.parent, &e.pending, &e.dead, &e.kind, &e.producer, &e.blocked, &e.encrypted, &e.undecided, &e.parentState}
 	return b.query(ctx, `SELECT d.id, root_id, coalesce(parent_id, 0), pending, dead, kind,
-		`+jobsql.IsProducer+`, `+jobsql.Blocked+` IS TRUE, `+jobsql.KeyOf("args")+` IS NOT NULL,
+		`+jobsql.IsProducer+`, `+jobsql.Blocked+` IS TRUE, `+jobsql.KeyOf("args")+` IS NOT NULL, `+deadletter.Undecided+`,
 		coalesce((SELECT state FROM {s}.jobs WHERE id = d.parent_id), (SELECT state FROM {s}.dead_jobs WHERE id = d.parent_id), '')`+each(table),
 		pgdb.ScanEach(targets, func() { b.entries = append(b.entries, e) }), ids)
 }

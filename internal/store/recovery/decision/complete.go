@@ -69,6 +69,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		return Result{}, fmt.Errorf("%w: %w", ErrBadResult, err)
 	}
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
+	var outliving map[int64]bool
 	decide := func(ctx context.Context, b *batch) error {
 		reruns, err := unfinishedReruns(ctx, b)
 		if err != nil {
@@ -77,8 +78,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		if err := clearMetDependencies(ctx, b); err != nil {
 			return err
 		}
-		outliving, err := findOutliving(ctx, b)
-		if err != nil {
+		if outliving, err = findOutliving(ctx, b); err != nil {
 			return err
 		}
 		decideComplete(b, plaintext, reruns, outliving)
@@ -86,7 +86,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		b.Outlook = assessed
 		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
 	}
-	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
+	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result, outliving) }
 	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
 }
 
@@ -154,7 +154,7 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, outliving 
 			return deadletter.RefusedDeadChildren, 0
 		case e.kind == tree.SignalKind || e.producer || e.blocked:
 			return deadletter.RefusedMustRun, 0
-		case e.hasEndedParent() && !outliving[e.id], e.parentState == tree.Running:
+		case e.hasEndedParent() && !outliving[e.id] && !e.undecided, e.parentState == tree.Running:
 			return deadletter.RefusedUnread, e.parent
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
@@ -166,7 +166,7 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, outliving 
 	b.countParents(func(e entry) bool { return e.parentState != "" })
 }
 
-func applyComplete(ctx context.Context, b *batch, result []byte) error {
+func applyComplete(ctx context.Context, b *batch, result []byte, outliving map[int64]bool) error {
 	kinds := pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) string { return e.kind }))
 	results := make([]string, len(kinds))
 	for i, kind := range kinds {
@@ -187,5 +187,5 @@ func applyComplete(ctx context.Context, b *batch, result []byte) error {
 	if err != nil {
 		return err
 	}
-	return countInEndedRuns(ctx, b)
+	return countInEndedRuns(ctx, b, outliving)
 }

@@ -63,7 +63,14 @@ func (d *draft) intent() gate.Intent {
 		}
 	}
 	intent := gate.Intent{Path: gate.Rerun, Tree: d.jobs[0].ID, Replaces: d.Replace, Repeats: func(id tree.ID) bool { return !left[id] }}
-	intent.Repeat = d.Repeat
+	intent.Repeat = slices.Clone(d.Repeat)
+	for _, j := range those(d.jobs, d.isToRepeat) { // the gate knows only steps, and only by their names
+		for j.parent != nil && j.parent.parent != nil {
+			j = j.parent
+		}
+		intent.Repeat = append(intent.Repeat, j.stepName())
+	}
+	intent.Repeat = pgdb.SortedUnique(intent.Repeat)
 	for _, j := range d.jobs[0].children {
 		switch {
 		case j.parentRound != 0:

@@ -289,7 +289,7 @@ func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []t
 	if err := skipstep.ApplyTo(ctx, d.db, d.tx, out.Tree, skipped, by); err != nil {
 		return err
 	}
-	if err := once.Repeat(ctx, d.db, d.tx, out.Tree, d.Repeat); err != nil {
+	if err := once.Repeat(ctx, d.db, d.tx, out.Tree, d.Repeat, d.repeatedCopies()...); err != nil {
 		return err
 	}
 	if err := d.endOld(ctx, by); err != nil {

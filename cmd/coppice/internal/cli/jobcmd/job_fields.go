@@ -177,7 +177,9 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 	named, isOnce := jobsql.CutOnceEffect(j.Effect)
 	if isOnce && j.Place == store.PlaceDead {
 		return "its once-only work may have happened. Find out, and then run one of these:" +
-			"\nif it happened:  " + CompleteCommand(a, j.ID) + "\nif it did not:   " + a.Invocation.Command("dlq", "retry", j.ID.String())
+			"\nif it happened:  " + CompleteCommand(a, j.ID) + "\nif it did not:   " + a.Invocation.Command("dlq", "retry", j.ID.String()) +
+			app.TextIf(j.ParentID != 0, "\nor, if its parent has ended:  "+
+				a.Invocation.Command("tree", "rerun", j.RootID.String(), "--from", "id:"+j.ID.String(), "--repeat", "id:"+j.ID.String()))
 	}
 	text := human.OneLine(cmp.Or(named, "its once-only work"), tree.MaxKeyBytes)
 	if j.Place == store.PlaceDead {
