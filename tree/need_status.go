@@ -88,4 +88,7 @@ type ScheduleNeed struct {
 	From          string `json:"from,omitempty" doc:"The offset of the first period."`
 	To            string `json:"to,omitempty" doc:"The offset of the last period."`
 	Unknown       bool   `json:"unknown,omitempty" doc:"The schedule or step that it needs does not exist, or was removed."`
+	Latest        bool   `json:"latest,omitempty" doc:"It needs the period of the last tick at or before the run's own."`
+	Next          string `json:"next,omitempty" doc:"What the next run waits for, with real dates, for people."`
+	Warning       string `json:"warning,omitempty" doc:"Why it probably covers other periods than were meant, and a remedy."`
 }

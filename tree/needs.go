@@ -29,6 +29,9 @@ type Need struct {
 	From, To string
 	// Timeout is how long the step waits for this need before it becomes a dead letter. Zero means indefinitely.
 	Timeout time.Duration
+	// Latest needs the period of the schedule's last tick at or before this run's tick, instead of the periods that overlap. A report
+	// on yesterday that runs at 04:00 then waits for the sync of 02:00 that night. It cannot be combined with From and To.
+	Latest bool
 }
 
 // String describes the need without its timeout, such as "orders:load from -6d".
@@ -39,6 +42,9 @@ func (n Need) String() string {
 	text := n.Schedule
 	if n.Step != "" {
 		text += ":" + n.Step
+	}
+	if n.Latest {
+		text += " (latest)"
 	}
 	if n.From != "" {
 		text += " from " + n.From
@@ -65,7 +71,9 @@ func (n Need) check() error {
 	case n.Timeout < 0 || n.Timeout > MaxDuration:
 		return fmt.Errorf("the timeout %v is outside 0 to %v", n.Timeout, MaxDuration)
 	case n.Previous && n != (Need{Previous: true, Timeout: n.Timeout}):
-		return errors.New("previous cannot be used with a schedule, a step, from or to")
+		return errors.New("previous cannot be used with a schedule, a step, latest, from or to")
+	case n.Latest && n.From+n.To != "":
+		return errors.New("latest cannot be used with from or to")
 	case n.Previous:
 		return nil
 	}
@@ -108,7 +116,7 @@ func (s *Spec) checkNeeds() error {
 			seen[n] = true
 			distinct = append(distinct, n)
 			stored = append(stored, storedNeed{
-				Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To,
+				Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, Latest: n.Latest, From: n.From, To: n.To,
 				TimeoutMillis: (n.Timeout + time.Millisecond - 1).Milliseconds(),
 			})
 		}
@@ -125,6 +133,7 @@ type storedNeed struct {
 	Schedule      string `json:"schedule,omitempty"`
 	Step          string `json:"step,omitempty"`
 	Previous      bool   `json:"previous,omitempty"`
+	Latest        bool   `json:"latest,omitempty"`
 	From          string `json:"from,omitempty"`
 	To            string `json:"to,omitempty"`
 	TimeoutMillis int64  `json:"timeout_ms,omitempty"`

@@ -18,6 +18,7 @@ type Need struct {
 	Schedule string   `json:"schedule,omitempty" doc:"The name of a schedule or a pipeline."`
 	Step     string   `json:"step,omitempty" doc:"One of its steps; by default, the whole run."`
 	Previous bool     `json:"previous,omitempty" doc:"Instead of a schedule: this step in the period before."`
+	Latest   bool     `json:"latest,omitempty" doc:"Instead of the periods that overlap: that of the last tick at or before this run's."`
 	From     string   `json:"from,omitempty" doc:"Moves the start of this run's period, such as -6d."`
 	To       string   `json:"to,omitempty" doc:"Moves its end."`
 	Timeout  Duration `json:"timeout,omitempty" doc:"How long the step waits before it becomes a dead letter; by default, indefinitely."`
@@ -25,7 +26,7 @@ type Need struct {
 
 // Parse converts the need. It checks only the form of the timeout; planning checks the rest.
 func (n Need) Parse() (need tree.Need, err error) {
-	need = tree.Need{Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To}
+	need = tree.Need{Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, Latest: n.Latest, From: n.From, To: n.To}
 	if n.Timeout != "" && n.Timeout != "none" {
 		need.Timeout, err = input.DurationOrSeconds(string(n.Timeout))
 	}
@@ -66,7 +67,9 @@ func (j *Job) appendNeeds(options []tree.Option, path position) ([]tree.Option, 
 // setNeeds writes the needs of a planned job as a field, instead of its metadata.
 func (j *Job) setNeeds(needs []tree.Need) {
 	for _, n := range needs {
-		j.Needs = append(j.Needs, Need{Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To, Timeout: durationOf(n.Timeout)})
+		j.Needs = append(j.Needs, Need{
+			Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, Latest: n.Latest, From: n.From, To: n.To, Timeout: durationOf(n.Timeout),
+		})
 	}
 	if len(needs) > 0 {
 		j.Meta = maps.Clone(j.Meta)

@@ -31,6 +31,8 @@ export interface WaitFor {
 export interface Need {
   /** Moves the start of this run's period, such as -6d. */
   from?: string;
+  /** Instead of the periods that overlap: that of the last tick at or before this run's. */
+  latest?: boolean;
   /** Instead of a schedule: this step in the period before. */
   previous?: boolean;
   /** The name of a schedule or a pipeline. */

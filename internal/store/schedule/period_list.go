@@ -72,7 +72,7 @@ func (t timeline) parseList(text string) (periodList, error) {
 // parseStart returns the start of a typed period, in UTC. A month stands for either of its ends, as does a date if periods are times.
 // A value in the form that records have is not cut to the param's unit, since it may be from another zone or unit.
 func (t timeline) parseStart(text string, isEnd bool) (time.Time, error) {
-	if day, err := time.Parse("2006-01", text); err == nil {
+	if day, err := time.Parse("2006-1", text); err == nil {
 		if isEnd {
 			day = day.AddDate(0, 1, -1)
 		}
@@ -82,10 +82,11 @@ func (t timeline) parseStart(text string, isEnd bool) (time.Time, error) {
 		return t.parseDay(text)
 	}
 	moment, err := input.Time(text)
-	_, errDate := time.Parse(time.DateOnly, text)
+	first, _ := input.TimeIn(text, time.UTC, moment.At, false) // these two differ only for a date, however it is written
+	last, _ := input.TimeIn(text, time.UTC, moment.At, true)
 	_, errExact := time.Parse(time.RFC3339, text)
 	switch {
-	case t.Kind() == period.ByTime && errDate != nil && errExact != nil:
+	case t.Kind() == period.ByTime && first.Equal(last) && errExact != nil:
 		p, err := t.Parse(text)
 		return p.Start.UTC(), errors.Unwrap(err) // the caller quotes the text
 	case err != nil || moment.At.Year() < 1970:

@@ -39,6 +39,7 @@
 //	pipeline NAME days|hours|ticks at=HOUR  periods are dates, half days or plain ticks; also overlap=POLICY and undo
 //	step PIPELINE:STEP                      also after=, before=, needs=, if=, optional, rows, signal and twice (two attempts)
 //	drop PIPELINE:STEP                      removes a step from its file, until the next judgement
+//	latest PIPELINE:STEP                    before the first night, gives its needs the option latest
 //	once PIPELINE:STEP                      makes a step once-only, or ordinary again
 //	cron PIPELINE                           moves the ticks, or moves them back
 //	param PIPELINE, shops PIPELINE          changes the params or the rows, or changes them back

@@ -27,7 +27,7 @@ type generator struct {
 // repertoire names all actions, and all features of pipelines.
 func repertoire() []string {
 	names := []string{"days", "hours", "ticks", "after", "needs", "whole run", "previous", "if", "optional", "rows", "twice", "undo", "advice"}
-	names = append(names, "once with rows", "once with needs", "once with if", "once with undo")
+	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest")
 	for _, a := range slices.Concat(new(generator).actions(), new(generator).onceActions()) {
 		names = append(names, a.name)
 	}
@@ -42,6 +42,7 @@ func generate(s *scenario, seed uint64) []string {
 	g := &generator{scenario: s, random: rand.New(rand.NewPCG(seed, 0))}
 	actions := g.outline()
 	nights := oneOf(g, 1, 2)
+	g.markLatest(seed)
 	hasOnce := g.markOnce(seed)
 	for range nights {
 		g.do("night")
@@ -165,6 +166,21 @@ func (g *generator) stepOptions(p *pipeline) string {
 		}
 	}
 	return strings.Join(words, " ")
+}
+
+// firstLatestSeed is the first seed whose needs can have the option latest.
+const firstLatestSeed = 2000
+
+// markLatest gives that option to some steps before the first night. The other actions of a seed do not depend on it.
+func (g *generator) markLatest(seed uint64) {
+	g.random = rand.New(rand.NewPCG(seed, onceStream-1))
+	for _, kind := range g.programKinds() {
+		needsAnother := slices.ContainsFunc(g.step(kind).needs, func(need string) bool { return need != "previous" })
+		if seed >= firstLatestSeed && needsAnother && g.chance(0.4) {
+			g.line("latest", kind)
+			g.use("latest")
+		}
+	}
 }
 
 func (g *generator) needs(p *pipeline) (needs []string) {

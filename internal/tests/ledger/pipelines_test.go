@@ -41,6 +41,7 @@ type step struct {
 	after, needs                  []string
 	optional, rows, signal, twice bool
 	dropped                       bool
+	latest                        bool // its needs of other pipelines have that option
 	addedAt                       moment
 	onceAt                        moment // since when it is once-only; 0: it is not
 }
@@ -50,6 +51,17 @@ func (st *step) dependencies() []string {
 		return st.after
 	}
 	return append(slices.Clone(st.after), st.condition)
+}
+
+func (st *step) declaredNeeds() (needs []any) {
+	for _, need := range st.needs {
+		if st.latest && need != "previous" {
+			needs = append(needs, object{"step": need, "latest": true})
+		} else {
+			needs = append(needs, need)
+		}
+	}
+	return needs
 }
 
 func find[T any](all []*T, match func(*T) bool) *T {
@@ -224,6 +236,21 @@ func (p *pipeline) covered(reader calendar, period string) []string {
 	return filter(p.periods, func(own string) bool { return dateOf(own) == period })
 }
 
+// nightOf returns the morning by which a period's tick has come.
+func (p *pipeline) nightOf(period string) string {
+	if p.calendar == ticks {
+		return period
+	}
+	date, _ := time.Parse(time.DateOnly, dateOf(period)) // the test has formatted it
+	return date.Add(day).Format(time.DateOnly)
+}
+
+// lastBy returns the period of the last tick before a morning. A pipeline needs only those whose ticks come earlier in the night.
+func (p *pipeline) lastBy(morning string) []string {
+	earlier := filter(p.periods, func(own string) bool { return p.nightOf(own) <= morning })
+	return earlier[max(len(earlier)-1, 0):]
+}
+
 type object = map[string]any
 
 const (
@@ -268,7 +295,7 @@ func (p *pipeline) fields(st *step) object {
 	set(!st.signal, "command", stepCommand())
 	set(st.signal, "wait_for", st.name)
 	set(len(st.after) > 0, "after", st.after)
-	set(len(st.needs) > 0, "needs", st.needs)
+	set(len(st.needs) > 0, "needs", st.declaredNeeds())
 	set(st.condition != "", "if", st.condition)
 	set(st.optional, "optional", true)
 	set(st.onceAt > 0, "once", true)

@@ -202,6 +202,10 @@ func (s *scenario) edit(words []string) bool {
 		if s.canDrop(words[1]) {
 			s.step(words[1]).dropped = true
 		}
+	case "latest":
+		if st := s.step(words[1]); st != nil && s.worker == nil {
+			st.latest = true
+		}
 	case "once":
 		s.switchOnce(words[1])
 	case "cron", "param", "shops":

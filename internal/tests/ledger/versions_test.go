@@ -139,7 +139,11 @@ func (s *scenario) needed(u unit) (inputs []unit) {
 			continue
 		}
 		name, only, _ := strings.Cut(need, ":")
-		for _, period := range s.pipeline(name).covered(own.calendar, u.period) {
+		periods := s.pipeline(name).covered(own.calendar, u.period)
+		if s.step(u.kind()).latest {
+			periods = s.pipeline(name).lastBy(own.nightOf(u.period))
+		}
+		for _, period := range periods {
 			all := s.unitsOf(run{name, period, usualMode})
 			inputs = append(inputs, filter(all, func(input unit) bool { return only == "" || input.step == only })...)
 		}

@@ -34,6 +34,7 @@ Need = TypedDict(
     "Need",
     {
         "from": str,
+        "latest": bool,
         "previous": bool,
         "schedule": str,
         "step": str,

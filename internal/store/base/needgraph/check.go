@@ -143,7 +143,7 @@ func (g *graph) addNeed(e edge) *Problem {
 	if upstream := g.schedules[e.to.schedule]; upstream.Calendar != nil && !upstream.Calendar.HasPeriods() {
 		return e.problem("%s has no periods; give it ticks, or a date or time param", upstream.Name)
 	}
-	if own := g.schedules[e.from.schedule].Calendar; own != nil && (e.need.From != "" || e.need.To != "") {
+	if own := g.schedules[e.from.schedule].Calendar; own != nil && (e.need.From+e.need.To != "" || e.need.Latest) {
 		if _, err := g.follow(e, samplePeriod(own)); err != nil {
 			return e.problem("%v", err)
 		}
@@ -161,9 +161,11 @@ func suggest(name string, steps []string) string {
 	return "it has " + tree.Clip(strings.Join(steps, ", "), 300)
 }
 
-// samplePeriod returns a fixed period, so that the verdict does not depend on the day of a deployment.
+// sampleTime is fixed, so that a verdict does not depend on the day of a deployment.
+func sampleTime() time.Time { return time.Date(2026, time.January, 15, 12, 0, 0, 0, time.UTC) }
+
 func samplePeriod(c *period.Calendar) period.Key {
-	at := time.Date(2026, time.January, 15, 12, 0, 0, 0, time.UTC)
+	at := sampleTime()
 	if latest := c.Latest(at.AddDate(-8, 0, 0), at, 1); len(latest) > 0 {
 		return latest[0].Key
 	}
@@ -175,6 +177,7 @@ type mapping struct {
 	own, upstream *period.Calendar
 	of            period.Key
 	from, to      string
+	latest        bool
 }
 
 // follow returns the latest period that an edge leads to from one period. It is zero if that is unknown.
@@ -182,11 +185,11 @@ func (g *graph) follow(e edge, of period.Key) (period.Key, error) {
 	if e.need == nil {
 		return of, nil
 	}
-	m := mapping{g.schedules[e.from.schedule].Calendar, g.schedules[e.to.schedule].Calendar, of, e.need.From, e.need.To}
+	m := mapping{g.schedules[e.from.schedule].Calendar, g.schedules[e.to.schedule].Calendar, of, e.need.From, e.need.To, e.need.Latest}
 	if latest, known := g.latest[m]; known || m.upstream == nil {
 		return latest, nil
 	}
-	periods, err := period.Needed(*e.need, m.own, of, period.Timetable{Calendar: m.upstream})
+	periods, err := period.Needed(*e.need, m.own, period.Period{Key: of}, period.Timetable{Calendar: m.upstream})
 	if len(periods) > 0 {
 		g.latest[m] = periods[len(periods)-1].Key
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 )
 
-// endsEarlier reports whether the edge's span ends before the run's period does.
+// endsEarlier reports whether the edge's span may end before the run's period does.
 func (e edge) endsEarlier() bool {
 	if e.need == nil {
 		return false
 	}
 	to, _ := offset.Parse(e.need.To) // the need is valid
-	return to.Negative()
+	return to.Negative() || e.need.Latest
 }
 
 // findCycle finds a cycle in which no edge leads into the past.

@@ -101,7 +101,7 @@ func edgesBefore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e edgeRow, own pe
 		return nil, err
 	}
 	for skipped[key] {
-		before, err := period.Needed(tree.Need{Previous: true}, own.Calendar, key, own)
+		before, err := period.Needed(tree.Need{Previous: true}, own.Calendar, period.Period{Key: key}, own)
 		if err != nil || len(before) == 0 {
 			return edges, err
 		}

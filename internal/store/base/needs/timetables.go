@@ -67,6 +67,11 @@ func ReadTimetable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) (p
 	return all[name], err
 }
 
+// ReadTimetables returns the timetables of those schedules that exist, by name, without their records. It takes no locks.
+func ReadTimetables(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, names []string) (map[string]period.Timetable, error) {
+	return readTimetables(ctx, db, tx, pgdb.Column(names, func(name string) step { return step{schedule: name} }))
+}
+
 // readNeededPasts reads the records of the schedules whose last change lies after a needed period. An ordinary night has none.
 func (all timetables) readNeededPasts(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []step) error {
 	for _, s := range steps {
@@ -101,7 +106,8 @@ func (all timetables) periods(s *step, need tree.Need, upstream string) ([]perio
 			of = own.At(s.period.Tick)
 		}
 	}
-	found, err := period.Needed(need, own, of.Key, all[upstream])
+	of.Tick = s.period.Tick
+	found, err := period.Needed(need, own, of, all[upstream])
 	if err == nil && len(found) == 0 && upstream != s.schedule {
 		err = fmt.Errorf("schedule %s has no period that early", upstream)
 	}

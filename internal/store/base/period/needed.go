@@ -43,11 +43,16 @@ type Timetable struct {
 
 // Needed returns the periods of upstream that a need covers in the run of one of own's periods, oldest first. They are those that
 // overlap the run's period once From and To have moved its ends, or else those with the latest earlier value. The result is empty if
-// upstream starts later. For [tree.Need.Previous], upstream is the run's own schedule.
-func Needed(need tree.Need, own *Calendar, of Key, upstream Timetable) ([]Period, error) {
+// upstream starts later. For [tree.Need.Previous], upstream is the run's own schedule. Only [tree.Need.Latest] uses the run's tick,
+// which may be zero.
+func Needed(need tree.Need, own *Calendar, run Period, upstream Timetable) ([]Period, error) {
 	if !upstream.HasPeriods() {
 		return nil, errors.New("the needed schedule has no periods: give it ticks, or a date or time param")
 	}
+	if need.Latest {
+		return upstream.LastTicked(own.tickOfRun(run))
+	}
+	of := run.Key
 	if need.Previous { // a backfill starts its periods in order, so an earlier one that it takes has its record by now
 		upstream.Past.Backfilling = [2]time.Time{}
 	}

@@ -83,7 +83,7 @@ func TestNeededPeriods(t *testing.T) {
 		if c.from == "previous" {
 			need = tree.Need{Previous: true}
 		}
-		got, err := period.Needed(need, own, of.Key, period.Timetable{Calendar: period.NewCalendar(parseShape(t, c.upstream))})
+		got, err := period.Needed(need, own, of, period.Timetable{Calendar: period.NewCalendar(parseShape(t, c.upstream))})
 		if len(got) == 0 {
 			assert.ErrorContains(t, err, c.want, c)
 		} else {
@@ -188,7 +188,7 @@ func TestNeededAgreesWithABruteForceCalculation(t *testing.T) {
 		}
 	}
 	check := func(want []listedPeriod, need tree.Need, own listedSchedule, of listedPeriod, upstream period.Timetable, shape string) {
-		got, err := period.Needed(need, own.calendar, period.Key{Kind: own.calendar.Kind(), Start: of.start, Position: of.position}, upstream)
+		got, err := period.Needed(need, own.calendar, period.Period{Key: period.Key{Kind: own.calendar.Kind(), Start: of.start, Position: of.position}}, upstream)
 		about := fmt.Sprintf("%s at %v needs %s %v, which runs from %v to %v", own.shape, of.start, shape, need, upstream.Start, upstream.End)
 		require.NoError(t, err, about)
 		require.Len(t, got, len(want), about)

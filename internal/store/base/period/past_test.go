@@ -32,7 +32,7 @@ func TestADayWithoutARecordIsNeededUnlessItNeverExisted(t *testing.T) {
 		c.past.Until = at(20)
 		c.past.Periods = []period.Period{calendar.At(at(2))}
 		c.past.Periods[0].Tick = at(2)
-		got, err := period.Needed(tree.Need{Schedule: "s"}, calendar, calendar.At(at(c.day)).Key, period.Timetable{Calendar: calendar, Past: c.past})
+		got, err := period.Needed(tree.Need{Schedule: "s"}, calendar, calendar.At(at(c.day)), period.Timetable{Calendar: calendar, Past: c.past})
 		require.NoError(t, err, name)
 		require.Len(t, got, 1, name)
 		assert.Equal(t, c.want, got[0].Start.Day(), name)

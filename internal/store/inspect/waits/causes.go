@@ -51,6 +51,7 @@ type cause struct {
 	command     []string // resolves it, or says more
 	wholePeriod bool     // it concerns every step of the period
 	canRun      bool     // the command does the work without repeating any, and nobody has given it up
+	pilesUp     bool     // the wait passes by itself, but only after further runs have joined it
 	cycle       link     // closes the cycle
 }
 
@@ -204,6 +205,8 @@ func (u *unmetRow) describeUnstarted() cause {
 		return ofPeriod(becauseNoPeriod, "has not run, or its record has expired", u.start(true)...)
 	case u.paused:
 		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
+	case u.outlasts:
+		return cause{because: becauseNotDue, fact: "is not due until " + human.Time(u.tick), command: show, wholePeriod: true, pilesUp: true}
 	case !u.due:
 		return ofPeriod(becauseNotDue, "is not due until "+human.Time(u.tick), show...)
 	case u.overdue:

@@ -6,9 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/needgraph"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,7 +44,7 @@ func scanDefinition(row pgx.CollectableRow) (d definition, err error) {
 			Key, Kind string
 			Needs     []struct {
 				Schedule, Step, From, To string
-				Previous                 bool
+				Previous, Latest         bool
 			}
 		}
 	}
@@ -54,7 +58,7 @@ func scanDefinition(row pgx.CollectableRow) (d definition, err error) {
 				n.Step = step
 			}
 			d.needs = append(d.needs, tree.ScheduleNeed{
-				Schedule: d.name, Step: step, NeedsSchedule: n.Schedule, NeedsStep: n.Step, Previous: n.Previous, From: n.From, To: n.To,
+				Schedule: d.name, Step: step, NeedsSchedule: n.Schedule, NeedsStep: n.Step, Previous: n.Previous, Latest: n.Latest, From: n.From, To: n.To,
 			})
 		}
 	}
@@ -68,7 +72,7 @@ func (d definition) lacks(n tree.ScheduleNeed) bool {
 
 // Declared returns the needs in a schedule's definition, and those of other definitions that name it. A schedule's own needs are
 // shown as it declares them, also if they name other queues' schedules.
-func (r Reader) Declared(ctx context.Context, name string) (needs, neededBy []tree.ScheduleNeed, err error) {
+func (r Reader) Declared(ctx context.Context, name string) (declared, neededBy []tree.ScheduleNeed, err error) {
 	mentioning, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanDefinition, mentioningSQL, name)
 	own := findDefinition(mentioning, name)
 	var upstream []definition
@@ -79,10 +83,16 @@ func (r Reader) Declared(ctx context.Context, name string) (needs, neededBy []tr
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the needs of schedule %q: %w", name, err)
 	}
+	timetables := r.readTimetables(ctx, name, upstream)
 	for _, n := range own.needs {
 		d := findDefinition(upstream, n.NeedsSchedule)
 		n.Unknown = r.allows(d.queues...) && d.lacks(n)
-		needs = append(needs, n)
+		link := needgraph.Link{Name: name, Need: NeedOf(n), Own: timetables[name], Upstream: timetables[d.name]}
+		if link.Own.Calendar != nil && link.Upstream.Calendar != nil && !n.Unknown {
+			n.Next = link.Describe(time.Now())
+			n.Warning = link.Warning(time.Now())
+		}
+		declared = append(declared, n)
 	}
 	for _, d := range mentioning {
 		for _, n := range d.needs {
@@ -92,7 +102,26 @@ func (r Reader) Declared(ctx context.Context, name string) (needs, neededBy []tr
 			}
 		}
 	}
-	return needs, neededBy, nil
+	return declared, neededBy, nil
+}
+
+// readTimetables returns those of a schedule and of the others that the reader may see. They only explain the needs, so there are none
+// after an error, such as that of a zone which this host lacks.
+func (r Reader) readTimetables(ctx context.Context, name string, upstream []definition) map[string]period.Timetable {
+	if len(upstream) == 0 {
+		return nil
+	}
+	visible := pgdb.Without(upstream, func(d definition) bool { return !r.allows(d.queues...) })
+	found, _ := needs.ReadTimetables(ctx, r.DB, r.DB.Autocommit(), append(pgdb.Column(visible, func(d definition) string { return d.name }), name))
+	return found
+}
+
+// NeedOf returns a need as its definition declares it, apart from the timeout.
+func NeedOf(n tree.ScheduleNeed) tree.Need {
+	if n.Previous {
+		return tree.Need{Previous: true}
+	}
+	return tree.Need{Schedule: n.NeedsSchedule, Step: n.NeedsStep, Latest: n.Latest, From: n.From, To: n.To}
 }
 
 func findDefinition(all []definition, name string) definition {

@@ -38,7 +38,7 @@ func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting int64, e
 		if n.job != nil && n.job.waits {
 			waiting++
 		}
-		if n.cause.atLeast(becauseSignal) {
+		if n.cause.atLeast(becauseSignal) || n.cause.pilesUp {
 			key := [3]string{n.Schedule, n.Step, n.cause.fact}
 			groups[key] = append(groups[key], n)
 		}
@@ -101,6 +101,11 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 			f.Text += "; run " + quote(f.Command...) + ", or waive the need"
 		}
 		f.Command = n.waiveCommand(named...)
+	}
+	if n.cause.pilesUp {
+		f.Failed = true
+		f.Text += `; to need its last run instead, add "latest: true" to the need, and let the waiting steps go on with ` +
+			quote("schedule", "waive", n.Schedule, "--period", strings.Join(named, ","), "--why", "REASON")
 	}
 	if n.hasBackfill {
 		f.awaitBackfill()

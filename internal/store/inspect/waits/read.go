@@ -127,6 +127,7 @@ type unmetRow struct {
 	queues                              []string // of the schedule; nil: there is none
 	removed, paused, overdue, manual    bool
 	due, handled, backfilling, declared bool // declared: the schedule's definition has the step
+	outlasts                            bool // it is not due, and a run has waited for it past the next tick of its own schedule
 	neverRan                            bool // if it has no record
 	hasBackfill                         bool // an unfinished one, which rules out another
 	requiredParam                       string
@@ -147,6 +148,13 @@ const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CAS
 const neverRan = `(e.kind <> 'tick' AND e.tick > now() - $3::interval AND e.starts_at > coalesce(c.expired_through, '-infinity')
 	AND extract(epoch FROM e.tick) * 1e6 > ALL (coalesce(c.covered_before, '{}'))) IS TRUE`
 
+// outlasts is true if edge e is not due in schedule c, and the tick that waits for it has been followed by another. A need with offsets has
+// asked for that. It uses the primary keys.
+const outlasts = `CASE WHEN e.tick > now() + c.clock_offset_us * interval '1 microsecond' THEN (SELECT true FROM {s}.need_steps s
+	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) w
+	WHERE s.job_id = e.job_id AND w.cause = 'tick' AND NOT (s.declared::jsonb -> e.need) ?| '{from,to}' AND (SELECT true FROM {s}.periods p
+		WHERE p.schedule = w.schedule AND (p.starts_at, p.position) > (w.starts_at, w.position) AND p.tick < e.tick LIMIT 1)) END IS TRUE`
+
 // unmetSQL reads the edges of the blocked jobs $1 by the primary keys. Many steps need the same, so it examines only one edge of each
 // such group. Steps that wait for a request are a group apart, since the same need is met for others. A group that is met has no row.
 const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''), e.tick,
@@ -158,6 +166,7 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 		THEN ` + stalledAhead + ` END, 0),
 	c.queues, c.removed_at IS NOT NULL, c.paused_at IS NOT NULL, c.overdue IS TRUE, (c.cron = '@manual') IS TRUE,
 	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE, ` + neverRan + `,
+	` + outlasts + `,
 	c.backfill ->> 'started_at' IS NOT NULL AND c.backfill ->> 'finished_at' IS NULL,
 	(c.backfill ->> 'finished_at' IS NULL AND e.tick BETWEEN (c.backfill ->> 'from')::timestamptz AND (c.backfill ->> 'to')::timestamptz) IS TRUE,
 	us.job_id IS NOT NULL OR e.step = '' OR strpos(coalesce(c.job::text, ''), to_json(e.step)::text) > 0,
@@ -187,8 +196,8 @@ func (u *unmetRow) targets() []any {
 	return append([]any{
 		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp,
 		&u.request.Source, &u.request.Bulk, &u.request.Paused,
-		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.neverRan, &u.hasBackfill, &u.backfilling,
-		&u.declared, &u.param, &u.requiredParam, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
+		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.neverRan, &u.outlasts,
+		&u.hasBackfill, &u.backfilling, &u.declared, &u.param, &u.requiredParam, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
 	}, u.run.targets()...)
 }
 

@@ -12,9 +12,9 @@ type Need = Schema["ScheduleNeed"];
 /** How many pipelines, and needs of each, are listed at first. */
 const few = 3;
 
-function needed({ needs_step, previous, from, to }: Need): string {
+function needed({ needs_step, previous, latest, from, to }: Need): string {
   if (previous) return "the period before";
-  return [needs_step || "the whole run", from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(" ");
+  return [needs_step || "the whole run", latest && "(latest)", from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(" ");
 }
 
 function describe(needs: Need[], all: boolean): string {
