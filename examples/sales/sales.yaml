@@ -1,3 +1,5 @@
+# The programs keep their files in $DATA, by default ~/sales-data. That is outside this folder, which a deployment replaces, so a
+# retry still finds the files of the steps that have completed.
 name: sales
 schedule: {cron: "30 2 * * *", zone: Europe/Berlin}
 params:

@@ -10,6 +10,8 @@ type WorkCheck struct {
 	Warnings         []string         `json:"warnings"`
 	MissingVariables []string         `json:"missing_variables"` // a start needs them
 	MissingFiles     []string         `json:"missing_files"`     // with secrets; a start needs them
+
+	Needs []string `json:"needs,omitempty"` // with --show-needs: what the next runs wait for
 }
 
 // WorkCheckError is a reason why a worker would not start.

@@ -22,6 +22,8 @@ spec:
   template:
     metadata:
       labels: {app: coppice-work}
+      # The cluster autoscaler would end a drain after ten minutes, whatever the grace period below. It now leaves these pods' nodes alone.
+      annotations: {cluster-autoscaler.kubernetes.io/safe-to-evict: "false"}
     spec:
       # A drain is killed after this time, so it must exceed your longest step.
       terminationGracePeriodSeconds: 86400

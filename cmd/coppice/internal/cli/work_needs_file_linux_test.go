@@ -93,7 +93,7 @@ func TestOneRetryFinishesTheExamplesSalesAndReports(t *testing.T) {
 	d := &pipelineDir{newFixture(t), t.TempDir()}
 	// The schedules end in the past, so that no tick adds a run.
 	require.NoError(t, exec.CommandContext(t.Context(), "sh", "-ec",
-		`cp -R ../../../../examples/sales/. "$1"; cd "$1"; rm -rf out; sed -i 's/Berlin}/Berlin, end: 2025-04-01}/' *.yaml`, "sh", d.dir).Run())
+		`cp -R ../../../../examples/sales/. "$1"; cd "$1"; sed -i 's/Berlin}/Berlin, end: 2025-04-01}/' *.yaml; `+withDataHere, "sh", d.dir).Run())
 	assert.NotContains(t, d.serveUntilIdle(".").err, "warning")
 	d.write("outage", "rome 2025-03-02\n")
 	for _, name := range []string{"report", "sales"} {

@@ -39,13 +39,16 @@ func (d *pipelineDir) awaitColumn(want, query string) {
 	require.EventuallyWithT(d.t, func(c *assert.CollectT) { assert.Equal(c, want, d.column(query)) }, time.Minute, 50*time.Millisecond, query)
 }
 
+// withDataHere is the shell command that makes a copy of the sales example keep its data in the current folder.
+const withDataHere = `for file in *.yaml; do echo "defaults: {env: {DATA: '$PWD'}}" >> $file; done`
+
 func TestSalesExampleGoesFromALaptopToNightlyProduction(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	d := &pipelineDir{newFixture(t), t.TempDir()}
 	// A shell writes the programs. If this process did, a parallel test could fork meanwhile, and leave them busy.
 	require.NoError(t, exec.CommandContext(t.Context(), "sh", "-ec",
-		`cp -R ../../../../examples/sales/. "$1"; cd "$1"; rm -rf out; cp extract extract.original; printf %s "$2" > extract`,
+		`cp -R ../../../../examples/sales/. "$1"; cd "$1"; cp extract extract.original; printf %s "$2" > extract; `+withDataHere,
 		"sh", d.dir, watchedExtract).Run())
 	const completedDays = `SELECT right(args ->> 'day', 2) FROM {s}.history WHERE kind = 'pipeline:sales' AND queue = 'sales' AND state = 'completed'`
 

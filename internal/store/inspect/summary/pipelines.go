@@ -48,6 +48,7 @@ func pipelinesSQL() string {
 // pipelineFindings holds what is known of pipelines and their files.
 type pipelineFindings struct {
 	pipelines []servedPipeline
+	oldCopies []oldCopy
 	workers   []workerFiles // on this server
 	ofCluster []workerFiles // on all nodes, if this is the home node of a cluster
 }
@@ -55,6 +56,7 @@ type pipelineFindings struct {
 func (f *pipelineFindings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 	return []pgdb.Step{
 		{SQL: db.SQL(pipelinesSQL()), Args: []any{queues, int32(limit)}, Rows: pgdb.ScanRows(&f.pipelines, pgx.RowToStructByPos[servedPipeline])},
+		{SQL: db.SQL(oldCopiesSQL), Args: []any{queues, int32(limit)}, Rows: pgdb.ScanRows(&f.oldCopies, pgx.RowToStructByPos[oldCopy])},
 		{SQL: db.SQL(workerFilesSQL()), Args: []any{queues}, Rows: pgdb.ScanRows(&f.workers, pgx.RowToStructByPos[workerFiles])},
 	}
 }
@@ -97,7 +99,7 @@ func (f *pipelineFindings) addProblems(problems []Problem) []Problem {
 			problems = append(problems, undeclared)
 		}
 	}
-	return append(problems, reloadProblems(f.workers)...)
+	return slices.Concat(problems, reloadProblems(f.workers), notReloadedProblems(f.workers), pgdb.Column(f.oldCopies, oldCopy.problem))
 }
 
 // withdrawBackfill changes the advice on the missing periods of a pipeline that the running workers lack. If it was renamed, its

@@ -28,13 +28,15 @@ type workerFiles struct {
 	Errors             []string // of its last reload, if the status covers it
 	FailingFor         time.Duration
 	ServesFolder       bool
+	ChangedFor         *time.Duration // since its files on disk have differed; nil: they do not
 }
 
 // workerFilesSQL scans workers, without locks. It leaves out those that are dead or draining, whose files will soon be gone.
 func workerFilesSQL() string {
 	return `SELECT id, host, pid, coalesce((SELECT min(queue) FROM unnest(queues) AS u(queue) WHERE ` + inQueues + `), ''),
 		pipelines, file_digests, ARRAY(SELECT ` + age("u.at") + ` FROM unnest(files_loaded_at) AS u(at)),
-		CASE WHEN $1::text[] IS NULL OR queues && $1::text[] THEN reload_errors END, ` + age("reload_failed_at") + `, serves_folder IS TRUE
+		CASE WHEN $1::text[] IS NULL OR queues && $1::text[] THEN reload_errors END, ` + age("reload_failed_at") + `, serves_folder IS TRUE,
+		CASE WHEN files_changed_at IS NOT NULL THEN ` + age("files_changed_at") + ` END
 	FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND (pipelines IS NOT NULL OR reload_errors IS NOT NULL) ORDER BY id`
 }
 

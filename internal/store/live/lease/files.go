@@ -15,8 +15,9 @@ type Files struct {
 	Digests   []string
 	Ages      []time.Duration // for how long the worker has had each digest
 
-	Secrets      []string // the names that its files list in "secrets"
-	ServesFolder bool     // it was given a folder, and not only single files
+	Secrets       []string // the names that its files list in "secrets"
+	ServesFolder  bool     // it was given a folder, and not only single files
+	ChangedOnDisk bool     // the files differ from those that it has loaded
 
 	ReloadErrors []string      // nil unless the last reload failed
 	FailingFor   time.Duration // since the first reload that failed
@@ -26,9 +27,11 @@ type Files struct {
 const recordFilesSQL = `UPDATE {s}.workers SET pipelines = $2::text[], file_digests = $3::text[],
 		files_loaded_at = ARRAY(SELECT now() - unnest($4::bigint[]) * interval '1 microsecond'), reload_errors = $5::text[],
 		reload_failed_at = CASE WHEN $5::text[] IS NOT NULL THEN now() - $6::bigint * interval '1 microsecond' END,
-		secret_names = $8::text[], serves_folder = $9::boolean
+		secret_names = $8::text[], serves_folder = $9::boolean,
+		files_changed_at = CASE WHEN $10::boolean THEN coalesce(files_changed_at, now()) END
 	WHERE id = $1::bigint AND pid = $7::integer
-		AND (pipelines, file_digests, reload_errors, secret_names) IS DISTINCT FROM ($2::text[], $3::text[], $5::text[], $8::text[])`
+		AND (pipelines, file_digests, reload_errors, secret_names, files_changed_at IS NOT NULL)
+			IS DISTINCT FROM ($2::text[], $3::text[], $5::text[], $8::text[], $10::boolean)`
 
 // RecordFiles stores the files of the worker with an id and a process id in its row, so that they are deleted with it.
 func RecordFiles(ctx context.Context, db *pgdb.DB, id tree.WorkerID, pid int, f Files) error {
@@ -37,7 +40,7 @@ func RecordFiles(ctx context.Context, db *pgdb.DB, id tree.WorkerID, pid int, f 
 			SQL: db.SQL(recordFilesSQL),
 			Args: []any{
 				int64(id), f.Pipelines, f.Digests, pgdb.Column(f.Ages, time.Duration.Microseconds), errs, f.FailingFor.Microseconds(), int32(pid),
-				f.Secrets, f.ServesFolder,
+				f.Secrets, f.ServesFolder, f.ChangedOnDisk,
 			},
 		})
 	}

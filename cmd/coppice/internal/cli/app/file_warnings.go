@@ -13,10 +13,11 @@ func (a *App) WarnOfFile(warnings []string) {
 	}
 }
 
-// ConfirmFile is [App.WarnOfFile] for a command that is about to use the file. If the user can see the warnings and answer, it asks first.
-func (a *App) ConfirmFile(cmd *cobra.Command, warnings []string, dryRun bool) error {
+// ConfirmFile is [App.WarnOfFile] for a command that is about to use the file. With ask, it asks first if the user can see the warnings and
+// answer.
+func (a *App) ConfirmFile(cmd *cobra.Command, warnings []string, ask bool) error {
 	a.WarnOfFile(warnings)
-	if len(warnings) == 0 || dryRun || !a.Asks() || !a.ErrTerminal {
+	if !ask || !a.Asks() || !a.ErrTerminal {
 		return nil
 	}
 	confirmed, err := a.Streams.Confirm(cmd.Context())

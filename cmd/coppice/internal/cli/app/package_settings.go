@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,6 +40,9 @@ func (a *App) loadPackageSettings(cmd *cobra.Command) {
 		return
 	}
 	variables, err := readSettings(path)
+	for _, warning := range ignoredSettings(path) {
+		a.Hint("warning: %s", warning)
+	}
 	a.settings = packageSettings{loaded: variables != nil, err: err}
 	for name, value := range variables {
 		if a.Env(name) == "" {
@@ -74,6 +78,31 @@ func readSettings(path string) (map[string]string, error) {
 		return nil, &DatabaseError{fmt.Errorf("%s names no database", path), "add a line that begins with " + DatabaseEnv + "="}
 	}
 	return variables, nil
+}
+
+// settingName matches the names that systemd accepts. It passes over any other line without a word.
+var settingName = regexp.MustCompile(`^[A-Za-z_]\w*\s*=`)
+
+// ignoredSettings describes the lines of a file that set nothing, although they are no comments. If one has an encryption key, args are
+// stored unencrypted. It quotes nothing, since the lines may have passwords.
+func ignoredSettings(path string) (warnings []string) {
+	text, _ := os.ReadFile(filepath.Clean(path)) // readSettings reports the error
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
+		remedy := "write it as NAME=VALUE"
+		switch {
+		case strings.ContainsRune(line, 0):
+			return []string{path + " is ignored, because it is in UTF-16; save it as UTF-8"}
+		case settingName.MatchString(line), strings.IndexAny(strings.TrimPrefix(line, "\ufeff")+"#", "#;") == 0:
+			continue
+		case strings.HasPrefix(line, "\ufeff"):
+			remedy = "save the file as UTF-8 without a byte order mark"
+		case strings.HasPrefix(line, "export"):
+			remedy = `remove "export"`
+		}
+		warnings = append(warnings, fmt.Sprintf("%s: line %d is ignored, also by the workers; %s, and restart them", path, i+1, remedy))
+	}
+	return warnings
 }
 
 // unquoteSetting reports false for a value that systemd might read differently.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -58,6 +59,14 @@ func migrator(ctx context.Context, a *app.App) (*migrations.Migrator, error) {
 
 // reportMigration prints the migrations that ran, or why none did. This is progress, so it goes to stderr.
 func reportMigration(a *app.App, cmd *cobra.Command, verb, whyNone string, done []migrations.Applied, err error) error {
+	if len(done) > 1 && done[0].Version == 1 && err == nil { // to a new user, they are one installation
+		var took time.Duration
+		for _, m := range done {
+			took += m.Took
+		}
+		fmt.Fprintf(a.Err, "%s 1, %s, in a new schema, and all later ones: %[1]s %[3]d migrations in %s\n", verb, done[0].Name, len(done), human.Duration(took))
+		return nil
+	}
 	for _, m := range done {
 		took := "the same transaction"
 		if m.Took > 0 {

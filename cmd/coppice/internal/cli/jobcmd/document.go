@@ -33,6 +33,8 @@ type Document struct {
 	plan   *tree.Plan
 
 	warnings    []string // about a pipeline file
+	asks        bool     // one of them calls for a confirmation
+	note        string   // about the file's dates
 	namesPeriod bool     // that file has a date or time param
 }
 

@@ -45,7 +45,10 @@ func insertFile(a *app.App, cmd *cobra.Command, name string, f *insertFlags) err
 	if err != nil {
 		return app.Usage(cmd, "%v", err)
 	}
-	if err := a.ConfirmFile(cmd, doc.warnings, f.dryRun); err != nil {
+	if doc.note != "" {
+		a.Hint("note: %s", doc.note)
+	}
+	if err := a.ConfirmFile(cmd, doc.warnings, doc.asks && !f.dryRun); err != nil {
 		return err
 	}
 	return insertDocument(a, cmd, doc, f)

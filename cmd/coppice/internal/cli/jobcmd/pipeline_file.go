@@ -20,6 +20,11 @@ func readRun(path string, flags []string) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+	d, err := runOf(file, path, flags)
+	return d, file.MaskError(err)
+}
+
+func runOf(file *pipelinefile.File, path string, flags []string) (*Document, error) {
 	given, err := params.ParseFlags(flags)
 	if err != nil {
 		return nil, err
@@ -33,7 +38,7 @@ func readRun(path string, flags []string) (*Document, error) {
 	if err := file.CheckValues(values); err != nil {
 		return nil, err
 	}
-	d := &Document{Source: path, warnings: file.WarningsWith(nil)}
+	d := &Document{Source: path, warnings: file.WarningsWith(nil), asks: file.AsksWith(nil), note: file.DateNote}
 	_, d.namesPeriod = params.Period(file.Params)
 	if d.JSON, err = EncodeJob(file.Tree(values)); err != nil {
 		return nil, err

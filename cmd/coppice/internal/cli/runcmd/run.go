@@ -80,7 +80,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 			bad, isBadInput := errors.AsType[*localrun.InputError](err)
 			announces := isBadInput && r.OnFailure != nil && !f.dryRun && cmd.Context().Err() == nil
 			runsNothing := f.dryRun || (err != nil && !announces)
-			if err := a.ConfirmFile(cmd, warningsOf(r), runsNothing); err != nil {
+			if err := confirm(a, cmd, r, runsNothing); err != nil {
 				return err
 			}
 			if announces {
@@ -117,8 +117,8 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	return cmd
 }
 
-// warningsOf returns the warnings about a run, which may be nil, and about the rows that have been read.
-func warningsOf(r *localrun.Run) []string {
+// confirm prints the warnings about a run, which may be nil, and about the rows that have been read. It may ask whether to go on.
+func confirm(a *app.App, cmd *cobra.Command, r *localrun.Run, runsNothing bool) error {
 	if r == nil {
 		return nil
 	}
@@ -127,7 +127,10 @@ func warningsOf(r *localrun.Run) []string {
 			r.NoteRow(s, rows[0].Args, r.Values)
 		}
 	}
-	return r.WarningsWith(r.Env)
+	if r.DateNote != "" {
+		a.Hint("note: %s", r.DateNote)
+	}
+	return a.ConfirmFile(cmd, r.WarningsWith(r.Env), r.AsksWith(r.Env) && !runsNothing)
 }
 
 // define returns the run that the command line describes.

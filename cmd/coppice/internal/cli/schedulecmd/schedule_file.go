@@ -26,7 +26,7 @@ func (f *scheduleFlags) readPipeline(a *app.App, cmd *cobra.Command, path string
 		return app.Usage(cmd, "--job: %v", err)
 	}
 	f.fileWarnings = f.pipeline.WarningsWith(nil)
-	return a.ConfirmFile(cmd, f.fileWarnings, f.dryRun)
+	return a.ConfirmFile(cmd, f.fileWarnings, f.pipeline.AsksWith(nil) && !f.dryRun)
 }
 
 // fileHasSchedule reports whether --job names a pipeline file that says when it runs.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
@@ -16,9 +17,8 @@ func needFields(a *app.App, d view.ScheduleDetail) []term.Field {
 	describe := func(needs []tree.ScheduleNeed) string {
 		const shown = 15
 		lines := view.List(needs[:min(len(needs), shown)], func(n tree.ScheduleNeed) string {
-			need := tree.Need{Schedule: n.NeedsSchedule, Step: n.NeedsStep, Previous: n.Previous, From: n.From, To: n.To}
-			return human.OneLine(app.TextIf(n.Schedule != d.Schedule.Name, n.Schedule+":")+n.Step+" needs "+need.String(), 400) +
-				app.TextIf(n.Unknown, a.Paint(term.Red, " (unknown)"))
+			return human.OneLine(app.TextIf(n.Schedule != d.Schedule.Name, n.Schedule+":")+n.Step+" needs "+waits.NeedOf(n).String(), 400) +
+				app.TextIf(n.Unknown, a.Paint(term.Red, " (unknown)")) + describeMeaning(a, n)
 		})
 		return strings.Join(lines, "\n") + app.TextIf(len(needs) > shown, "\nand "+human.Count(len(needs)-shown)+" more; see --json")
 	}
@@ -28,6 +28,14 @@ func needFields(a *app.App, d view.ScheduleDetail) []term.Field {
 		{"outdated", app.TextIf(d.Schedule.OutdatedSteps > 0,
 			human.Plural(d.Schedule.OutdatedSteps, "step")+"; see "+a.Invocation.Command("schedule", "periods", d.Schedule.Name))},
 	}
+}
+
+// describeMeaning returns the line below a need. A warning has the dates too.
+func describeMeaning(a *app.App, n tree.ScheduleNeed) string {
+	if n.Warning != "" {
+		return "\n  " + a.Paint(term.Red, "warning: "+human.OneLine(n.Warning, 1000))
+	}
+	return app.TextIf(n.Next != "", "\n  next: "+human.OneLine(n.Next, 1000))
 }
 
 // needNotes returns a run's first few causes and outdated steps, and then its waivers.

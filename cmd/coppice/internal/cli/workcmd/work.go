@@ -36,6 +36,7 @@ type workFlags struct {
 	concurrency, totalConcurrency         int
 	killAfter, lease, dueWithin           time.Duration
 	untilIdle, showStderr, dryRun, reload bool
+	strict, showNeeds                     bool
 }
 
 // Command returns "coppice work".
@@ -68,7 +69,7 @@ The worker also runs their schedules, other schedules and the reaper. For edits,
 --until-idle waits for retries, for the children of finalizers and for open jobs, but not for
 stalled trees or other kinds. It prints a summary, and exits with 1 if a job died.`,
 		Example: `  coppice work --config coppice.yaml
-  coppice work --config sales.yaml --config pipelines/ --dry-run
+  coppice work --config sales.yaml --config pipelines/ --dry-run --strict
   coppice work --kind resize -- ./resize.sh --quality 80
   coppice work --kind row --kind total --until-idle -- python3 import.py`,
 		Args: cobra.ArbitraryArgs, // checked together with the flags
@@ -107,6 +108,8 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	flags.DurationVar(&f.dueWithin, "due-within", time.Minute, "how far ahead --until-idle looks for delayed jobs")
 	flags.BoolVar(&f.reload, "reload", false, "load the files again at SIGHUP; running jobs continue")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the files and flags without a database, and run nothing")
+	flags.BoolVar(&f.strict, "strict", false, "with --dry-run, exit with 1 if there is a warning")
+	flags.BoolVar(&f.showNeeds, "show-needs", false, "with --dry-run, print what the next runs wait for")
 	a.AddJSONFlag(cmd)
 	app.UsualFlags(cmd, "config", "kind", "queue", "concurrency", "until-idle", "dry-run", "reload", "grace")
 	return cmd
@@ -117,6 +120,11 @@ func (f *workFlags) parse(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
 	if changed("json") && !f.untilIdle && !f.dryRun {
 		return app.Usage(cmd, "--json requires --until-idle or --dry-run")
+	}
+	for _, name := range []string{"strict", "show-needs"} {
+		if changed(name) && !f.dryRun {
+			return app.Usage(cmd, "--%s requires --dry-run", name)
+		}
 	}
 	if changed("due-within") && !f.untilIdle {
 		return app.Usage(cmd, "--due-within requires --until-idle")

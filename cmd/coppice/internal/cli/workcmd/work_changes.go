@@ -22,15 +22,18 @@ type fileVersion struct {
 	folder string // without symbolic links
 }
 
-// hashFiles returns the version of each file by its path, if the worker can reload. It omits those that it cannot read.
+// hashFiles returns the version of each file by its path. It omits those that it cannot read, or not twice.
 func (f *workFlags) hashFiles() map[string]fileVersion {
-	if f.hangups == nil {
+	if f.dryRun || len(f.program) > 0 {
 		return nil
 	}
 	l := f.newLoading()
 	l.listFiles()
 	hashes := map[string]fileVersion{}
 	for _, path := range l.paths {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
 		file, err := os.Open(path) //nolint:gosec // G304: the user names the file
 		if err != nil {
 			continue

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 )
@@ -19,6 +21,9 @@ func (l *loading) reportDryRun() error {
 	}
 	if !v.OK && !a.Flags.JSON {
 		return nil
+	}
+	if len(v.Needs) > 0 && !a.Flags.JSON {
+		fmt.Fprintln(a.Out, human.Sanitize(strings.Join(v.Needs, "\n")))
 	}
 	var parts []string
 	describe := func(noun string, names []string) {
@@ -39,8 +44,13 @@ func (l *loading) view() view.WorkCheck {
 		OK: len(l.errs) == 0, Files: append([]string{}, l.paths...), Pipelines: []string{}, Kinds: []string{}, Errors: []view.WorkCheckError{},
 		Warnings: append([]string{}, l.warnings...), MissingVariables: missing("variable"), MissingFiles: missing("file"),
 	}
+	var pipelines []*workconfig.Pipeline
 	for _, file := range l.pipelines {
 		v.Pipelines = append(v.Pipelines, file.Name)
+		pipelines = append(pipelines, file.Pipeline)
+	}
+	if l.flags.showNeeds && v.OK {
+		v.Needs = workconfig.DescribeNextWaits(pipelines, time.Now())
 	}
 	for _, kind := range l.Kinds {
 		v.Kinds = append(v.Kinds, kind.Name)

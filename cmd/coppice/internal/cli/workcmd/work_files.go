@@ -23,6 +23,7 @@ type setup struct {
 
 	// These are for comparing setups at a reload.
 	versions     map[string]fileVersion // of each file, by the name of its pipeline or else by its path
+	hashes       map[string]fileVersion // by path, from before the files were read
 	emptyFolders map[string]bool        // it has all folders of --config
 
 	secretVariables []string // NAME=VALUE, of all files, even for kinds that --kind leaves out

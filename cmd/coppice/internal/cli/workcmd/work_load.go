@@ -32,8 +32,7 @@ type loading struct {
 	flags    *workFlags
 	machine  workconfig.Machine
 	paths    []string
-	hashes   map[string]fileVersion // by path, from before the files were read
-	broken   []string               // for each file that could not be read, the name of its pipeline, or "" if that is unknown
+	broken   []string // for each file that could not be read, the name of its pipeline, or "" if that is unknown
 	errs     []*workconfig.FileError
 	warnings []string
 	declared []string            // NAME=VALUE for the secrets of all files, even broken ones
@@ -90,6 +89,8 @@ func (f *workFlags) readOnce() *loading {
 		l.addFiles()
 		l.selectKinds()
 		l.share(shared)
+		l.warnOfSubfolders()
+		l.warnOfRootQueues()
 	}
 	l.fail("", f.apply(f.cmd, l.setup))
 	slices.SortStableFunc(l.errs, func(a, b *workconfig.FileError) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
@@ -119,6 +120,8 @@ func (f *workFlags) loadFirst() (*setup, error) {
 	}
 	lines := l.errorLines()
 	switch {
+	case len(lines) == 0 && f.strict && len(l.warnings) > 0:
+		return nil, errors.New("--strict: the check has warnings")
 	case len(lines) == 0:
 		return l.setup, nil
 	case ofFiles == 0: // the first decides the exit code

@@ -35,14 +35,15 @@ const (
 type fileRecord struct {
 	untilIdle bool
 
-	mu           sync.Mutex      // protects following fields
-	load         *schedules.Load // only keep changes what it points to
-	secrets      []string        // their names
-	servesFolder bool
-	loadedAt     map[[2]string]time.Time // by pipeline and digest
-	errors       []string
-	failedAt     time.Time
-	changed      chan struct{} // nil until keep runs
+	mu            sync.Mutex      // protects following fields
+	load          *schedules.Load // only keep changes what it points to
+	secrets       []string        // their names
+	servesFolder  bool
+	loadedAt      map[[2]string]time.Time // by pipeline and digest
+	errors        []string
+	failedAt      time.Time
+	changedOnDisk bool
+	changed       chan struct{} // nil until keep runs
 }
 
 // loaded records the files that the process serves from now on.
@@ -67,7 +68,18 @@ func (r *fileRecord) loaded(config *setup) {
 		r.loadedAt[key] = at
 	}
 	r.errors = nil
+	r.changedOnDisk = false
 	r.signal()
+}
+
+// setChangedOnDisk records whether the files on disk differ from those that were loaded.
+func (r *fileRecord) setChangedOnDisk(changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changedOnDisk != changed {
+		r.changedOnDisk = changed
+		r.signal()
+	}
 }
 
 // failed records that a reload has failed. The error has one problem on each line, and no secrets.
@@ -151,7 +163,7 @@ func (r *fileRecord) write(ctx context.Context, db *pgdb.DB, id tree.WorkerID) e
 func (r *fileRecord) snapshot() (*schedules.Load, lease.Files) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	record := lease.Files{ReloadErrors: r.errors, Secrets: r.secrets, ServesFolder: r.servesFolder}
+	record := lease.Files{ReloadErrors: r.errors, Secrets: r.secrets, ServesFolder: r.servesFolder, ChangedOnDisk: r.changedOnDisk}
 	if r.errors != nil {
 		record.FailingFor = time.Since(r.failedAt)
 	}

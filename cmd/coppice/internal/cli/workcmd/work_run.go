@@ -204,6 +204,9 @@ func (r *workRun) newService(ctx context.Context, config *setup) error {
 	if err := r.noticeRenames(ctx, pgdb.Of(st), config, nil, parts.Schedule.Schedules); err != nil {
 		return err
 	}
+	if err := takeOverDefinitions(ctx, pgdb.Of(st), config, parts.Schedule.Schedules); err != nil {
+		return err
+	}
 	r.service, err = service.New(parts)
 	return err
 }
@@ -299,6 +302,7 @@ func (r *workRun) run(ctx context.Context, note string, task func(context.Contex
 		others.Go(func() { r.record.keep(serving, pgdb.Of(r.service.Client().Store()), r.service.Worker().ID, r.logger) })
 		others.Go(func() { r.serveReloads(serving) })
 		others.Go(func() { r.watchPipelines(serving) })
+		others.Go(func() { r.watchDisk(serving) })
 		others.Go(func() { r.watchSecrets(lasting) })
 		r.systemd.ready()
 		err := task(serving)

@@ -121,7 +121,11 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 		if err != nil {
 			return nil, engine.Fatal(confidential(job, err))
 		}
-		return programs.Handler(f.withFlags(*command))(withInputs(ctx, values.Inputs), job, kids)
+		result, err := programs.Handler(f.withFlags(*command))(withInputs(ctx, values.Inputs), job, kids)
+		if err == nil && !isRow(job) {
+			f.warnOfResult(ctx, s, job, result)
+		}
+		return result, err
 	}
 }
 

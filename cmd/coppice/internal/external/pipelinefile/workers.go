@@ -31,7 +31,8 @@ func Read(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ForWorkers(path, p)
+	f, err := ForWorkers(path, p)
+	return f, p.MaskError(err)
 }
 
 // BeforeInsert is [File.BeforeInsert] of the file with which the job that fans out has begun, even if a reload has replaced it.

@@ -112,7 +112,7 @@ func TestOrdinaryTextStays(t *testing.T) {
 	t.Parallel()
 	m := maskerOf("", " ", "a", key, account, "postgresql://u:postgres@localhost:5432/orders?sslmode=disable", "amqp://guest:guest@mq",
 		"mysql://root:@db", "ftp://me:x@host", "user=shop password=shop use_token=true", "https://example.com/api/v1")
-	const text = `{"project_id": "shop-4711", "ok": true} https://example.com/token -----BEGIN TEST KEY----- a guest of postgres, x, ` +
+	const text = `{"project_id": "shop-4711", "ok": true} -----BEGIN TEST KEY----- a guest of postgres, x, ` +
 		`localhost:5432 orders root disable /api/v1 100% \u12 &amp`
 	assert.Equal(t, text, stream(m, text, oneByte)) //nolint:testifylint // the text only begins like JSON
 	assert.NoError(t, m.CheckReader(strings.NewReader(text)))

@@ -43,6 +43,10 @@ var (
 	// placedPassword has a group for the password in each of: Oracle's user/password@host, .netrc, .pgpass, and user:password.
 	placedPassword = lazyregexp.New(`^(?:jdbc:oracle:\w+:)?\w+/(\S+)@|(?:^| )password +([^\s=]\S*)|` +
 		`^[^:]+:[\d*]+:[^:]+:[^:]+:(.+)|^[\w.+@-]+:([^\s/]\S{7,})$`)
+	// lineOfKey matches a line that is one word, as those of a key or a list of tokens are.
+	lineOfKey = lazyregexp.New(`^[\w+/.~-]+=*$`)
+	// valueOfLine has a group for the value in a line of YAML or of variables.
+	valueOfLine  = lazyregexp.New(`^(?:- |(?:- |export )?[\w.-]+(?:: | ?= ?))["']?(\S+?)["']?$`)
 	sectionTitle = lazyregexp.New(`^\[[\w .-]+\]$`)
 )
 
@@ -53,6 +57,13 @@ type parts map[string]bool
 func (p parts) mask(text string) {
 	if text = withSingleSpaces(text); !p[text] && !IsTooShort(text) {
 		p[text] = false
+	}
+}
+
+// maskIfLong masks a value within a secret, whatever its name. No list of names would have "api_keys" and "password_prod" and all others.
+func (p parts) maskIfLong(value string) {
+	if len(value) >= distinctiveBytes {
+		p.mask(value)
 	}
 }
 
@@ -148,17 +159,23 @@ func (p parts) addValue(value string) {
 		p.addFields("", document)
 		return
 	}
-	for line := range strings.Lines(strings.ReplaceAll(value, `\n`, "\n")) { // a file of variables has a PEM key on one line
+	lines := strings.ReplaceAll(value, `\n`, "\n") // a file of variables has a PEM key on one line
+	isMultiline := strings.Contains(lines, "\n")
+	for line := range strings.Lines(lines) {
 		line = withSingleSpaces(line)
 		endsBase64 := len(line) >= MinBytes && strings.HasSuffix(line, "=")
 		if (len(line) >= minFragmentBytes || endsBase64) && !strings.HasPrefix(line, "-----") && !sectionTitle.MatchString(line) {
-			p[line] = true
+			p[line] = p[line] || lineOfKey.MatchString(line) // "kind: Config" is in a kubeconfig, and also in ordinary results
+		}
+		if found := valueOfLine.FindStringSubmatch(line); found != nil && isMultiline {
+			p.maskIfLong(found[1])
 		}
 	}
 	p.addPasswordsIn(value)
 }
 
-// addFields adds the passwords and keys in JSON. Other fields, such as the name of a project, appear in ordinary results.
+// addFields adds the passwords and keys in JSON. Other fields, such as the name of a project, appear in ordinary results, so
+// they are only masked.
 func (p parts) addFields(name string, value any) {
 	switch value := value.(type) {
 	case map[string]any:
@@ -173,6 +190,7 @@ func (p parts) addFields(name string, value any) {
 		if name == "" || (passwordField.MatchString(name) && !isOrdinaryKey(name, value) && !ordinaryWord.MatchString(value)) {
 			p.addValue(value)
 		} else {
+			p.maskIfLong(value)
 			p.addPasswordsIn(value)
 		}
 	}

@@ -73,3 +73,23 @@ func TestJoinIsRepeatedOnlyForNewSecrets(t *testing.T) {
 	b.Add("TOKEN=lime")
 	assert.Equal(t, mark, a.Join(b).Mask("lime"))
 }
+
+func TestLongValuesWithinASecretAreMaskedButRefuseNothing(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{
+		`{"api_keys": ["Zq7madeUp-41"], "password_prod": "plum-tree-house"}`,
+		"api_keys:\n  - Zq7madeUp-41\npassword_prod: 'plum-tree-house'",
+		"export FIRST=Zq7madeUp-41\nSECOND = plum-tree-house",
+	} {
+		m := maskerOf(value)
+		assert.Equal(t, "<[redacted]> <[redacted]>", m.Mask("<Zq7madeUp-41> <plum-tree-house>"), value)
+		assert.NoError(t, m.Check([]byte("Zq7madeUp-41")), value)
+	}
+}
+
+func TestAnOrdinaryLineOfASecretRefusesNoResult(t *testing.T) {
+	t.Parallel()
+	m := maskerOf("apiVersion: v1\nkind: Config\nclusters:\nusers:\n- user:\n    token: plum-tree-house")
+	assert.NoError(t, m.Check([]byte("apiVersion: v1\nkind: ConfigMap\nclusters: 3")))
+	assert.Error(t, m.Check([]byte("plum-tree-house")))
+}

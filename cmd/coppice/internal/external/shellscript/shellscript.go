@@ -3,6 +3,7 @@ package shellscript
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,10 @@ type Facts struct {
 	Sources bool   // it runs other text in its own shell, which may set any variable
 	// Calls has the first two words of each command, without repeats. A word with quotes or expansions is empty.
 	Calls [][]string
+
+	// SyntaxError says why the script cannot be parsed, at ErrorLine. It then has no other facts.
+	SyntaxError string
+	ErrorLine   int
 
 	// UncheckedAnd is the first line such as "a && b" after which the script continues although a has failed.
 	UncheckedAnd int
@@ -48,11 +53,14 @@ var (
 	question = regexp.MustCompile(`^(\[|test|true|:|[efpz]?grep|rg|cmp|diff|command|which|type|hash|read|kill|break|continue|exit|return)$`)
 )
 
-// Analyze returns no facts for a script that it cannot parse, since the shell has the last word on its syntax.
+// Analyze does not fail for a script that it cannot parse, since the shell has the last word on its syntax.
 func Analyze(text string) *Facts {
 	f := &Facts{set: map[string]bool{}}
 	file, err := syntax.NewParser().Parse(strings.NewReader(text), "")
 	if err != nil {
+		invalid, _ := errors.AsType[syntax.ParseError](err)
+		f.SyntaxError = cmp.Or(invalid.Text, err.Error())
+		f.ErrorLine = int(invalid.Pos.Line())
 		return f
 	}
 	syntax.Walk(file, func(node syntax.Node) bool {

@@ -28,6 +28,7 @@ func (l *pipelineLoader) readIf(s *Step, step value) error {
 			return err
 		}
 		s.If = v.node.Value
+		l.Step(s.If).IsCondition = true
 		if !slices.Contains(s.Job.After, s.If) {
 			s.Job.After = append(s.Job.After, s.If)
 		}

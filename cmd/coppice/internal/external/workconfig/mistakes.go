@@ -24,6 +24,10 @@ var (
 	// ownBraces matches the signs that a dependency's name in braces belongs to another language, as in jq '{total}'.
 	ownBraces = regexp.MustCompile(`COPPICE_INPUTS_FILE|\b(jq|yq|g?awk|python[\d.]*|node|ruby|perl)\b`)
 
+	// upperVariable leaves out the dollar signs within a word, as in a password or its hash.
+	upperVariable = regexp.MustCompile(`(?:^|[^\w$\\.])\$\{?([A-Z][A-Z0-9_]{2,})(?:$|[^\w$])`)
+	expandsItself = regexp.MustCompile(`(^|/)(jq|yq|[gm]?awk|sed|perl|ssh|su|make|parallel|watch|pwsh|powershell)$`)
+
 	shellOperator  = regexp.MustCompile(`^(&&|\|\|?|>>?|<)$`)
 	takesOperators = regexp.MustCompile(`(^|/)(tr|expr|test|\[|[ef]?grep|parallel|watch)$`)
 )
@@ -54,6 +58,7 @@ func (r review) check(values *commandValues) {
 		_ = env.entries(func(name, entry value) error { // it has been read before
 			r.config.noteSetting(name.node.Value, setting{r.positionOf(name), &entry.node.Value})
 			r.filledText(entry, entry.node.Value)
+			r.workersVariables(entry, entry.node.Value)
 			return nil
 		})
 	}
@@ -160,6 +165,7 @@ func (r review) arguments(v value, args []string, sample placeholder.Values) {
 	}
 	if strings.Contains(line, "$") && args[0] != "envsubst" && !placeholder.HasScript(args) {
 		r.variablesWithoutShell(v, line)
+		r.workersVariables(v, strings.Join(withoutCode(args), " "))
 	}
 	for i := 1; i < len(args)-1; i++ {
 		isOperand := strings.HasPrefix(args[i-1], "-") && len(args[i]) == 1 // as in cut -d '|'
@@ -212,6 +218,29 @@ func (r review) variablesWithoutShell(v value, text string) {
 	}
 }
 
+// workersVariables warns of $TOKEN or ${DB_PASSWORD} in a text that no shell reads.
+func (r review) workersVariables(v value, text string) {
+	for _, match := range upperVariable.FindAllStringSubmatch(text, -1) {
+		if name := match[1]; !r.isParam(name) && !slices.Contains(r.after, r.stepNamed(name)) { // those have a warning of their own
+			r.config.advisef(r.positionOf(v), `no shell reads this, so $%s stays text; for the worker's value, write "$%[1]s" in a "script", `+
+				`and list %[1]s in "secrets" if it is one`, name)
+		}
+	}
+}
+
+// withoutCode returns the arguments of a command, apart from those in which a dollar sign may belong to another language.
+func withoutCode(args []string) (plain []string) {
+	if slices.ContainsFunc(args, expandsItself.MatchString) {
+		return nil
+	}
+	for i, arg := range args {
+		if i == 0 || !slices.Contains([]string{"-c", "-e", "-r", "--eval", "--command"}, args[i-1]) {
+			plain = append(plain, arg)
+		}
+	}
+	return plain
+}
+
 // resultsInBraces warns of the name of a dependency that is written as a placeholder.
 func (r review) resultsInBraces(v value, text string) {
 	if len(r.after) == 0 || !strings.Contains(text, "{") {
@@ -237,6 +266,10 @@ func (r review) shellCode(v value) *shellscript.Facts {
 		facts = shellscript.Analyze(v.node.Value)
 		put(&r.facts, v.node, facts)
 		r.warnOfJoinedLines(v, facts)
+		isScript := r.template.script == v.node.Value // an argument may have placeholders
+		if facts.SyntaxError != "" && isScript && r.getenv != nil {
+			r.config.advisef(r.positionIn(v, facts.ErrorLine), "the shell will probably refuse this script: %s", facts.SyntaxError)
+		}
 	}
 	seen := map[string]bool{}
 	for _, read := range facts.Reads {

@@ -58,7 +58,8 @@ func (l *pipelineLoader) readNeeds(s *Step, v value) error {
 func hasNeedSettings(v value) (has bool) {
 	settings := []string{"step", "steps", "pipeline", "schedule", "from", "to", "timeout", previousNeed}
 	_ = v.entries(func(name, entry value) error { // whoever reads the object reports its errors
-		has = has || slices.Contains(settings, name.node.Value) || strings.Contains(entry.node.Value, ":")
+		isLatest := name.node.Value == "latest" && entry.node.Tag == "!!bool" // a pipeline may have that name
+		has = has || isLatest || slices.Contains(settings, name.node.Value) || strings.Contains(entry.node.Value, ":")
 		return nil
 	})
 	return has
@@ -71,12 +72,14 @@ func (l *pipelineLoader) readNeedSettings(s *Step, v value) error {
 	var need treedoc.Need
 	var step *value
 	err := v.object(fields{
-		"step": kept(&step), "pipeline": parsed(&need.Schedule, verbatim),
+		"step": kept(&step), "pipeline": parsed(&need.Schedule, verbatim), "latest": parsed(&need.Latest, boolean),
 		"from": parsed(&need.From, needOffset), "to": parsed(&need.To, needOffset), "timeout": parsed(&need.Timeout, needTimeout),
 	})
 	switch {
 	case err != nil:
 		return err
+	case need.Latest && need.From+need.To != "":
+		return v.errorf(`"latest" names one run, so it takes no "from" or "to"`)
 	case step == nil && need.Schedule == "":
 		return v.errorf(`has no "step", as in {step: orders:load, from: -6d}`)
 	case need.Schedule == "":
@@ -110,6 +113,8 @@ func (l *pipelineLoader) readNeedName(s *Step, v value, need treedoc.Need) error
 		return v.errorf(needForms)
 	case text == previousNeed && isMoved:
 		return v.errorf(`"previous" takes no "from" or "to"; for other periods of this step, name it as %s`, s.Kind.Name)
+	case text == previousNeed && need.Latest:
+		return v.errorf(`"previous" is the period before, so it takes no "latest"`)
 	case text == previousNeed:
 		need.Previous = true
 	case isSibling && isMoved:

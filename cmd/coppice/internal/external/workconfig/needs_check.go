@@ -1,15 +1,13 @@
 package workconfig
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/needgraph"
-	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/util/cron"
 )
 
 // HasNeeds reports whether any step has needs.
@@ -26,6 +24,9 @@ func CheckNeeds(pipelines []*Pipeline, broken ...string) error {
 	})
 	if !slices.Contains(broken, "") {
 		warnOfUnknownNeeds(pipelines, broken)
+	}
+	if list.orNil() == nil && slices.ContainsFunc(pipelines, (*Pipeline).HasNeeds) {
+		warnOfPeriods(pipelines, time.Now())
 	}
 	return list.orNil()
 }
@@ -66,10 +67,7 @@ func findNeedProblems(pipelines []*Pipeline, served bool, report func(at positio
 	for i, p := range pipelines {
 		schedules[i].Name = p.Name
 		if p.Schedule != nil || served {
-			def := cmp.Or(p.Schedule, &Schedule{Cron: cron.Manual, Zone: p.Zone})
-			if ticks, err := cron.Parse(def.Cron, def.Zone); err == nil { // readSchedule reports the error
-				schedules[i].Calendar = period.NewCalendar(ticks, p.Params)
-			}
+			schedules[i].Calendar = p.timetable().Calendar
 		}
 		for _, s := range p.Steps {
 			schedules[i].Steps = append(schedules[i].Steps, needgraph.StepOf(&s.Job))

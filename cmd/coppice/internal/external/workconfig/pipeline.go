@@ -40,6 +40,7 @@ type Pipeline struct {
 	Description string // may be empty
 	Path        string // of the file; absolute
 	Digest      string // of its text, apart from the name and line endings
+	DateNote    string // see [Pipeline.NoteDates]
 
 	byName map[string]*Step // the steps that were read from the file
 }
@@ -206,6 +207,10 @@ func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
 	}
 	if list.orNil() == nil && len(l.Steps) == 0 {
 		return root.errorf(`"steps" must have at least one step`)
+	}
+	if list.orNil() == nil {
+		l.warnOfSilentConditions()
+		l.warnOfTimes(time.Now())
 	}
 	return list.orNil()
 }

@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"os"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 var (
 	commentOrAnchor = lazyregexp.New(`(?m)(?:^|[ \t])(?:#.*|&[\w-]+)`)
 	secretsField    = lazyregexp.New(`\bsecrets["']?\s*:\s*(\[[\w\s,"'$]*|(?:-\s*["'\w]+\s*)+|["'\w]+)`)
+	plainWord       = lazyregexp.New(`^[A-Za-z][a-z]{3,13}$`)
 	nameInList      = lazyregexp.New(`\w+`)
 )
 
@@ -31,6 +33,13 @@ func (c *Config) SecretsIn(getenv func(name string) string) (variables []string)
 		variables = append(variables, name+"="+getenv(name))
 	}
 	return variables
+}
+
+// MaskError masks the values that the file's secrets have in this process. An error may quote the file, or a param.
+func (c *Config) MaskError(err error) error {
+	var secrets secret.Masker
+	secrets.Add(c.SecretsIn(os.Getenv)...)
+	return secrets.MaskError(err)
 }
 
 // SecretVariables returns NAME=VALUE for each variable that the file lists in "secrets", and for the values that env, which is
@@ -65,6 +74,10 @@ func (l *loader) declareSecret(v value) error {
 	if l.getenv != nil && secret.IsTooShort(l.getenv(name)) {
 		return v.errorf(`the value of %s has fewer than %d characters, so ordinary text would be masked too; if it is no secret, use "pass_env"`,
 			name, secret.MinBytes)
+	}
+	if l.getenv != nil && l.getenv(name) != standIn && plainWord.MatchString(l.getenv(name)) {
+		l.config.advisef(l.positionOf(v), `the value of %s is a plain word, and any step of any pipeline that prints it as its result fails; `+
+			`change the value, or if it is no secret, use "pass_env"`, name)
 	}
 	put(&l.config.secretNames, name, true)
 	return nil

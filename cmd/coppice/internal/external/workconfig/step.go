@@ -32,6 +32,8 @@ type Step struct {
 	Conditions []string // it is skipped unless one of these steps has a true result; nil: it always runs
 	Optional   bool     // later steps run although it has died
 
+	IsCondition, ListsRows bool // another step names it in "if", or in "each"
+
 	MaxRunning int // how many of its rows or children may run at once; 0: no limit
 
 	Args         []string // of the command, with placeholders; nil for a signal step
@@ -240,6 +242,7 @@ func (l *pipelineLoader) each(s *Step, v value) (err error) {
 		return err
 	case v.node.Kind == yaml.ScalarNode && l.Step(v.node.Value) != nil:
 		e.Step = v.node.Value
+		l.Step(e.Step).ListsRows = true
 		return nil
 	case v.node.Kind == yaml.ScalarNode:
 		return file(v)

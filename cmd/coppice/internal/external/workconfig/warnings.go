@@ -29,6 +29,7 @@ func (p position) String() string { return fmt.Sprintf("%s: line %d: %s", p.file
 // warningState is what a [Config] keeps in order to warn.
 type warningState struct {
 	warned map[string]bool      // the line and text of each warning, which aliases would repeat
+	silent map[int]bool         // the places in Warnings of those that ask no question
 	unset  map[string]string    // for a warning about an empty variable, the variable's name
 	setAt  map[string][]setting // where the file sets each variable
 }
@@ -64,6 +65,14 @@ func (c *Config) warnf(at position, format string, args ...any) string {
 	return text
 }
 
+// advisef adds a warning that asks no question, so that no file which runs unattended on a terminal stops for it.
+func (c *Config) advisef(at position, format string, args ...any) {
+	place := len(c.Warnings)
+	if c.warnf(at, format, args...); len(c.Warnings) > place {
+		put(&c.silent, place, true)
+	}
+}
+
 // put stores a value in a map that may be nil.
 func put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
@@ -90,6 +99,18 @@ func (c *Config) WarningsWith(env []string) []string {
 // WarningsWith is [Config.WarningsWith] for a pipeline, in which the flag overrides the file.
 func (p *Pipeline) WarningsWith(env []string) []string {
 	return p.warningsWith(env, "%s: --env %s overrides this value, and any other in the file; to keep it, rename the variable or omit the flag")
+}
+
+// AsksWith reports whether a command asks before it uses the file, because of one of the warnings of [Pipeline.WarningsWith].
+func (p *Pipeline) AsksWith(env []string) bool {
+	asking := p.Config
+	asking.Warnings = nil
+	for i, text := range p.Warnings {
+		if !p.silent[i] {
+			asking.Warnings = append(asking.Warnings, text)
+		}
+	}
+	return len(asking.WarningsWith(env)) > 0
 }
 
 // warningsWith quotes no value, since it may be a secret.

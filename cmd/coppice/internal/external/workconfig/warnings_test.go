@@ -130,14 +130,15 @@ func TestAVariableOfBothTheFlagAndTheFileGetsAWarning(t *testing.T) {
 	assert.Contains(t, strings.Join(c.WarningsWith([]string{"DB=prod"}), ""), "this value overrides --env DB")
 }
 
-func TestADateWithoutAZoneGetsAWarningWhileTheDaysDiffer(t *testing.T) {
+func TestADateWithoutAZoneGetsANoteWhileTheDaysDiffer(t *testing.T) {
 	t.Parallel()
 	const text = "name: n\nparams: {day: {date: -1d}}\nsteps: {s: {script: x}}\n"
 	warnings := func(more string, hour int, given map[string]string) string {
 		p, err := parsePipeline(text + more)
 		require.NoError(t, err)
 		p.NoteDates(given, time.Date(2026, 3, 1, hour, 0, 0, 0, time.FixedZone("", -8*3600)))
-		return strings.Join(p.Warnings, "")
+		assert.Empty(t, p.Warnings)
+		return p.DateNote
 	}
 	assert.Contains(t, warnings("", 23, nil), "line 2: params.day: dates count from 2026-03-02, the day in UTC, but here it is 2026-03-01")
 	assert.Empty(t, warnings("", 9, nil))
