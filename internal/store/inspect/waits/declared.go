@@ -21,6 +21,8 @@ const (
 	// mentioningSQL scans the definitions for the schedule $1, and for those with needs that mention it. Only args are ever encrypted.
 	mentioningSQL = `SELECT name, queues, removed_at IS NOT NULL, job::text FROM {s}.schedules WHERE name > '' AND (name = $1::text
 		OR (removed_at IS NULL AND strpos(job::text, to_json($1::text)::text) > 0 AND strpos(job::text, '"needs"') > 0)) ORDER BY name LIMIT 10000`
+	// clockSQL uses schedules_pkey.
+	clockSQL = `SELECT now() + clock_offset_us * interval '1 microsecond' FROM {s}.schedules WHERE name = $1::text`
 	// definitionsSQL uses schedules_pkey.
 	definitionsSQL = `SELECT name, queues, removed_at IS NOT NULL, job::text FROM {s}.schedules WHERE name = ANY ($1::text[])`
 )
@@ -83,14 +85,14 @@ func (r Reader) Declared(ctx context.Context, name string) (declared, neededBy [
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the needs of schedule %q: %w", name, err)
 	}
-	timetables := r.readTimetables(ctx, name, upstream)
+	timetables, now := r.readTimetables(ctx, name, upstream)
 	for _, n := range own.needs {
 		d := findDefinition(upstream, n.NeedsSchedule)
 		n.Unknown = r.allows(d.queues...) && d.lacks(n)
 		link := needgraph.Link{Name: name, Need: NeedOf(n), Own: timetables[name], Upstream: timetables[d.name]}
 		if link.Own.Calendar != nil && link.Upstream.Calendar != nil && !n.Unknown {
-			n.Next = link.Describe(time.Now())
-			n.Warning = link.Warning(time.Now())
+			n.Next = link.Describe(now)
+			n.Warning = link.Warning(now)
 		}
 		declared = append(declared, n)
 	}
@@ -105,15 +107,19 @@ func (r Reader) Declared(ctx context.Context, name string) (declared, neededBy [
 	return declared, neededBy, nil
 }
 
-// readTimetables returns those of a schedule and of the others that the reader may see. They only explain the needs, so there are none
-// after an error, such as that of a zone which this host lacks.
-func (r Reader) readTimetables(ctx context.Context, name string, upstream []definition) map[string]period.Timetable {
+// readTimetables returns those of a schedule and of the others that the reader may see, and the schedule's time. They only explain
+// the needs, so there are none after an error, such as that of a zone which this host lacks.
+func (r Reader) readTimetables(ctx context.Context, name string, upstream []definition) (map[string]period.Timetable, time.Time) {
 	if len(upstream) == 0 {
-		return nil
+		return nil, time.Time{}
+	}
+	now, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, pgx.RowTo[time.Time], clockSQL, name)
+	if err != nil || len(now) == 0 {
+		return nil, time.Time{}
 	}
 	visible := pgdb.Without(upstream, func(d definition) bool { return !r.allows(d.queues...) })
 	found, _ := needs.ReadTimetables(ctx, r.DB, r.DB.Autocommit(), append(pgdb.Column(visible, func(d definition) string { return d.name }), name))
-	return found
+	return found, now[0]
 }
 
 // NeedOf returns a need as its definition declares it, apart from the timeout.
