@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"runtime"
 	"runtime/debug"
 
@@ -30,9 +31,7 @@ func NewBuild() Build {
 	if !ok {
 		return b
 	}
-	if info.Main.Version != "" {
-		b.Version = info.Main.Version
-	}
+	b.Version = cmp.Or(moduleVersion(&info.Main), b.Version)
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -44,4 +43,12 @@ func NewBuild() Build {
 		}
 	}
 	return b
+}
+
+// moduleVersion returns the version that was built. After a replace directive, the version that go.mod requires is a placeholder.
+func moduleVersion(m *debug.Module) string {
+	if m.Replace != nil {
+		return m.Replace.Version
+	}
+	return m.Version
 }
