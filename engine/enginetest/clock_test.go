@@ -31,7 +31,7 @@ func TestEveryTimeColumnIsClassified(t *testing.T) {
 func fixedColumns() map[string][]string {
 	return map[string][]string{
 		// A live worker would have renewed its lease.
-		"workers":          {"started_at", "beat_at", "expires_at", "outage_at", "claim_at", "reserved_at", "files_loaded_at", "reload_failed_at", "files_changed_at"},
+		"workers":          {"started_at", "beat_at", "expires_at", "outage_at", "claim_at", "reserved_at", "files_loaded_at", "reload_failed_at", "files_changed_at", "files_read_at"},
 		"queue_stats":      {"starts_at"}, // whole minutes and hours of the real clock
 		"goose_db_version": {"tstamp"},
 		// Ticks are dates in a calendar, which cannot move. Each schedule has a clock that moves forward instead.

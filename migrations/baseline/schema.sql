@@ -1,4 +1,4 @@
--- Coppice schema version 137, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 138, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -5328,5 +5328,6 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work
   ADD COLUMN skipped_in bigint,
   ADD COLUMN undo_in bigint, ADD COLUMN undo_at timestamptz;
 CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skipped_in) WHERE skipped_in IS NOT NULL;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 137; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_changed_at timestamptz;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 138; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_read_at timestamptz, ADD COLUMN refused_secret_names text[];

@@ -13,13 +13,15 @@ import (
 
 // SecretName is a variable that a worker's file lists in "secrets".
 type SecretName struct {
-	Name  string
-	Owner string // such as "pipeline sales"
+	Name      string
+	Owner     string // such as "pipeline sales"
+	IsRefused bool   // only files that a reload has refused list it
 }
 
 // secretNamesSQL scans workers, and reads all of schedules_pkey and kind_secrets_pkey, without locks.
-const secretNamesSQL = `SELECT name, min(owner COLLATE "C") FROM (
+const secretNamesSQL = `SELECT name, coalesce(min(owner COLLATE "C"), ''), count(owner) = 0 FROM (
 	SELECT unnest(secret_names) AS name, 'worker ' || id AS owner FROM {s}.workers
+	UNION ALL SELECT unnest(refused_secret_names), NULL FROM {s}.workers
 	UNION ALL SELECT unnest(secret_names), 'pipeline ' || name FROM {s}.schedules
 		WHERE name > '' AND secret_names IS NOT NULL AND (name = ANY ($1::text[])) IS NOT TRUE
 	UNION ALL SELECT name, 'kind ' || kinds[1] FROM {s}.kind_secrets WHERE name > '' AND (kinds && $2::text[]) IS NOT TRUE) n GROUP BY name`

@@ -49,7 +49,7 @@ func TestTutorialsPrintWhatTheyShow(t *testing.T) {
 	pages, err := fs.Glob(os.DirFS(root(t)), "docs/tutorial-*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
-	for _, page := range pages {
+	for _, page := range append(pages, "docs/operations/daily-deployment.md") {
 		t.Run(path.Base(page), func(t *testing.T) {
 			t.Parallel()
 			// The other tutorials need the Python tools, which may be in root's home.
@@ -78,7 +78,7 @@ func startShell(t *testing.T, bin string, neverAsRoot bool) *readerShell {
 	s := &readerShell{dir: t.TempDir(), exitCodes: make(chan string, 1)}
 	bash := exec.CommandContext(t.Context(), "bash", "-o", "pipefail")
 	bash.Dir = s.dir
-	bash.Env = append(os.Environ(), pglocal.CacheDirEnv+"="+databaseFolder(t), "COPPICE_DATABASE_URL=", "COPPICE_ARCHIVE_DIR=",
+	bash.Env = append(os.Environ(), pglocal.CacheDirEnv+"="+databaseFolder(t), "COPPICE_DATABASE_URL=", "COPPICE_ARCHIVE_DIR=", "CLONE="+root(t),
 		"PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	if neverAsRoot && os.Geteuid() == 0 {
 		asOrdinaryUser(t, bash, bin)
@@ -151,7 +151,7 @@ func (s *readerShell) follow(t *testing.T, blocks []codeBlock) {
 	for i := 0; i < len(blocks); i++ {
 		switch block := blocks[i]; block.info {
 		case "yaml", "python":
-			name := regexp.MustCompile(`^# (\w+\.\w+)\n`).FindStringSubmatch(block.text)
+			name := regexp.MustCompile(`^# ([\w/]+\.\w+)\n`).FindStringSubmatch(block.text)
 			require.NotNil(t, name, "the first line names no file:\n%s", block.text)
 			s.run(t, "touch "+name[1]) // so that the shell's user owns it
 			require.NoError(t, os.WriteFile(filepath.Join(s.dir, name[1]), []byte(block.text), 0o600))

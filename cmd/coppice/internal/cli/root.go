@@ -55,7 +55,7 @@ database unreachable or schema incompatible, 124 wait timed out, 130 interrupted
 	add("Job Commands", runcmd.Command(a), jobcmd.Command(a), jobcmd.TreeCommand(a), jobcmd.SignalCommand(a), jobcmd.BulkCommand(a),
 		dlqcmd.Command(a), schedulecmd.Command(a), queuecmd.Command(a), queuecmd.LimitCommand(a))
 	add("Monitoring Commands", doctorcmd.StatusCommand(a), doctorcmd.Command(a),
-		queuecmd.WorkerCommand(a), queuecmd.ImpactCommand(a), queuecmd.AuditCommand(a))
+		queuecmd.WorkerCommand(a, workcmd.ReloadCommand(a)), queuecmd.ImpactCommand(a), queuecmd.AuditCommand(a))
 	add("Service and Database Commands", workcmd.Command(a), servecmd.Command(a), servecmd.TokenCommand(a),
 		queuecmd.ReaperCommand(a), dbcmd.MigrateCommand(a), clustercmd.Command(a), dbcmd.EncryptionCommand(a), dbcmd.Command(a))
 	root.AddCommand(democmd.Command(a), democmd.BenchCommand(a), dbcmd.VersionCommand(a))

@@ -15,16 +15,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// WorkerCommand returns "coppice worker".
-func WorkerCommand(a *app.App) *cobra.Command {
+// WorkerCommand returns "coppice worker", with the subcommand "reload" from the package that runs workers.
+func WorkerCommand(a *app.App, reload *cobra.Command) *cobra.Command {
 	return app.Group("worker",
-		"Inspect workers",
-		`Inspect the workers that run jobs.
+		"Inspect and reload workers",
+		`Inspect the workers that run jobs, and reload their files.
 
 A worker is listed from when it starts until it stops. A dead worker stays listed until a reaper has
 rescued its jobs.`,
-		`  coppice worker list`,
-		workerList(a),
+		`  coppice worker list
+  coppice worker reload`,
+		workerList(a), reload,
 	)
 }
 

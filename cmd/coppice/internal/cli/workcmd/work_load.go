@@ -98,8 +98,11 @@ func (f *workFlags) readOnce() *loading {
 }
 
 // load returns a setup that can replace old, from the files as they are now. The text of its error has a line for each mistake.
-func (f *workFlags) load(old *setup, secrets *secret.Masker) (*setup, error) {
+// It describes the reading in last, also after an error.
+func (f *workFlags) load(old *setup, secrets *secret.Masker, last *reading) (*setup, error) {
+	*last = newReading()
 	l := f.read(secrets)
+	last.secrets = namesOf(l.declared)
 	l.checkReplaces(old)
 	if len(l.errs) > 0 {
 		return nil, errors.New(strings.Join(l.errorLines(), "\n"))

@@ -40,10 +40,28 @@ type fileRecord struct {
 	secrets       []string        // their names
 	servesFolder  bool
 	loadedAt      map[[2]string]time.Time // by pipeline and digest
+	reading       reading                 // of the last reload that has ended
 	errors        []string
 	failedAt      time.Time
 	changedOnDisk bool
 	changed       chan struct{} // nil until keep runs
+}
+
+// reading describes one reading of the files by a process that can reload.
+type reading struct {
+	began   *time.Time
+	secrets []string // the names that the files list, even broken ones
+}
+
+// newReading returns a reading that begins now.
+func newReading() reading { return reading{began: new(time.Now().Truncate(time.Microsecond))} }
+
+// reloadEnded tells "worker reload" that the record has the outcome of a reading, so it must follow loaded or failed.
+func (r *fileRecord) reloadEnded(last reading) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reading = last
+	r.signal()
 }
 
 // loaded records the files that the process serves from now on.
@@ -163,8 +181,11 @@ func (r *fileRecord) write(ctx context.Context, db *pgdb.DB, id tree.WorkerID) e
 func (r *fileRecord) snapshot() (*schedules.Load, lease.Files) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	record := lease.Files{ReloadErrors: r.errors, Secrets: r.secrets, ServesFolder: r.servesFolder, ChangedOnDisk: r.changedOnDisk}
+	record := lease.Files{
+		ReadAt: r.reading.began, ReloadErrors: r.errors, Secrets: r.secrets, ServesFolder: r.servesFolder, ChangedOnDisk: r.changedOnDisk,
+	}
 	if r.errors != nil {
+		record.RefusedSecrets = r.reading.secrets
 		record.FailingFor = time.Since(r.failedAt)
 	}
 	for _, file := range r.load.Files {

@@ -56,9 +56,11 @@ func (r *workRun) serveReloads(ctx context.Context) {
 			return
 		case <-r.flags.hangups:
 		}
-		switch changes, err := r.reload(ctx); {
+		var last reading
+		switch changes, err := r.reload(ctx, &last); {
 		case err == nil:
 			r.Hint("reloaded: %s", changes)
+			r.record.reloadEnded(last)
 			r.systemd.reloaded(nil)
 		case ctx.Err() != nil:
 			r.Hint("not reloading, because the worker is stopping")
@@ -66,20 +68,21 @@ func (r *workRun) serveReloads(ctx context.Context) {
 			err = errors.New(r.secrets.Mask(err.Error()))
 			r.record.failed(err)
 			r.Hint("reload failed; the worker keeps its previous files:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))
+			r.record.reloadEnded(last)
 			r.systemd.reloaded(err)
 		}
 	}
 }
 
 // reload makes the worker serve the files as they are now, and describes the changes. It waits for a database that is unavailable.
-func (r *workRun) reload(ctx context.Context) (changes string, _ error) {
+func (r *workRun) reload(ctx context.Context, last *reading) (changes string, _ error) {
 	r.reloading.Store(true)
 	defer r.reloading.Store(false)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
 	old := r.config.Load()
-	next, err := r.flags.load(old, &r.secrets)
+	next, err := r.flags.load(old, &r.secrets, last)
 	if err != nil {
 		return "", err
 	}
@@ -95,7 +98,7 @@ func (r *workRun) reload(ctx context.Context) (changes string, _ error) {
 		}
 		select {
 		case <-r.flags.hangups: // files that were withdrawn meanwhile must never run
-			again, loadErr := r.flags.load(old, &r.secrets)
+			again, loadErr := r.flags.load(old, &r.secrets, last)
 			if loadErr != nil {
 				return "", loadErr
 			}

@@ -72,6 +72,7 @@ func work(ctx context.Context, a *app.App, config *setup, f *workFlags) error {
 	r.record.untilIdle = f.untilIdle
 	if f.reload {
 		r.systemd = takeSystemdSocket()
+		r.record.reading = newReading()
 	}
 	if f.health != "" {
 		stop, err := r.probes.serve(ctx, f.health, a.Err)

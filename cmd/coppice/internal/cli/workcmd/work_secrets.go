@@ -70,7 +70,10 @@ func (l *secretLearner) learn(ctx context.Context, db *pgdb.DB, masker *secret.M
 	// A variable that no program gets, such as PGPASSWORD=postgres, is in a result only by chance, so it fails no job.
 	inherited, _ := program.Inherited(os.Environ(), nil)
 	masker.AddForMasking(secretsAmong(os.Environ(), names)...)
-	masker.SetShared(secretsAmong(slices.Concat(inherited, l.passed), names), err == nil)
+	masker.AddForMasking(secretsAmong(l.passed, names)...)
+	// A refused file must not disturb the pipelines that run, so its secrets are only masked.
+	accepted := slices.DeleteFunc(names, func(n schedules.SecretName) bool { return n.IsRefused })
+	masker.SetShared(secretsAmong(slices.Concat(inherited, l.passed), accepted), err == nil)
 	if err != nil && (pgdb.IsPermissionDenied(err) || isNodeDown(ctx, db, err)) {
 		return nil
 	}

@@ -1,0 +1,145 @@
+package workcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// outcomeTimeout is how long "worker reload" waits for one worker. It allows for a try that runs into [reloadTimeout].
+const outcomeTimeout = 2 * reloadTimeout
+
+// ReloadCommand returns "coppice worker reload".
+func ReloadCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reload [ID...]",
+		Short: "Reload the files of this machine's workers",
+		Long: `Make the workers of this machine load their files again, and wait for the outcome.
+
+It sends SIGHUP to each worker that was started with --reload, or to those with the given IDs.
+Run it as the workers' user or as root, and inside their container if they have one.
+
+If a worker refuses the files, it keeps its old ones. The command then prints the errors, leaves
+the remaining workers alone, and exits with 1. Running jobs continue in any case.`,
+		Example: `  coppice worker reload
+  coppice worker reload 7`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var ids []tree.WorkerID
+			for _, arg := range args {
+				id, err := input.Int(arg)
+				if err != nil {
+					return app.Usage(cmd, "invalid worker ID %q; coppice worker list shows the IDs", arg)
+				}
+				ids = append(ids, tree.WorkerID(id))
+			}
+			st, err := a.OpenAll(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return reloadWorkers(cmd.Context(), a, pgdb.Of(st), ids)
+		},
+	}
+}
+
+func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.WorkerID) error {
+	workers, err := localReloaders(ctx, db)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if !slices.ContainsFunc(workers, func(w lease.Reloader) bool { return w.ID == id }) {
+			return fmt.Errorf("worker %d does not run on this machine with --reload, or is stopping", id)
+		}
+	}
+	if len(workers) == 0 {
+		return errors.New("no worker runs on this machine with --reload; send SIGHUP to one that is older than this command")
+	}
+	for _, w := range workers {
+		if len(ids) > 0 && !slices.Contains(ids, w.ID) {
+			continue
+		}
+		refusal, err := reloadWorker(ctx, db, w.PID)
+		if err != nil {
+			return fmt.Errorf("worker %d (pid %d): %w", w.ID, w.PID, err)
+		}
+		for _, line := range refusal {
+			a.Hint("%s", human.Sanitize(line))
+		}
+		if len(refusal) > 0 {
+			return fmt.Errorf("worker %d refused the files, and keeps its old ones", w.ID)
+		}
+		fmt.Fprintf(a.Out, "worker %d reloaded\n", w.ID)
+	}
+	return nil
+}
+
+// reloadWorker signals a worker, and returns the errors for which it has refused its files. The outcome of an earlier reload may
+// still be on its way, so only a reading that began after the signal counts. Both times are from this machine's clock.
+func reloadWorker(ctx context.Context, db *pgdb.DB, pid int) (refusal []string, _ error) {
+	sentAt := time.Now().Truncate(time.Microsecond) // the database's precision
+	process, err := os.FindProcess(pid)
+	if err == nil {
+		err = process.Signal(syscall.SIGHUP)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("send SIGHUP: %w; run the command as the worker's user, or with sudo", err)
+	}
+	for deadline := time.Now().Add(outcomeTimeout); time.Now().Before(deadline); {
+		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return nil, err
+		}
+		workers, err := localReloaders(ctx, db)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(workers, func(w lease.Reloader) bool { return w.PID == pid }) // its id changes if it loses its lease
+		if i < 0 {
+			return nil, errors.New("it stopped, or lost its lease, before it reported an outcome")
+		}
+		if !workers[i].ReadAt.Before(sentAt) {
+			return workers[i].Errors, nil
+		}
+	}
+	return nil, fmt.Errorf("it has reported no outcome after %s; see its log", human.Duration(outcomeTimeout))
+}
+
+// localReloaders returns the workers that this process can signal. On a cluster, it passes over a node that is down if it finds
+// workers on the others.
+func localReloaders(ctx context.Context, db *pgdb.DB) ([]lease.Reloader, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("find the name of this machine: %w", err)
+	}
+	workers, err := gather(ctx, db, nil, func(node *pgdb.DB) ([]lease.Reloader, error) { return lease.Reloaders(ctx, node, host) })
+	if err != nil && (len(workers) == 0 || !isNodeDown(ctx, db, err)) {
+		return nil, err
+	}
+	return slices.DeleteFunc(workers, func(w lease.Reloader) bool { return !isReloadingProcess(w.PID) }), nil
+}
+
+// isReloadingProcess guards other programs from the signal, which would end most of them. A worker that was killed keeps its row
+// until its lease expires, and containers can share a host name, so the process id in a row may belong to another program.
+func isReloadingProcess(pid int) bool {
+	if _, err := os.Stat("/proc/self/cmdline"); err != nil { // as on macOS, where it can only tell whether the process exists
+		process, err := os.FindProcess(pid)
+		return err == nil && !errors.Is(process.Signal(syscall.Signal(0)), os.ErrProcessDone)
+	}
+	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return err == nil && strings.Contains(string(args), "\x00work\x00") && strings.Contains(string(args), "\x00--reload")
+}
