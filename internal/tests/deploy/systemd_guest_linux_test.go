@@ -51,7 +51,7 @@ func newGuest(t *testing.T) *guest {
 			printf 'Filename: ./%s\nSize: %s\nSHA256: %.64s\n\n' "$name" "$(stat -c %s "$name")" "$(sha256sum "$name")"
 		done >Packages`)
 	for parent := range strings.FieldsSeq(g.onHost(`findmnt -nlo TARGET -t cgroup2; findmnt -nlo TARGET -O name=systemd || true`)) {
-		cgroup := fmt.Sprintf("%s/coppice-guest-%d", parent, os.Getpid())
+		cgroup := fmt.Sprintf("%s/coppice-guest-%d-%s", parent, os.Getpid(), t.Name())
 		require.NoError(t, os.Mkdir(cgroup, 0o755))
 		g.cgroups = append(g.cgroups, cgroup)
 	}
