@@ -61,7 +61,7 @@ func readSettings(path string) (map[string]string, error) {
 		return nil, &DatabaseError{fmt.Errorf("read this server's settings: %w", err), "run the command with sudo, or set " + DatabaseEnv}
 	}
 	variables := map[string]string{}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range settingLines(text) {
 		name, value, found := strings.Cut(strings.TrimSpace(line), "=")
 		if !found || strings.HasPrefix(name, "#") || strings.HasPrefix(name, ";") {
 			continue
@@ -80,19 +80,31 @@ func readSettings(path string) (map[string]string, error) {
 	return variables, nil
 }
 
-// settingName matches the names that systemd accepts. It passes over any other line without a word.
-var settingName = regexp.MustCompile(`^[A-Za-z_]\w*\s*=`)
+// settingLines splits a file as systemd does, for which a lone carriage return ends a line too.
+func settingLines(text []byte) []string {
+	return strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
+}
 
-// ignoredSettings describes the lines of a file that set nothing, although they are no comments. If one has an encryption key, args are
+var (
+	// settingName matches the names that systemd accepts. It passes over any other line without a word.
+	settingName = regexp.MustCompile(`^[A-Za-z_]\w*\s*=`)
+	// settingWithComment matches a value without quotes that a comment seems to follow. To systemd, that is part of the value.
+	settingWithComment = regexp.MustCompile(`^\w+\s*=\s*[^\s'"].*\s[#;]`)
+)
+
+// ignoredSettings describes the lines of a file that do not set what they seem to. If one has an encryption key, args may be
 // stored unencrypted. It quotes nothing, since the lines may have passwords.
 func ignoredSettings(path string) (warnings []string) {
 	text, _ := os.ReadFile(filepath.Clean(path)) // readSettings reports the error
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range settingLines(text) {
 		line = strings.TrimSpace(line)
 		remedy := "write it as NAME=VALUE"
 		switch {
 		case strings.ContainsRune(line, 0):
 			return []string{path + " is ignored, because it is in UTF-16; save it as UTF-8"}
+		case settingWithComment.MatchString(line):
+			warnings = append(warnings, fmt.Sprintf("%s: line %d: the comment is part of the value; move it to a line of its own", path, i+1))
+			continue
 		case settingName.MatchString(line), strings.IndexAny(strings.TrimPrefix(line, "\ufeff")+"#", "#;") == 0:
 			continue
 		case strings.HasPrefix(line, "\ufeff"):

@@ -44,10 +44,11 @@ func TestALineThatSystemdIgnoresGetsAWarning(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "database.env")
 	for text, want := range map[string]string{
-		"A=b\nexport KEY=hunter2\n": `line 2 is ignored, also by the workers; remove "export"`,
-		"\ufeffKEY=hunter2":         "line 1 is ignored, also by the workers; save the file as UTF-8 without",
-		"KEY: hunter2":              "write it as NAME=VALUE",
-		"K\x00=\x00\n\x00L\x00":     "UTF-16",
+		"A=b\nexport KEY=hunter2\n":   `line 2 is ignored, also by the workers; remove "export"`,
+		"\ufeffKEY=hunter2":           "line 1 is ignored, also by the workers; save the file as UTF-8 without",
+		"# a\rA=b\rKEY=hunter2 # old": "line 3: the comment is part of the value",
+		"KEY: hunter2":                "write it as NAME=VALUE",
+		"K\x00=\x00\n\x00L\x00":       "UTF-16",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		warnings := ignoredSettings(path)
@@ -55,6 +56,6 @@ func TestALineThatSystemdIgnoresGetsAWarning(t *testing.T) {
 		assert.Contains(t, warnings[0], want)
 		assert.NotContains(t, warnings[0], "hunter2")
 	}
-	require.NoError(t, os.WriteFile(path, []byte("\ufeff# a comment\r\n\r\n ; another\n exported = 'a b'\r\n"), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte("\ufeff# a comment\r\n\r\n ; another\n exported = 'a # b'\r\nA=b#c"), 0o600))
 	assert.Empty(t, ignoredSettings(path))
 }
