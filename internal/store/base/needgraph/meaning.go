@@ -1,6 +1,7 @@
 package needgraph
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // A need is written without dates, so two schedules that name their periods differently can be a day apart without anybody noticing. This
-// file says what a need means for one run, and recognizes the two ways in which that is rarely what its author wants.
+// file says what a need means for one run, and recognizes the ways in which that is rarely what its author wants.
 
 // Link is a need with the schedules at its ends.
 type Link struct {
@@ -57,10 +58,10 @@ func (l Link) Describe(now time.Time) string {
 // sampledTicks is how many ticks Warning examines. For a daily schedule, they include every day of the week.
 const sampledTicks = 7
 
-// Warning returns the mistake in a need that leaves its periods to the default, with a remedy, or "". It judges a fixed week, so that the
-// day of a deployment does not matter, and then takes the dates from the next run to which it applies.
+// Warning returns the mistake in a need, with a remedy, or "". It judges a fixed week, so that the day of a deployment does not matter,
+// and then takes the dates from the next run to which it applies.
 func (l Link) Warning(now time.Time) string {
-	if l.Need != (tree.Need{Schedule: l.Need.Schedule, Step: l.Need.Step, Timeout: l.Need.Timeout}) {
+	if l.Need.Previous {
 		return ""
 	}
 	timeless := l
@@ -70,16 +71,7 @@ func (l Link) Warning(now time.Time) string {
 	if sample == "" {
 		return ""
 	}
-	if next := timeless.firstMistake(l.upcoming(now)); next != "" {
-		sample = next
-	}
-	target := tree.Need{Schedule: l.Need.Schedule, Step: l.Need.Step}
-	field := "step"
-	if target.Step == "" {
-		field = "pipeline"
-	}
-	return fmt.Sprintf(`%s; to need the last run before the tick, write {%s: %q, latest: true}, or else confirm these periods with "from: 0d"`,
-		sample, field, target.String())
+	return cmp.Or(timeless.firstMistake(l.upcoming(now)), sample)
 }
 
 func (l Link) firstMistake(after time.Time) string {
@@ -88,7 +80,7 @@ func (l Link) firstMistake(after time.Time) string {
 		if !ok {
 			return ""
 		}
-		if text := w.mistake(); text != "" {
+		if text := cmp.Or(w.wrongDefault(), w.partOfADay(), w.shortTimeout()); text != "" {
 			return text
 		}
 		after = w.run.Tick
@@ -96,27 +88,69 @@ func (l Link) firstMistake(after time.Time) string {
 	return ""
 }
 
-// mistake describes a wait that outlasts the next tick, or that passes over a newer run.
+// wrongDefault describes a need without offsets whose wait outlasts the next tick, or that passes over a newer run.
 //
 // Most needs pass over newer runs, and rightly: a report on yesterday does not need this morning's hours. It is a mistake only if the needed
 // run cannot have the period's data. That run then began before its own period was over, as a copy or a snapshot does, and before the end
 // of the period that waits, which has just ended.
-func (w wait) mistake() string {
+func (w wait) wrongDefault() string {
+	const (
+		useLatest = `to need the last run before the tick, add "latest: true" to the need`
+		confirm   = `or else confirm these periods with "from: 0d"`
+	)
+	if w.Need.Latest || w.Need.From != "" || w.Need.To != "" {
+		return ""
+	}
 	last := w.needed[len(w.needed)-1]
 	latest, err := w.Upstream.LastTicked(w.run.Tick)
 	if err != nil { // it is triggered, so nobody knows when it runs
 		return ""
 	}
 	if next, ok := w.Own.Next(w.run.Tick); ok && last.Tick.After(next.Tick) {
-		return fmt.Sprintf("%v, which is after the next tick of %s, so its runs pile up", w, w.Name)
+		return fmt.Sprintf("%v, which is after the next tick of %s, so its runs pile up; %s; to need earlier periods, add \"from\" and \"to\"; %s",
+			w, w.Name, useLatest, confirm)
 	}
 	end := w.Own.EndOf(w.run.Key)
 	isSnapshot := last.Tick.Before(w.Upstream.EndOf(last.Key)) && last.Tick.Before(end)
 	hasJustEnded := w.run.Tick.Sub(end) < 24*time.Hour
-	if isSnapshot && hasJustEnded && len(latest) > 0 && latest[0].Tick.After(last.Tick) {
-		return fmt.Sprintf("%v, and not for the newer run of %s", w, w.clock(latest[0].Tick))
+	if !isSnapshot || !hasJustEnded || len(latest) == 0 || !latest[0].Tick.After(last.Tick) {
+		return ""
+	}
+	remedy := useLatest
+	if len(w.needed) > 1 { // "latest" would shrink a day of hourly runs to one
+		remedy = "if each run of " + w.Need.Schedule + " handles the time before its tick, give it a param that says so, such as {time: -1h}; " +
+			`to need only its last run, add "latest: true" to the need`
+	}
+	return fmt.Sprintf("%v, and not for the newer run of %s; %s, %s", w, w.clock(latest[0].Tick), remedy, confirm)
+}
+
+// partOfADay describes an offset in hours between two schedules of dates. Other systems match runs by their ticks, and need such an
+// offset for the time between the two. Here it only adds a neighboring day.
+func (w wait) partOfADay() string {
+	if w.run.Kind != period.ByDate || w.needed[0].Kind != period.ByDate {
+		return ""
+	}
+	for _, offset := range []string{w.Need.From, w.Need.To} {
+		if d, err := time.ParseDuration(offset); err == nil && d%(24*time.Hour) != 0 {
+			return fmt.Sprintf("%v; dates are matched whatever the hours of their ticks, so remove the offset %s, or give whole days", w, offset)
+		}
 	}
 	return ""
+}
+
+// shortTimeout describes a need that times out before the needed run is even due.
+func (w wait) shortTimeout() string {
+	early := w.needed[len(w.needed)-1].Tick.Sub(w.run.Tick)
+	if w.Need.Timeout == 0 || early < w.Need.Timeout || !w.upstreamTicks() {
+		return ""
+	}
+	return fmt.Sprintf("%v, which is %s later, so its timeout of %s ends first; raise the timeout, or start %s later",
+		w, human.Duration(early), human.Duration(w.Need.Timeout), w.Name)
+}
+
+func (w wait) upstreamTicks() bool {
+	_, has := w.Upstream.Next(time.Unix(0, 0))
+	return has
 }
 
 func (w wait) String() string {
@@ -137,12 +171,12 @@ func (w wait) describeNeeded() string {
 	runs := human.Plural(len(w.needed), "run")
 	switch {
 	case last.Kind == period.ByTick && len(w.needed) == 1:
-		return fmt.Sprintf("%s of %s", name, w.clock(last.Tick))
+		return fmt.Sprintf("%s of %s", name, w.upstreamClock(last.Tick))
 	case last.Kind == period.ByTick:
-		return fmt.Sprintf("%s of %s, from %s to %s", runs, name, w.clock(first.Tick), w.clock(last.Tick))
+		return fmt.Sprintf("%s of %s, from %s to %s", runs, name, w.clock(first.Tick), w.upstreamClock(last.Tick))
 	}
-	due := ", due " + w.clock(last.Tick)
-	if _, hasTicks := w.Upstream.Next(time.Unix(0, 0)); !hasTicks {
+	due := ", due " + w.upstreamClock(last.Tick)
+	if !w.upstreamTicks() {
 		due = ", which you must trigger"
 	}
 	if len(w.needed) == 1 {
@@ -154,4 +188,13 @@ func (w wait) describeNeeded() string {
 // clock formats a time in the zone of the waiting schedule, so that all can be compared.
 func (w wait) clock(at time.Time) string {
 	return at.In(w.Own.Zone()).Format("Mon 2006-01-02 15:04 MST")
+}
+
+// upstreamClock adds the time in the zone of the needed schedule if it differs, so that a forgotten zone stands out.
+func (w wait) upstreamClock(at time.Time) string {
+	const layout = "15:04 MST"
+	if there := at.In(w.Upstream.Zone()).Format(layout); there != at.In(w.Own.Zone()).Format(layout) {
+		return w.clock(at) + " (" + there + ")"
+	}
+	return w.clock(at)
 }

@@ -48,6 +48,15 @@ func TestWhatANeedMeansAndWhenItIsAMistake(t *testing.T) {
 		{nightly, "0 2 * * *; date 0d", tree.Need{}, "sync for 2026-03-09, due Mon 2026-03-09 02:00 UTC", newer},
 		{nightly, "0 2 1 * *; time -1mo", tree.Need{}, "due Wed 2026-04-01 02:00 UTC", pilesUp},
 		{"0 * * * *; time -1h", "0 2 * * *; date -1d", tree.Need{}, "sync for 2026-03-09", pilesUp},
+		{"@daily; date -1d", "@hourly", tree.Need{}, "24 runs of sync", "give it a param that says so"},
+		{nightly, "0 3 * * *; date -1d", tree.Need{From: "-1h", To: "-1h"}, "2 runs of sync", "remove the offset -1h"},
+		{nightly, "0 3 * * *; date -1d", tree.Need{To: "+1d", Timeout: 12 * time.Hour}, "2 runs of sync", "its timeout of 12h ends first"},
+
+		{nightly, "0 3 * * *; date -1d", tree.Need{From: "-48h"}, "3 runs of sync", ""},
+		{nightly, "0 * * * *; time -1h", tree.Need{From: "-1h"}, "25 runs of sync", ""},
+		{nightly, "0 6 * * *; date -1d", tree.Need{Timeout: 3 * time.Hour}, "sync for 2026-03-09", ""},
+		{nightly, "@manual; date -1d", tree.Need{Timeout: time.Minute}, "which you must trigger", ""},
+		{nightly, "CRON_TZ=Asia/Tokyo 0 2 * * *", tree.Need{Latest: true}, "sync of Mon 2026-03-09 17:00 UTC (02:00 JST)", ""},
 
 		{nightly, "0 2 * * *", tree.Need{Latest: true}, "sync of Tue 2026-03-10 02:00 UTC", ""},
 		{nightly, "0 4 * * *", tree.Need{Latest: true}, "sync of Tue 2026-03-10 04:00 UTC", ""},

@@ -73,9 +73,8 @@ func TestTheRemediesOfAWarningAboutPeriodsWork(t *testing.T) {
 		require.NoError(t, CheckNeeds([]*Pipeline{sync, report}))
 		return strings.Join(report.Warnings, "\n")
 	}
-	const remedy = `{step: "sync:load", latest: true}`
-	assert.Regexp(t, `line 5: steps.sum.needs: report for .* and not for the newer run of .* write `+remedy, warnings("sync:load"))
-	assert.Empty(t, warnings(remedy))
+	assert.Regexp(t, `line 5: steps.sum.needs: report for .* and not for the newer run of .* add "latest: true" to the need`, warnings("sync:load"))
+	assert.Empty(t, warnings("{step: sync:load, latest: true}"))
 	assert.Empty(t, warnings("{step: sync:load, from: 0d}"))
 	for _, need := range []string{"{step: sync:load, latest: true, from: -1d}", "{step: previous, latest: true}", "{latest: true}"} {
 		_, err := parsePipeline("name: n\nsteps: {s: {script: x, needs: " + need + "}}")
