@@ -46,6 +46,34 @@ func TestARollbackByRestartAppliesAtOnce(t *testing.T) {
 	assert.Equal(t, "false", d.column(`SELECT job::text LIKE '%extra%' FROM {s}.schedules`))
 }
 
+func TestARollbackAfterACrashAppliesAtOnce(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const first = "steps:\n  load: {script: ':'}\n"
+	w := startReloading(t, newFixture(t), "--lease", "1h")
+	w.deploy("p", first)
+	w.deploy("p", first+"  extra: {script: ':'}\n")
+	w.awaitColumn("true", `SELECT job::text LIKE '%extra%' FROM {s}.schedules`)
+	require.NoError(t, w.process.Process.Kill())
+	_ = w.process.Wait()
+	w.put("p", first)
+	w.run("work", "--config", w.path("p"), "--until-idle").ok()
+	assert.Equal(t, "false", w.column(`SELECT job::text LIKE '%extra%' FROM {s}.schedules`))
+}
+
+func TestTheStatusNamesAnOlderWorkerThatIgnoresLatest(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	w := startReloading(t, newFixture(t))
+	w.put("sync", "schedule: '@yearly'\nsteps: {s: {script: ':'}}")
+	w.deploy("report", "schedule: '@yearly'\nsteps: {s: {script: ':', needs: {step: sync:s, latest: true}}}")
+	w.awaitColumn("2", `SELECT count(*) FROM {s}.schedules`)
+	assert.Empty(t, w.problemsOf("old_worker"))
+	w.exec("UPDATE " + w.Schema + ".workers SET checks_once = NULL")
+	assert.Len(t, w.problemsOf("old_worker"), 1)
+	assert.Contains(t, w.run("status").out, `queue report has needs with "latest"`)
+}
+
 func TestTheSalesExampleKeepsItsTotalsThroughADeployedFix(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

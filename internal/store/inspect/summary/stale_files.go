@@ -56,8 +56,8 @@ const oldCopiesSQL = `SELECT s.name, s.queues[1], k.kinds FROM (SELECT name, que
 func (c oldCopy) problem() Problem {
 	return Problem{
 		Type: DifferentFiles, Cause: causeOldCopy, NeedsAttention: true, Schedule: c.Name, Queue: c.Queue, Count: Count{N: int64(len(c.Lacks))},
-		Text: fmt.Sprintf(`schedule %s was created from an older file, and runs without %s; give it the current one with "coppice schedule update %[1]s --job FILE"`,
-			c.Name, FirstNames(c.Lacks)),
+		Text: fmt.Sprintf(`schedule %s was created from an older file, and runs without %s; to see how to give it the current one and keep `+
+			`its cron and params, run "coppice schedule update %[1]s --job FILE --dry-run"`, c.Name, FirstNames(c.Lacks)),
 		Command: []string{"schedule", "show", c.Name},
 	}
 }

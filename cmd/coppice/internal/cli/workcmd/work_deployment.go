@@ -45,7 +45,17 @@ func takeOverDefinitions(ctx context.Context, db *pgdb.DB, config *setup, declar
 	for _, file := range config.pipelines {
 		digests[file.Name] = file.Digest
 	}
-	return schedules.RetireUnserved(ctx, db, declared, digests)
+	local, err := localWorkers(ctx, db)
+	if err != nil {
+		return err
+	}
+	var crashed []int64 // a release that crashes is a usual reason to roll back
+	for _, w := range local {
+		if hasExited(w) {
+			crashed = append(crashed, int64(w.ID))
+		}
+	}
+	return schedules.RetireUnserved(ctx, db, declared, digests, crashed)
 }
 
 // warnOfDataLeftBehind follows a reload that has switched to another folder. A retry runs there, without the files that the earlier

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -58,17 +57,25 @@ the remaining workers alone, and exits with 1. Running jobs continue in any case
 }
 
 func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.WorkerID) error {
-	workers, err := localReloaders(ctx, db)
+	all, err := localWorkers(ctx, db)
 	if err != nil {
 		return err
 	}
+	var workers []lease.FileWorker
+	for _, w := range all {
+		if takesHangups(w) {
+			workers = append(workers, w)
+		} else if len(ids) == 0 && w.ReadAt == nil && !hasExited(w) {
+			a.Hint("warning: worker %d (pid %d) keeps its files, because it lacks --reload or is older than this command", w.ID, w.PID)
+		}
+	}
 	for _, id := range ids {
-		if !slices.ContainsFunc(workers, func(w lease.Reloader) bool { return w.ID == id }) {
+		if !slices.ContainsFunc(workers, func(w lease.FileWorker) bool { return w.ID == id }) {
 			return fmt.Errorf("worker %d does not run on this machine with --reload, or is stopping", id)
 		}
 	}
 	if len(workers) == 0 {
-		return errors.New("no worker runs on this machine with --reload; send SIGHUP to one that is older than this command")
+		return errors.New("no worker runs on this machine with --reload")
 	}
 	for _, w := range workers {
 		if len(ids) > 0 && !slices.Contains(ids, w.ID) {
@@ -104,42 +111,20 @@ func reloadWorker(ctx context.Context, db *pgdb.DB, pid int) (refusal []string, 
 		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return nil, err
 		}
-		workers, err := localReloaders(ctx, db)
-		if err != nil {
-			return nil, err
+		workers, err := localWorkers(ctx, db)
+		if isTemporary(err) { // the worker waits for the database too
+			continue
 		}
-		i := slices.IndexFunc(workers, func(w lease.Reloader) bool { return w.PID == pid }) // its id changes if it loses its lease
+		if err != nil {
+			return nil, fmt.Errorf("it has got the signal, but the outcome is unknown: %w", err)
+		}
+		i := slices.IndexFunc(workers, func(w lease.FileWorker) bool { return w.PID == pid }) // its id changes if it loses its lease
 		if i < 0 {
 			return nil, errors.New("it stopped, or lost its lease, before it reported an outcome")
 		}
-		if !workers[i].ReadAt.Before(sentAt) {
+		if at := workers[i].ReadAt; at != nil && !at.Before(sentAt) {
 			return workers[i].Errors, nil
 		}
 	}
 	return nil, fmt.Errorf("it has reported no outcome after %s; see its log", human.Duration(outcomeTimeout))
-}
-
-// localReloaders returns the workers that this process can signal. On a cluster, it passes over a node that is down if it finds
-// workers on the others.
-func localReloaders(ctx context.Context, db *pgdb.DB) ([]lease.Reloader, error) {
-	host, err := os.Hostname()
-	if err != nil {
-		return nil, fmt.Errorf("find the name of this machine: %w", err)
-	}
-	workers, err := gather(ctx, db, nil, func(node *pgdb.DB) ([]lease.Reloader, error) { return lease.Reloaders(ctx, node, host) })
-	if err != nil && (len(workers) == 0 || !isNodeDown(ctx, db, err)) {
-		return nil, err
-	}
-	return slices.DeleteFunc(workers, func(w lease.Reloader) bool { return !isReloadingProcess(w.PID) }), nil
-}
-
-// isReloadingProcess guards other programs from the signal, which would end most of them. A worker that was killed keeps its row
-// until its lease expires, and containers can share a host name, so the process id in a row may belong to another program.
-func isReloadingProcess(pid int) bool {
-	if _, err := os.Stat("/proc/self/cmdline"); err != nil { // as on macOS, where it can only tell whether the process exists
-		process, err := os.FindProcess(pid)
-		return err == nil && !errors.Is(process.Signal(syscall.Signal(0)), os.ErrProcessDone)
-	}
-	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return err == nil && strings.Contains(string(args), "\x00work\x00") && strings.Contains(string(args), "\x00--reload")
 }

@@ -32,6 +32,7 @@ type Facts struct {
 	NeedsNewBash int
 
 	set       map[string]bool
+	hasMaps   bool // so a subscript may be text, which the parser reads as arithmetic
 	quoted    []syntax.Node
 	functions []syntax.Node
 }
@@ -47,6 +48,7 @@ type Read struct {
 var (
 	leadingWord = regexp.MustCompile(`^[\w.-]+`)
 	leadingName = regexp.MustCompile(`^[A-Za-z_]\w*`)
+	declaresMap = regexp.MustCompile(`\b(declare|local|typeset)\s+-\w*A`)
 	checksCodes = regexp.MustCompile(`\$\?|\bset\s+\+(\w*e|o\s+errexit)`)
 	builtIn     = regexp.MustCompile(`^(HOSTNAME|SECONDS|RANDOM|E?UID|PPID|GROUPS|REPLY|LINES|COLUMNS|USER)$`)
 	// question matches the commands whose failure is an answer and not an error, and those that act on such an answer.
@@ -55,9 +57,12 @@ var (
 
 // Analyze does not fail for a script that it cannot parse, since the shell has the last word on its syntax.
 func Analyze(text string) *Facts {
-	f := &Facts{set: map[string]bool{}}
+	f := &Facts{set: map[string]bool{}, hasMaps: declaresMap.MatchString(text)}
 	file, err := syntax.NewParser().Parse(strings.NewReader(text), "")
 	if err != nil {
+		if f.hasMaps || strings.Contains(err.Error(), "((") { // the parser may have expected arithmetic where bash accepts other text
+			return f
+		}
 		invalid, _ := errors.AsType[syntax.ParseError](err)
 		f.SyntaxError = cmp.Or(invalid.Text, err.Error())
 		f.ErrorLine = int(invalid.Pos.Line())
@@ -167,7 +172,7 @@ func (f *Facts) arithmetic(operand syntax.ArithmExpr, isAssigned bool) {
 	case !ok || !leadingName.MatchString(word.Lit()):
 	case isAssigned:
 		f.set[word.Lit()] = true
-	default:
+	case !f.hasMaps:
 		f.Reads = append(f.Reads, Read{Name: word.Lit(), Word: word.Lit(), Line: lineOf(word)})
 	}
 }

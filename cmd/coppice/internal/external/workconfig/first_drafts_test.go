@@ -27,6 +27,8 @@ func TestMistakesOfAFirstDraftGetAWarningThatAsksNoQuestion(t *testing.T) {
 		{`{script: x, env: {PGPASSWORD: "${DB_PASSWORD}"}}`, "", "line 3: steps.s.env.PGPASSWORD: no shell reads this, so $DB_PASSWORD stays text"},
 		{`{command: [curl, -H, "Authorization: Bearer $TOKEN"]}`, "", "$TOKEN stays text"},
 		{`{script: x, env: {HASH: $2b$12$ABCDEF, WORD: pa$SWORD}}`, "", ""},
+		{`{script: x, env: {GIT_SSH_COMMAND: 'ssh -i $HOME/key', PS4: '+ $LINENO '}}`, "", ""},
+		{`{script: 'declare -A m; echo "${m[s-t]}"'}`, "", ""},
 		{`{command: [awk, '{print $NAME}']}`, "", ""},
 		{`{command: [psql, -c, 'DO $BODY$ $ABC']}`, "", ""},
 		{`{command: [sh, -c, 'curl $TOKEN']}`, "", ""},
@@ -54,7 +56,10 @@ func TestMistakesOfAFirstDraftGetAWarningThatAsksNoQuestion(t *testing.T) {
 
 func TestAMachineThatRunsAFileWarnsOfBrokenScriptsAndPlainSecrets(t *testing.T) {
 	t.Parallel()
-	path := writePipeline(t, "secrets: [WORD, TOKEN]\nsteps:\n  s: {script: if true; then echo}")
+	const onlyBashParses = `
+  t: {script: 'declare -A m; echo "${m[eu west]:-}"'}
+  u: {script: 'n=$((cd /tmp && ls) | wc -l)'}`
+	path := writePipeline(t, "secrets: [WORD, TOKEN]\nsteps:\n  s: {script: if true; then echo}"+onlyBashParses)
 	p, err := LoadPipeline(path, func(name string) string { return map[string]string{"WORD": "analytics", "TOKEN": "Zq7madeUp"}[name] })
 	require.NoError(t, err)
 	require.Len(t, p.Warnings, 2)

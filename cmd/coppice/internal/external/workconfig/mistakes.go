@@ -58,7 +58,9 @@ func (r review) check(values *commandValues) {
 		_ = env.entries(func(name, entry value) error { // it has been read before
 			r.config.noteSetting(name.node.Value, setting{r.positionOf(name), &entry.node.Value})
 			r.filledText(entry, entry.node.Value)
-			r.workersVariables(entry, entry.node.Value)
+			if !readLater.MatchString(name.node.Value) {
+				r.workersVariables(entry, entry.node.Value)
+			}
 			return nil
 		})
 	}
@@ -217,6 +219,9 @@ func (r review) variablesWithoutShell(v value, text string) {
 		}
 	}
 }
+
+// readLater matches the variables whose values a shell or the linker expands when it uses them, such as GIT_SSH_COMMAND.
+var readLater = regexp.MustCompile(`(COMMAND|CMD|EDITOR|PAGER|LDFLAGS|RUN_PATH)$|^PS\d$`)
 
 // workersVariables warns of $TOKEN or ${DB_PASSWORD} in a text that no shell reads.
 func (r review) workersVariables(v value, text string) {

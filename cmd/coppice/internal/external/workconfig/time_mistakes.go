@@ -71,7 +71,7 @@ func (p *Pipeline) warnOfClockChange(at position, param params.Param, c *period.
 		}
 		for _, tick := range []time.Time{before[1].Tick, change} { // the repeated hour may follow a tick at the change
 			if gap := intervalAfter(c, tick.Add(-time.Second)); gap > length {
-				p.advisef(at, `when the clock goes back on %s, two ticks are %s apart, and %s leaves %s in no run; set "zone: UTC", or count whole days`,
+				p.advisef(at, `when the clock goes back on %s, two ticks are %s apart, and %s leaves %s in no run; change the zone to UTC, or count whole days`,
 					change.Format(time.DateOnly), human.Duration(gap), param.Time, human.Duration(gap-length))
 				return
 			}
