@@ -5,7 +5,6 @@ package cli
 import (
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -69,14 +68,15 @@ func TestADateSelectsAllItsHoursHoweverItIsWritten(t *testing.T) {
 
 func TestRunsThatPileUpBehindALaterPeriodAreAProblem(t *testing.T) {
 	t.Parallel()
-	d := newServedDir(t, "name: p\nschedule: '* * * * * *'\nparams: {at: {time: -1s}}\nsteps: {s: {script: x, needs: yearly}}")
+	d := newServedDir(t, "name: p\nschedule: '@hourly'\nparams: {at: {time: -1h}}\nsteps: {s: {script: x, needs: yearly}}")
 	d.write("yearly.yaml", "name: yearly\nschedule: '@yearly'\nparams: {year: {time: -12mo}}\nsteps: {s: {script: x}}")
 	d.serveFile("--config", d.path("yearly.yaml"))
 	assert.Contains(t, d.run("schedule", "show", "p").ok(), "so its runs pile up")
-	require.Eventually(t, func() bool {
-		d.run("schedule", "run", "--once").ok()
-		return d.column("SELECT count(*) > 1 FROM {s}.need_steps WHERE waiting_since IS NOT NULL") == "true"
-	}, time.Minute, 200*time.Millisecond)
+	for range 2 {
+		d.exec(`UPDATE {s}.schedules SET clock_offset_us = clock_offset_us + 3600e6, due_at = due_at - interval '1 hour'`)
+		d.serveFile("--config", d.path("yearly.yaml"))
+	}
+	require.Equal(t, "true", d.column("SELECT count(*) > 1 FROM {s}.need_steps WHERE waiting_since IS NOT NULL"))
 	status := d.run("status", "--strict")
 	assert.Equal(t, 1, status.code)
 	assert.Contains(t, status.out, `add "latest: true" to the need`)

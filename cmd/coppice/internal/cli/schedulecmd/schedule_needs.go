@@ -14,28 +14,35 @@ import (
 
 // needFields says what a schedule needs, what needs it, and how many of its steps are outdated.
 func needFields(a *app.App, d view.ScheduleDetail) []term.Field {
-	describe := func(needs []tree.ScheduleNeed) string {
+	list := func(lines []string) string {
 		const shown = 15
-		lines := view.List(needs[:min(len(needs), shown)], func(n tree.ScheduleNeed) string {
-			return human.OneLine(app.TextIf(n.Schedule != d.Schedule.Name, n.Schedule+":")+n.Step+" needs "+waits.NeedOf(n).String(), 400) +
-				app.TextIf(n.Unknown, a.Paint(term.Red, " (unknown)")) + describeMeaning(a, n)
-		})
-		return strings.Join(lines, "\n") + app.TextIf(len(needs) > shown, "\nand "+human.Count(len(needs)-shown)+" more; see --json")
+		return strings.Join(lines[:min(len(lines), shown)], "\n") +
+			app.TextIf(len(lines) > shown, "\nand "+human.Count(len(lines)-shown)+" more; see --json")
+	}
+	describe := func(n tree.ScheduleNeed) string {
+		return human.OneLine(app.TextIf(n.Schedule != d.Schedule.Name, n.Schedule+":")+n.Step+" needs "+waits.NeedOf(n).String(), 400) +
+			app.TextIf(n.Unknown, a.Paint(term.Red, " (unknown)"))
 	}
 	return []term.Field{
-		{"needs", describe(d.Needs)},
-		{"needed by", describe(d.NeededBy)},
+		{"needs", list(view.List(d.Needs, describe))},
+		{"needed by", list(view.List(d.NeededBy, describe))},
+		{"next run", list(describeNextWaits(a, d.Needs))},
 		{"outdated", app.TextIf(d.Schedule.OutdatedSteps > 0,
 			human.Plural(d.Schedule.OutdatedSteps, "step")+"; see "+a.Invocation.Command("schedule", "periods", d.Schedule.Name))},
 	}
 }
 
-// describeMeaning returns the line below a need. A warning has the dates too.
-func describeMeaning(a *app.App, n tree.ScheduleNeed) string {
-	if n.Warning != "" {
-		return "\n  " + a.Paint(term.Red, "warning: "+human.OneLine(n.Warning, 1000))
+// describeNextWaits says what the next run waits for, with the warnings first. A warning has the dates too.
+func describeNextWaits(a *app.App, needs []tree.ScheduleNeed) []string {
+	var warnings, others []string
+	for _, n := range needs {
+		if n.Warning != "" {
+			warnings = append(warnings, a.Paint(term.Red, "warning: "+human.OneLine(n.Warning, 1000)))
+		} else if n.Next != "" {
+			others = append(others, human.OneLine(n.Next, 1000))
+		}
 	}
-	return app.TextIf(n.Next != "", "\n  next: "+human.OneLine(n.Next, 1000))
+	return slices.Concat(slices.Compact(warnings), slices.Compact(others))
 }
 
 // needNotes returns a run's first few causes and outdated steps, and then its waivers.

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -41,9 +40,9 @@ the remaining workers alone, and exits with 1. Running jobs continue in any case
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var ids []tree.WorkerID
 			for _, arg := range args {
-				id, err := input.Int(arg)
+				id, err := app.ParseID(cmd, arg)
 				if err != nil {
-					return app.Usage(cmd, "invalid worker ID %q; coppice worker list shows the IDs", arg)
+					return err
 				}
 				ids = append(ids, tree.WorkerID(id))
 			}
