@@ -1,4 +1,4 @@
--- Coppice schema version 138, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 139, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -5052,8 +5052,10 @@ $$$$ BEGIN
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
     WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
-      (u.work).root_id = run.root_id AND (i.step).state = 'completed' AND (i.step).ended_at < i.changed_at
-        AND ((i.step).has_result OR i.standing = 'doubtful')
+      (u.work).root_id = run.root_id AND CASE (i.step).state
+        WHEN 'completed' THEN (i.step).ended_at < i.changed_at AND ((i.step).has_result OR i.standing = 'doubtful')
+        WHEN 'skipped' THEN (i.step).once AND (i.step).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
+          AND ((i.step).has_result OR (i.done).has_result) END
     WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
       AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
     WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)
@@ -5329,5 +5331,5 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work
   ADD COLUMN undo_in bigint, ADD COLUMN undo_at timestamptz;
 CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skipped_in) WHERE skipped_in IS NOT NULL;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_changed_at timestamptz;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 138; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_read_at timestamptz, ADD COLUMN refused_secret_names text[];
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 139; oldest program version 1';

@@ -83,8 +83,10 @@ $$ BEGIN
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
     WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
-      (u.work).root_id = run.root_id AND (i.step).state = 'completed' AND (i.step).ended_at < i.changed_at
-        AND ((i.step).has_result OR i.standing = 'doubtful')
+      (u.work).root_id = run.root_id AND CASE (i.step).state
+        WHEN 'completed' THEN (i.step).ended_at < i.changed_at AND ((i.step).has_result OR i.standing = 'doubtful')
+        WHEN 'skipped' THEN (i.step).once AND (i.step).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
+          AND ((i.step).has_result OR (i.done).has_result) END
     WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
       AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
     WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)

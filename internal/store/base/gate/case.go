@@ -105,6 +105,11 @@ func (s recordedStep) didWork() bool {
 	return s.State == period.Completed && !s.Reused && !s.ByOperator
 }
 
+// foundWorkDone reports whether a once-only step was skipped at its start, and so passes on the result of an earlier completion.
+func (s recordedStep) foundWorkDone() bool {
+	return s.State == period.Skipped && s.Once && !s.StartedAt.IsZero()
+}
+
 // selected returns the selected run. Without one, the intent starts from a run in which nothing has happened.
 func (c *runCase) selected() *run {
 	if i := slices.IndexFunc(c.runs, func(r *run) bool { return r.root == c.Tree }); i >= 0 {

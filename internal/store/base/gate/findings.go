@@ -111,7 +111,11 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	}
 	for _, r := range slices.Backward(c.runs) {
 		steps, inputs := c.inputsThat(func(input string) bool {
-			return c.isKept(input) && r.step(input).didWork() && r.step(input).EndedAt.After(own.step(input).EndedAt)
+			other := r.step(input)
+			if c.actions[input] == Reuse && own.step(input).foundWorkDone() {
+				return other.State == period.Completed && other.EndedAt.After(own.step(input).EndedAt)
+			}
+			return c.isKept(input) && other.didWork() && other.EndedAt.After(own.step(input).EndedAt)
 		})
 		if len(steps) > 0 && c.isSameWork(r) {
 			found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, inspect(r),

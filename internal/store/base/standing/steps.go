@@ -36,6 +36,7 @@ type Work struct {
 	ByOperator        bool         // an operator completed or skipped it there
 	Start             *time.Time   // of its period; nil: the run has other params than the period that it names
 	GivenUp           bool         // its period
+	PassesOldResult   bool         // the current run found this once-only work done, but it has completed again since
 	Inputs            []string     // the steps of its own run that it comes after, or has as conditions
 
 	unstarted      bool // the current run has cancelled it before it began
@@ -59,7 +60,8 @@ func (s *Work) hasEdgesOf(job tree.ID) bool {
 // stepsSQL reads the steps of the runs $1. It uses the primary keys and period_runs_period, without locks.
 const stepsSQL = `SELECT (step).root_id, (step).job_id, (step).name, standing, coalesce((done).job_id, 0), coalesce((done).root_id, 0), (step).state,
 	(step).by_operator, coalesce((step).dependencies, '[]'), (step).conditions, (step).outdated_by, (step).outdated_at, (step).accepted_inputs, (step).accepted_at,
-	(step).state = 'cancelled' AND (step).children = 0 AND num_nonnulls((step).started_at, (step).ran_in) = 0
+	(step).state = 'cancelled' AND (step).children = 0 AND num_nonnulls((step).started_at, (step).ran_in) = 0,
+	((step).state = 'skipped' AND (step).once AND (step).started_at < (done).ended_at AND ((step).has_result OR (done).has_result)) IS TRUE
 	FROM {s}.standing_steps({name}, $1::bigint[], NULL)`
 
 // runsSQL describes the runs $1, with the outlines of those that are plain (plain_runs.go). With $2, it leaves out all but the latest
@@ -130,7 +132,8 @@ func (r *stepReader) readStanding(ctx context.Context, runs map[tree.ID]runOfPer
 		s := &Work{}
 		var after string
 		err := row.Scan((*int64)(&s.Tree), (*int64)(&s.Job), &s.Step, (*string)(&s.State), (*int64)(&s.DoneJob), (*int64)(&s.DoneTree),
-			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt, &s.unstarted)
+			(*string)(&s.Recorded), &s.ByOperator, &after, &s.conditions, &s.changedInputs, &s.changedAt, &s.acceptedInputs, &s.acceptedAt, &s.unstarted,
+			&s.PassesOldResult)
 		if err != nil {
 			return err
 		}

@@ -337,7 +337,7 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 const storedResultsSQL = `SELECT id FROM unnest($1::bigint[]) AS u(id)
 	WHERE (SELECT result IS NOT NULL AND (queue = ANY ($2::text[])) IS NOT FALSE FROM {s}.history h WHERE h.id = u.id LIMIT 1)`
 
-// markSuperseded finds the completed steps that are not the work that stands, as after the rerun of an older tree of the period.
+// markSuperseded finds the steps whose results are not those of the work that stands, as after the rerun of an older tree of the period.
 // Most periods have had only one tree, and need no look.
 func (r *reader) markSuperseded(ctx context.Context, runs []*run, byID map[tree.ID]*step) error {
 	repeated := pgdb.Without(runs, func(run *run) bool { return run.hasPeriod() && run.trees < 2 })
@@ -347,12 +347,17 @@ func (r *reader) markSuperseded(ctx context.Context, runs []*run, byID map[tree.
 	found, err := standing.ReadSteps(ctx, r.db, r.tx, pgdb.Column(repeated, func(run *run) tree.ID { return run.root }))
 	byLatest := map[int64]*step{}
 	for _, w := range found {
-		if s := byID[w.Job]; s != nil && w.Recorded == period.Completed {
+		s := byID[w.Job]
+		if s == nil {
+			continue
+		}
+		s.Superseded = w.PassesOldResult
+		if w.Recorded == period.Completed {
 			isOlder := w.DoneJob != 0 && w.DoneJob != w.Job // which matters only if it passes on a result
 			s.Superseded = w.State == standing.Doubtful || (isOlder && s.Output != rerun.NoOutput)
-			if s.Superseded && w.State == standing.Completed {
-				byLatest[int64(w.DoneJob)] = s
-			}
+		}
+		if s.Superseded && w.State == standing.Completed {
+			byLatest[int64(w.DoneJob)] = s
 		}
 	}
 	if err != nil || len(byLatest) == 0 {

@@ -230,8 +230,9 @@ func (r *run) decide() (added []*step) {
 		if parent.Extent != rerun.IfAffected { // the operator has named the run, and not this step
 			facts.Start = ""
 		}
-		// A step that keeps its progress would mix two results, and a decision is recorded in the tree that it was made in.
-		if r.from != 0 || r.scope == restOfRun || s.hasDecision() {
+		// A step that keeps its progress would mix two results. A decision is recorded in the tree that it was made in, so a copy would
+		// lose its protection, unless the step is once-only.
+		if r.from != 0 || r.scope == restOfRun || (s.hasDecision() && !s.wasOnce) {
 			facts.Latest = 0
 		}
 		return facts
