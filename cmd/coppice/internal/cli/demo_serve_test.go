@@ -25,7 +25,7 @@ func TestDemoServesAnOutageInATemporarySchema(t *testing.T) {
 	schema := s.await(s.err, `status .*--schema (coppice_demo_\w+)\n`)
 	s.useLink()
 	page := parseJSON[view.DeadLetterPage](t, s.expect(200, "GET", "api/v1/dead-letters"))
-	require.EqualValues(t, incident.Small().DeadLetters()+1, page.Counts.Dead, "with the step of the payouts")
+	require.EqualValues(t, incident.Small().DeadLetters()+2, page.Counts.Dead, "with the step of the payouts, and that of the failed night")
 
 	f.run("dlq", "retry", "--schema", schema, "--kind", "image.resize", "--yes").ok()
 	require.Eventually(t, func() bool {

@@ -41,7 +41,8 @@ With --json, dead and stalled_trees are counted at the peak of the outage, resto
 retried dead letters, and reopened counts the completed finalizers that ran again.
 
 With --serve, the demo instead simulates an outage at an online shop, in a temporary schema, and
-serves the web console for you to clean it up.`,
+serves the web console for you to clean it up. The shop also has linked pipelines, with a failed
+night and a wrong day.`,
 		Example: `  coppice demo
   coppice demo --serve
   coppice demo --path ~/src --files 500

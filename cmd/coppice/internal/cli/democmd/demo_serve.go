@@ -17,12 +17,13 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/servecmd"
 	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/demo/nightly"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 )
 
 const (
-	shopConnections = 8               // for the shop's worker, reaper and inserts; the API has its own pool
+	shopConnections = 10              // for the shop's worker, reaper and inserts; the API has its own pool
 	shopInterval    = 2 * time.Second // between routine trees
 	dropTimeout     = 30 * time.Second
 )
@@ -91,27 +92,31 @@ func (d *consoleDemo) run(cmd *cobra.Command, a *app.App) error {
 		return err
 	}
 	defer pool.Close()
-	shop, err := d.createShop(ctx, a, pool, schema)
+	shop, pipelines, err := d.createShop(ctx, a, pool, schema)
 	if err != nil {
 		return err
 	}
-	return serveBesideShop(ctx, server, shop)
+	return serveBesideShop(ctx, server, shop, pipelines)
 }
 
 // createShop runs the outage, and says what the visitor can do.
-func (d *consoleDemo) createShop(ctx context.Context, a *app.App, pool *pgxpool.Pool, schema string) (*incident.Incident, error) {
-	size := incident.Full()
+func (d *consoleDemo) createShop(ctx context.Context, a *app.App, pool *pgxpool.Pool, schema string) (*incident.Incident, *nightly.Pipelines, error) {
+	size, nights := incident.Full(), 12
 	if d.small {
-		size = incident.Small()
+		size, nights = incident.Small(), 5
 	}
 	fmt.Fprintln(a.Err, "simulating an outage at an online shop ...")
 	shop, err := incident.Create(ctx, pool, incident.Config{Schema: schema, Size: size})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	payouts, err := shop.AddPayouts(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	pipelines, err := nightly.Create(ctx, shop.Client, schema, nights)
+	if err != nil {
+		return nil, nil, err
 	}
 	fmt.Fprintf(a.Err, `
 The outage is over and new work is flowing, but it left %s in %s.
@@ -119,17 +124,20 @@ Open the console and clean up. Most jobs only need a retry. Some trees are held,
 their mails, newer jobs have replaced some mails, five addresses are mistyped, and one kind never succeeds.
 Tree %d is a pipeline, with a graph of its steps and their logs.
 
+Six scheduled pipelines need each other too. One of their nights has failed, and the sales team says that
+the revenue of an earlier day is far too low, although its runs are green. Find both, and repair them.
+
 Commands work too, for example:
   %s
 
 Press Ctrl-C to stop. The demo then drops its schema.
 
-`, human.Plural(size.DeadLetters()+1, "dead letter"), human.Plural(size.Trees()+1, "tree"), payouts, a.Invocation.Command("status"))
-	return shop, nil
+`, human.Plural(size.DeadLetters()+2, "dead letter"), human.Plural(size.Trees()+2, "tree"), payouts, a.Invocation.Command("status"))
+	return shop, pipelines, nil
 }
 
-// serveBesideShop runs the server, the shop's worker, its routine work and a reaper, until ctx ends or one of them fails.
-func serveBesideShop(ctx context.Context, server *servecmd.Server, shop *incident.Incident) error {
+// serveBesideShop runs the server, the shop's worker, its routine work, its pipelines and a reaper, until ctx ends or one of them fails.
+func serveBesideShop(ctx context.Context, server *servecmd.Server, shop *incident.Incident, pipelines *nightly.Pipelines) error {
 	worker, err := shop.NewWorker()
 	if err != nil {
 		return err
@@ -144,7 +152,7 @@ func serveBesideShop(ctx context.Context, server *servecmd.Server, shop *inciden
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	parts := []func(context.Context) error{
-		server.Run, worker.Run, func(ctx context.Context) error { return shop.Trickle(ctx, shopInterval) },
+		server.Run, worker.Run, pipelines.Run, func(ctx context.Context) error { return shop.Trickle(ctx, shopInterval) },
 	}
 	errs := make([]error, len(parts))
 	var running sync.WaitGroup
