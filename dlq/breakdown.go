@@ -57,7 +57,7 @@ type Variant struct {
 // RelatedCauses is a set of causes that the same jobs met in successive attempts, or a single cause.
 type RelatedCauses struct {
 	Causes      []string  // their IDs, largest first
-	Headline    string    // of the largest
+	Headline    string    // what the errors of the largest have in common
 	Count       int64     // dead letters
 	Estimated   bool      // Count was extrapolated from a sample
 	Kinds       []string  // those of the largest cause first

@@ -26,6 +26,7 @@ const MaxCauses = deadletter.MaxDeadCauses
 //   - Sample (tree.ID): a recent one of them.
 //   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
 //   - Headline (string): the [Headline] of Error.
+//   - Common (string): Headline, with an ellipsis in place of the words that differ among a few of the errors.
 type Cause = deadletter.DeadCause
 
 // Causes is the result of [Letters.Causes]. Fields:

@@ -38,11 +38,13 @@ const (
 // Informs reports whether findings with this code only say what the jobs' own options will do, so that a strict action goes ahead.
 func (c FindingCode) Informs() bool { return c == FindingOnceOnly || c == FindingKeysDropped }
 
-// Remedy is an action that resolves a finding or avoids it. A finding without one has an empty Action.
+// Remedy is an action that resolves a finding or a problem, or avoids it. A finding without one has an empty Action.
 type Remedy struct {
-	Action     RemedyAction `json:"action,omitempty" doc:"Such as backfill, rerun, retry, resume or inspect."`
-	Schedule   string       `json:"schedule,omitempty" doc:"The schedule to backfill or resume."`
-	Periods    []string     `json:"periods,omitempty" doc:"The periods to backfill."`
+	Action     RemedyAction `json:"action,omitempty" doc:"Such as backfill, rerun, retry, resume, inspect, waive or accept."`
+	Schedule   string       `json:"schedule,omitempty" doc:"The schedule to backfill or resume, or the one whose work is needed."`
+	Periods    []string     `json:"periods,omitempty" doc:"Its periods to backfill, waive or accept."`
+	Step       string       `json:"step,omitempty" doc:"The needed step to waive."`
+	Jobs       []ID         `json:"jobs,omitempty" doc:"The dead letters to retry, or the one step whose needs to waive or accept."`
 	Tree       ID           `json:"tree,omitempty" doc:"The tree to rerun, retry or inspect."`
 	From       string       `json:"from,omitempty" doc:"The key or ID of the job from which the rerun starts."`
 	Skip       []string     `json:"skip,omitempty" doc:"The steps that the backfill or rerun leaves out."`
@@ -59,32 +61,49 @@ type RemedyAction string
 const (
 	RemedyBackfill RemedyAction = "backfill" // run periods of a schedule
 	RemedyRerun    RemedyAction = "rerun"    // rerun a tree
-	RemedyRetry    RemedyAction = "retry"    // retry the dead letters of a tree
+	RemedyRetry    RemedyAction = "retry"    // retry some dead letters, or those of a tree
 	RemedyResume   RemedyAction = "resume"   // resume a schedule
 	RemedyInspect  RemedyAction = "inspect"  // look at a tree, because only a person can tell what is right
+	RemedyWaive    RemedyAction = "waive"    // let steps start without a need
+	RemedyAccept   RemedyAction = "accept"   // leave outdated steps as they are
 )
 
 // Command returns the arguments of the coppice command that applies the remedy, or nil if there is none.
 func (r Remedy) Command() []string {
 	var args []string
+	addIf := func(isSet bool, flag ...string) {
+		if isSet {
+			args = append(args, flag...)
+		}
+	}
 	switch r.Action {
 	case RemedyBackfill:
 		args = []string{"schedule", "backfill", r.Schedule, "--period", strings.Join(r.Periods, ",")}
 	case RemedyRerun:
 		args = []string{"tree", "rerun", r.Tree.String()}
 	case RemedyRetry:
-		return []string{"dlq", "retry", "--tree", r.Tree.String()}
+		args = []string{"dlq", "retry"}
+		addIf(len(r.Jobs) == 0, "--tree", r.Tree.String())
+		for _, job := range r.Jobs {
+			args = append(args, job.String())
+		}
+		return args
 	case RemedyResume:
 		return []string{"schedule", "resume", r.Schedule}
 	case RemedyInspect:
 		return []string{"tree", "show", r.Tree.String()}
+	case RemedyWaive, RemedyAccept:
+		args = []string{"schedule", "waive"}
+		addIf(r.Schedule != "", r.Schedule)
+		addIf(r.Step != "", "--step", r.Step)
+		addIf(len(r.Periods) > 0, "--period", strings.Join(r.Periods, ","))
+		for _, job := range r.Jobs {
+			args = append(args, "--job", job.String())
+		}
+		addIf(r.Action == RemedyAccept, "--outdated")
+		return append(args, "--why", "REASON")
 	default:
 		return nil
-	}
-	addIf := func(isSet bool, flag ...string) {
-		if isSet {
-			args = append(args, flag...)
-		}
 	}
 	addIf(r.From != "", "--from", r.From)
 	addIf(r.Rerun, "--rerun")

@@ -32,6 +32,7 @@ type StepNeeds struct {
 	Cause     *NeedCause   `json:"cause,omitempty" doc:"Set if it waits for a need, or for a sibling that does."`
 	Outdated  bool         `json:"outdated,omitempty" doc:"A step that it needed has run again since. That is the first of its needs."`
 	Repair    []string     `json:"repair,omitempty" doc:"The arguments of the coppice command that repeats an outdated step."`
+	Remedy    Remedy       `json:"remedy,omitzero" doc:"The action of repair. If that would repeat once-only work, the acceptance of that work."`
 	Blocks    *Blocks      `json:"blocks,omitempty" doc:"The steps that wait for it, directly or not, if some are in other runs."`
 }
 
@@ -59,13 +60,14 @@ type Waived struct {
 type NeedCause struct {
 	StepRef
 
-	Because string    `json:"because" doc:"A stable word, such as dead, missing, signal, not_due, running or given_up."`
-	Never   bool      `json:"never,omitempty" doc:"Neither waiting nor a retry of all dead letters will meet the need."`
-	Text    string    `json:"text" doc:"For people."`
-	Command []string  `json:"command,omitempty" doc:"The arguments of the coppice command that resolves it, or says more."`
-	Waive   []string  `json:"waive,omitempty" doc:"With never: the arguments of the coppice command that waives it."`
-	Chain   []StepRef `json:"chain" doc:"From what the step waits for to the cause. Of more than 20, the first and the last ten."`
-	Omitted int       `json:"omitted,omitempty" doc:"How many are left out in the middle of the chain."`
+	Because  string    `json:"because" doc:"A stable word, such as dead, missing, signal, not_due, running or given_up."`
+	Never    bool      `json:"never,omitempty" doc:"Neither waiting nor a retry of all dead letters will meet the need."`
+	Text     string    `json:"text" doc:"For people."`
+	Command  []string  `json:"command,omitempty" doc:"The arguments of the coppice command that resolves it, or says more."`
+	Waive    []string  `json:"waive,omitempty" doc:"With never: the arguments of the coppice command that waives it."`
+	Remedies []Remedy  `json:"remedies,omitempty" doc:"The actions of command and waive, as far as they change something."`
+	Chain    []StepRef `json:"chain" doc:"From what the step waits for to the cause. Of more than 20, the first and the last ten."`
+	Omitted  int       `json:"omitted,omitempty" doc:"How many are left out in the middle of the chain."`
 }
 
 // Blocks counts steps that wait.

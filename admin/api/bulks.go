@@ -119,16 +119,22 @@ type getBulkInput struct {
 	ID store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
 }
 
+// bulk reads an operation, and refuses it unless the caller may see it.
+func (c *call) bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error) {
+	b, err := c.ops.Bulk(ctx, id)
+	if err == nil && !c.allowsBulk(*b) {
+		return nil, problemScope.errorf("these credentials are limited to queues, and did not start bulk operation %d", b.ID)
+	}
+	return b, err
+}
+
 func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) {
-	b, err := c.ops.Bulk(ctx, in.ID)
-	if err == nil && c.allowsBulk(*b) && c.server.countOutcomes(ctx, *b) {
+	b, err := c.bulk(ctx, in.ID)
+	if err == nil && c.server.countOutcomes(ctx, *b) {
 		b, err = c.store.Bulk(ctx, in.ID)
 	}
 	if err != nil {
 		return view.Bulk{}, err
-	}
-	if !c.allowsBulk(*b) {
-		return view.Bulk{}, problemScope.errorf("these credentials are limited to queues, and did not start bulk operation %d", b.ID)
 	}
 	views, err := c.bulkViews(ctx, *b)
 	if err != nil {

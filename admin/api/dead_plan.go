@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) deadPlanRoutes() {
@@ -42,6 +43,8 @@ type planResult struct {
 	Planned *int64 `json:"planned,omitempty" doc:"With more: the matches that the counts cover. matched is then omitted unless it is known."`
 	Next    string `json:"next,omitempty" doc:"With more: the cursor that continues the plan. Each response replaces the previous one."`
 	AtLeast bool   `json:"at_least,omitempty" doc:"The plan was added up from parts, so groups and keys_shared are lower bounds."`
+
+	Unstated []tree.Finding `json:"unstated_findings,omitempty" doc:"The findings that no warning states or sums up."`
 }
 
 func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest }) (out planResult, err error) {
@@ -78,7 +81,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 		return out, err
 	}
 	p.Result.Evaluation = c.evaluation
-	return planResult{Retry: p.Result}, nil
+	return planResult{Retry: p.Result, Unstated: p.Result.UnstatedFindings()}, nil
 }
 
 type editRequest struct {

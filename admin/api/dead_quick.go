@@ -25,5 +25,6 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	}
 	advice, err := c.ops.AdviseOnRetry(ctx, &part.RestorePlan, f)
 	out.SetAdvice(advice)
+	out.Unstated = out.UnstatedFindings()
 	return out, err
 }

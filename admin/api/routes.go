@@ -16,6 +16,7 @@ func (s *server) routes() {
 	s.eventRoutes()
 	s.scheduleRoutes()
 	s.runGridRoutes()
+	s.calendarRoutes()
 	s.queueRoutes()
 	s.shareRoutes()
 	s.statsRoutes()

@@ -30,14 +30,8 @@ func (s *Session) AddJobNeeds(ctx context.Context, job *view.Job) (err error) {
 }
 
 // AddTreeNeeds adds the steps of a run that wait for needs, are outdated, have waivers or block other runs.
-func (s *Session) AddTreeNeeds(ctx context.Context, t *view.TreeDetail) error {
-	const listed = 100
-	steps, err := s.Waits().Runs(ctx, []tree.ID{t.Tree}, waits.Notable)
-	steps = slices.DeleteFunc(steps, func(step tree.StepNeeds) bool { return t.Job.ID != t.Tree && t.Job.ID != step.Job })
-	if len(steps) > listed { // those that only wait for a sibling add least
-		steps = slices.DeleteFunc(steps, func(step tree.StepNeeds) bool { return step.Needs == nil && step.Blocks == nil })
-	}
-	t.Needs = steps[:min(len(steps), listed)]
+func (s *Session) AddTreeNeeds(ctx context.Context, t *view.TreeDetail) (err error) {
+	t.Needs, err = s.Waits().NotableSteps(ctx, t.Tree, func(step tree.StepNeeds) bool { return t.Job.ID == t.Tree || t.Job.ID == step.Job })
 	return err
 }
 

@@ -151,6 +151,7 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 		sum.SupersededCauses[id] += n
 	}
 	summary.MergeSuccessor(sum, p.Status)
+	summary.MergeExplained(sum, p.Status)
 	for id, n := range summary.GivenUp(p.Status) {
 		summary.AddGivenUp(sum, id, n)
 	}

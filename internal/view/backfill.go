@@ -37,7 +37,8 @@ type ScheduleBackfill struct {
 	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
 	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
 
-	Findings []tree.Finding `json:"findings,omitempty"` // at the start and in a dry run
+	Findings []tree.Finding `json:"findings,omitempty"`          // at the start and in a dry run
+	Unstated []tree.Finding `json:"unstated_findings,omitempty"` // those that the warning does not sum up
 }
 
 // BackfillNote names periods that a backfill leaves out, or does not run from the start.
@@ -76,6 +77,7 @@ const maxCommandItems = 50
 func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
 	out := NewScheduleBackfill(b)
 	out.Findings = b.Findings()
+	out.Unstated = schedule.FindingsBeyondWarning(b)
 	note := func(reason, list, text, command string) {
 		if periods := schedule.SplitList(list); periods != nil {
 			out.Notes = append(out.Notes, BackfillNote{reason, periods, DescribePeriods(b.Param, periods) + ": " + text, command})

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ const maxDifference = 100
 func CauseDifferences(causes []dlq.Cause, width int) map[string]string {
 	byLine := map[string][]dlq.Cause{}
 	for _, c := range causes {
-		line := human.OneLine(c.Headline, width)
+		line := human.OneLine(cmp.Or(c.Common, c.Headline), width)
 		byLine[line] = append(byLine[line], c)
 	}
 	differences := map[string]string{}

@@ -40,6 +40,7 @@ type DeadCause struct {
 	Sample    tree.ID       `json:"sample"`
 	Error     string        `json:"error"`              // of the sample
 	Headline  string        `json:"headline,omitempty"` // the part of the error that says what went wrong
+	Common    string        `json:"common,omitempty"`   // the headline, with an ellipsis for the words that differ among a few of the errors
 	Differs   string        `json:"differs,omitempty"`  // what sets it apart from the other listed causes with the same headline
 
 	Examined int            `json:"examined,omitempty"` // dead letters read for deaths and varies, which only the list of causes has
@@ -74,7 +75,7 @@ type Variant struct {
 // RelatedCauses is a set of causes that the same jobs met, or a single cause.
 type RelatedCauses struct {
 	Causes    []string  `json:"causes"`   // their ids, largest first
-	Headline  string    `json:"headline"` // of the largest
+	Headline  string    `json:"headline"` // what the errors of the largest have in common
 	Count     int64     `json:"count"`
 	Estimated bool      `json:"estimated"`
 	Kinds     []string  `json:"kinds"`
@@ -116,6 +117,6 @@ func NewDeadCause(c dlq.Cause) DeadCause {
 	return DeadCause{
 		ID: c.ID, Template: c.Template, Status: c.Status, Count: c.Count, Estimated: c.Estimated, Trees: c.Trees, MoreTrees: c.MoreTrees,
 		Queues: c.Queues, Kinds: c.Kinds, Reasons: c.Reasons, First: c.First, Last: c.Last, Sample: c.Sample, Error: c.Error,
-		Headline: c.Headline, Kept: c.Kept,
+		Headline: c.Headline, Common: c.Common, Kept: c.Kept,
 	}
 }

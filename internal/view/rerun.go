@@ -32,7 +32,7 @@ type Rerun struct {
 // RerunFindings are the findings of a rerun of any sort.
 type RerunFindings struct {
 	All    []tree.Finding `json:"findings,omitempty" doc:"What it does to earlier work that the caller may not expect. Warnings may repeat some."`
-	Untold []tree.Finding `json:"-"` // those that no warning repeats
+	Untold []tree.Finding `json:"unstated_findings,omitempty" doc:"Those that no warning repeats."`
 }
 
 // RerunJob is a job that runs again.

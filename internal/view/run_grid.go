@@ -2,6 +2,9 @@ package view
 
 import (
 	"context"
+	"encoding/json"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -38,6 +41,7 @@ type GridRun struct {
 	Versions []string `json:"versions,omitempty"`
 
 	Period  string   `json:"period,omitempty"`   // the value of the grid's period_param
+	Periods string   `json:"periods,omitempty"`  // for ticks that did not run and have no period: their value, or a range such as 2026-03-05..2026-03-07
 	Missing bool     `json:"missing,omitempty"`  // of the period; only in the row of its current run or skipped tick
 	GivenUp *GivenUp `json:"given_up,omitempty"` // likewise
 	Partial bool     `json:"partial,omitempty"`  // it completed without some of its jobs
@@ -68,6 +72,32 @@ type GridCell struct {
 	StepStatus
 
 	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it waits for a need, is outdated or has a waiver; with up to three needs
+
+	// Numbers has the first eight numeric fields of a result of up to 2,000 bytes. A result that is a number has the name "".
+	Numbers map[string]float64 `json:"numbers,omitempty"`
+}
+
+// numbersIn returns the numbers at the top of a result. An encrypted one has none.
+func numbersIn(result string) map[string]float64 {
+	const most = 8
+	var value any
+	if json.Unmarshal([]byte(result), &value) != nil {
+		return nil
+	}
+	fields, isObject := value.(map[string]any)
+	if !isObject {
+		fields = map[string]any{"": value}
+	}
+	var numbers map[string]float64
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if n, ok := fields[name].(float64); ok && len(numbers) < most {
+			if numbers == nil {
+				numbers = map[string]float64{}
+			}
+			numbers[name] = n
+		}
+	}
+	return numbers
 }
 
 // NewRunGrid returns the view of a page of runs. If not all nodes have answered, a tree that was not found may still exist.
@@ -88,7 +118,11 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 			row.Expired, row.Explanation = true, explainRun(schedule.Run{State: schedule.RunEnded})
 		}
 		for _, c := range cells[i] {
-			row.Cells = append(row.Cells, GridCell{Step: c.Column, StepStatus: newStepStatus(c.Step, now)})
+			cell := GridCell{Step: c.Column, StepStatus: newStepStatus(c.Step, now)}
+			if c.Jobs == 1 {
+				cell.Numbers = numbersIn(c.Result)
+			}
+			row.Cells = append(row.Cells, cell)
 			row.Unlisted = max(row.Unlisted-c.Jobs, 0)
 		}
 		out.Runs = append(out.Runs, row)
@@ -99,6 +133,7 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 // addPeriod adds what the record of a run's period knows.
 func (row *GridRun) addPeriod(r runs.Run) {
 	row.Period = r.Period
+	row.Periods = r.Periods
 	if t := r.Recorded; t != nil {
 		row.Partial = t.Partial
 		row.Seconds = secondsBetween(orNil(t.StartedAt), orNil(t.EndedAt))

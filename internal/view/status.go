@@ -51,6 +51,27 @@ type Status struct {
 	MoreUngrouped bool           `json:"more_ungrouped"` // like more_problems, but ignores omitted problems that a group covers
 
 	WaitingSteps int64 `json:"waiting_steps,omitempty"` // steps that wait for needs, which is no problem in itself
+
+	Explained StatusExplained `json:"explained,omitzero"` // the part of these counts that problems describe
+}
+
+// StatusExplained counts what need not be shown beside the problems of a [Status].
+type StatusExplained struct {
+	DeadLetters  int64    `json:"dead_letters"`
+	StalledTrees int64    `json:"stalled_trees"`
+	WaitingSteps int64    `json:"waiting_steps"`
+	Causes       []string `json:"causes,omitempty"` // the ids of those that have no other dead letters
+}
+
+func newStatusExplained(s *dlq.Status) StatusExplained {
+	e := summary.ExplainedOf(s)
+	out := StatusExplained{DeadLetters: e.DeadLetters, StalledTrees: e.StalledTrees, WaitingSteps: e.WaitingSteps}
+	for _, c := range s.Causes {
+		if e.Covers(c) {
+			out.Causes = append(out.Causes, c.ID)
+		}
+	}
+	return out
 }
 
 // ProblemGroup says once what several problems of one type have in common. It also covers those that were omitted.
@@ -61,11 +82,12 @@ type ProblemGroup struct {
 	Command        []string `json:"command"` // the arguments of the coppice command to run next
 	Names          []string `json:"names"`   // the first ten of its queues or schedules
 	Count          int      `json:"count"`   // of its queues or schedules
+	Rank           int      `json:"rank"`    // as for a problem
 }
 
 func newProblemGroup(g summary.Group) ProblemGroup {
 	const named = 10
-	return ProblemGroup{g.Type, g.NeedsAttention, g.Text(), g.Command, g.Names[:min(len(g.Names), named)], len(g.Names)}
+	return ProblemGroup{g.Type, g.NeedsAttention, g.Text(), g.Command, g.Names[:min(len(g.Names), named)], len(g.Names), summary.Rank(g.Type, g.NeedsAttention)}
 }
 
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
@@ -78,6 +100,13 @@ type StatusProblem struct {
 	Text           string   `json:"text"`              // for people
 	Command        []string `json:"command"`           // the arguments of the coppice command to run next
 	Grouped        bool     `json:"grouped,omitempty"` // one of problem_groups covers it
+	Repeats        bool     `json:"repeats,omitempty"` // another problem says the same, and more
+	Rank           int      `json:"rank"`              // lower for the more urgent ones; only the order is meaningful
+
+	Summary  string        `json:"summary,omitempty"`  // the text of a problem with needs, without the commands that it quotes
+	Period   string        `json:"period,omitempty"`   // the first that it concerns
+	Error    string        `json:"error,omitempty"`    // the headline of the error of its failed runs, if they have only one
+	Remedies []tree.Remedy `json:"remedies,omitempty"` // the action of command, and then any other, where they are known as data
 
 	Queue    string  `json:"queue,omitempty"`
 	Kind     string  `json:"kind,omitempty"`
@@ -106,6 +135,15 @@ func NewStatusProblem(p dlq.StatusProblem) StatusProblem {
 		Queue: p.Queue, Kind: p.Kind, Limit: p.Limit, Schedule: p.Schedule, Job: p.Job, Tree: p.Tree,
 		Count: StatusCount(p.Count), Cause: p.Cause, WaitSeconds: p.Wait.Seconds(), DrainSeconds: p.Drain.Seconds(),
 		PurgeAt: p.PurgeAt, Finalizers: p.Finalizers, Workers: p.Workers, Errors: p.Errors,
+	}
+	d := summary.DetailsOf(p)
+	out.Summary = d.Summary
+	out.Error = d.Error
+	out.Remedies = d.Remedies
+	out.Repeats = d.Repeats
+	out.Rank = summary.Rank(p.Type, p.NeedsAttention)
+	if len(d.Periods) > 0 {
+		out.Period = d.Periods[0]
 	}
 	if c := p.Change; c != nil {
 		out.Change = &AuditRow{c.ID, c.At, c.Action, c.RootID, c.JobID, c.Queue, c.Actor, c.Reason, c.Detail, summarizeAudit(c.Action, c.Detail)}
@@ -148,5 +186,6 @@ func NewStatus(s *dlq.Status) Status {
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
 		PausedSchedules: orEmpty(s.PausedSchedules), MissingPeriods: s.MissingPeriods, WaitingSteps: s.WaitingSteps,
 		Problems: problems, MoreProblems: s.MoreProblems, ProblemGroups: List(groups, newProblemGroup), MoreUngrouped: incomplete,
+		Explained: newStatusExplained(s),
 	}
 }

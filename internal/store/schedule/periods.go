@@ -115,13 +115,17 @@ func (s *locked) readRecords(ctx context.Context, query period.Query, list perio
 		return nil, err
 	}
 	overdue, err := s.overdueRecords(ctx)
-	isOverdue := pgdb.SetOf(pgdb.Column(overdue, func(r period.Record) period.Key { return r.Key }))
-	records = slices.DeleteFunc(records, func(r period.Record) bool { return isOverdue[r.Key] })
-	records = slices.DeleteFunc(append(records, overdue...), func(r period.Record) bool {
+	return slices.DeleteFunc(withOverdue(records, overdue), func(r period.Record) bool {
 		return !list.contains(r.Period) || (query.Before != nil && compareKeys(r.Key, *query.Before) >= 0)
-	})
+	}), err
+}
+
+// withOverdue joins stored records with those of [locked.overdueRecords], oldest first.
+func withOverdue(records, overdue []period.Record) []period.Record {
+	isOverdue := pgdb.SetOf(pgdb.Column(overdue, func(r period.Record) period.Key { return r.Key }))
+	records = append(slices.DeleteFunc(records, func(r period.Record) bool { return isOverdue[r.Key] }), overdue...)
 	slices.SortFunc(records, func(a, b period.Record) int { return compareKeys(a.Key, b.Key) })
-	return records, err
+	return records
 }
 
 // lacksScheduler reports whether ticks with a date or time param have waited too long for a scheduler.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -102,6 +103,33 @@ func List(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, q Query) ([]Record, erro
 	before := cmp.Or(q.Before, &Key{})
 	return collect(ctx, db, tx, (*Record).targets, listSQL+order+` LIMIT nullif($9::bigint, 0)`, q.Schedule, string(q.Kind),
 		orNull(q.From), orNull(q.To), q.Missing, orNull(before.Start), int32(before.Position), string(before.Kind), int64(q.Limit))
+}
+
+// listEachSQL reads the ends of ranges of periods_pkey, without locks. A rerun has the cause of the run that it repeats, but is not the
+// run of a tick.
+const listEachSQL = `SELECT p.schedule, ` + recordColumns + `, r.rerun_of IS NOT NULL FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
+	SELECT * FROM {s}.periods p WHERE p.schedule = u.name AND p.starts_at >= $2::timestamptz AND p.starts_at < $3::timestamptz
+	ORDER BY ` + newestFirst + ` LIMIT $4::integer) p` + joinRun
+
+// CauseRerun is the cause that [ListEach] gives a period whose current run is a rerun.
+const CauseRerun = "rerun"
+
+// ListEach returns, for each schedule, the records of its newest periods that start in a range, oldest first.
+func ListEach(ctx context.Context, db *pgdb.DB, schedules []string, from, until time.Time, limit int) (map[string][]Record, error) {
+	found := map[string][]Record{}
+	var r Record
+	var isRerun bool
+	args := []any{schedules, from, until, int32(limit)}
+	err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(listEachSQL), args, pgdb.ScanEach(append(r.targets(), &isRerun), func() {
+		if isRerun {
+			r.Cause = CauseRerun
+		}
+		found[r.Schedule] = append(found[r.Schedule], r)
+	}))
+	for _, records := range found {
+		slices.SortFunc(records, func(a, b Record) int { return cmp.Or(a.Start.Compare(b.Start), a.Position-b.Position) })
+	}
+	return found, err
 }
 
 func collect[T any](ctx context.Context, db *pgdb.DB, tx pgdb.Tx, targets func(*T) []any, text string, args ...any) (all []T, err error) {

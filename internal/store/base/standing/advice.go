@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -22,6 +21,15 @@ import (
 
 // MaxArguments is how many jobs or periods a suggested command names.
 const MaxArguments = 31
+
+// Advice is the next thing to do. The command line prints it, and the console opens the dialog of its remedy.
+type Advice struct {
+	Remedy tree.Remedy
+	Args   []string // they follow the remedy's command; without a remedy, they are the whole command
+}
+
+// Command returns the arguments of the coppice command.
+func (a Advice) Command() []string { return slices.Concat(a.Remedy.Command(), a.Args) }
 
 // Way is how an operator deals with an origin.
 type Way int
@@ -62,11 +70,11 @@ type origin struct {
 type Problem struct {
 	origin
 
-	Inputs  []*Input // those that have changed
-	Steps   []tree.StepRef
-	Source  *OutdatedStep // the user of the first input
-	Detour  Detour        // of its run
-	Command []string
+	Inputs []*Input // those that have changed
+	Steps  []tree.StepRef
+	Source *OutdatedStep // the user of the first input
+	Detour Detour        // of its run
+	Advice
 }
 
 // Problems groups the outdated steps by origin, and gives each group its command. It leaves out the steps that a running operation is
@@ -97,7 +105,7 @@ func (o *Outdated) Problems(runs map[tree.ID]Run, known map[string]bool) (proble
 		}
 	}
 	for _, p := range problems {
-		p.Command = o.commandOf(p, runs[p.Source.Tree])
+		p.Advice = o.adviceOn(p, runs[p.Source.Tree])
 	}
 	return problems
 }
@@ -131,8 +139,8 @@ func originOf(source *OutdatedStep, run Run, upstream string, known map[string]b
 	return found
 }
 
-// commandOf returns the next command for a problem. run is that of its source.
-func (o *Outdated) commandOf(p *Problem, run Run) []string {
+// adviceOn returns the next command for a problem. run is that of its source.
+func (o *Outdated) adviceOn(p *Problem, run Run) Advice {
 	periods := p.Periods()
 	switch p.Way {
 	case RepairUpstream:
@@ -141,22 +149,22 @@ func (o *Outdated) commandOf(p *Problem, run Run) []string {
 		}
 		repair := RepairFrom(p.Upstream, periods...)
 		repair.Skip = o.skipsToKeep(p.runs())
-		return repair.Command()
+		return Advice{Remedy: repair}
 	case RepairRun: // a range would also continue the cancelled runs in between
 		repair := p.Source.Repair()
 		repair.Periods = firstArguments(pgdb.SortedUnique(pgdb.Column(p.Inputs, func(in *Input) string { return in.User.Period })))
-		return p.Detour.Command(repair)
+		return p.Detour.Adapt(repair)
 	case ResumeRepair:
-		return []string{"bulk", "resume", strconv.FormatInt(run.PausedBulk, 10)}
+		return Advice{Args: []string{"bulk", "resume", strconv.FormatInt(run.PausedBulk, 10)}}
 	case AcceptStep:
-		return acceptCommand(p.Steps[0].Job)
+		return acceptStep(p.Steps[0].Job)
 	case AcceptSkip, AcceptOnce:
 		if len(p.Inputs) > 1 && o.acceptsOnly(p, periods) {
-			return []string{"schedule", "waive", p.Upstream, "--period", strings.Join(firstArguments(periods), ","), "--outdated", "--why", "REASON"}
+			return Advice{Remedy: tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream, Periods: firstArguments(periods)}}
 		}
 	case AcceptGivenUp:
 	}
-	return acceptCommand(p.Source.Job)
+	return acceptStep(p.Source.Job)
 }
 
 // acceptsOnly reports whether accepting the problem's periods would accept no step that can still be repaired.
@@ -170,8 +178,8 @@ func (o *Outdated) acceptsOnly(p *Problem, periods []string) bool {
 
 func firstArguments(periods []string) []string { return periods[:min(len(periods), MaxArguments)] }
 
-func acceptCommand(job tree.ID) []string {
-	return []string{"schedule", "waive", "--job", job.String(), "--outdated", "--why", "REASON"}
+func acceptStep(job tree.ID) Advice {
+	return Advice{Remedy: tree.Remedy{Action: tree.RemedyAccept, Jobs: []tree.ID{job}}}
 }
 
 // Periods returns those of the changed inputs, in ascending order.
@@ -218,11 +226,11 @@ func (p *Problem) Refused(r Refusal) {
 	repair.Skip = r.Skip
 	switch {
 	case r.Skip != nil:
-		p.Command = repair.Command()
+		p.Advice = Advice{Remedy: repair}
 	case r.OnceOnly:
-		p.Command = append(repair.Command(), "--repeat-once-only", "--dry-run")
+		p.Advice = Advice{repair, []string{"--repeat-once-only", "--dry-run"}}
 	default:
-		p.Command = acceptCommand(p.Source.Job)
+		p.Advice = acceptStep(p.Source.Job)
 	}
 }
 
@@ -237,32 +245,30 @@ type Obstacles struct {
 // Detour says how to repair a run that has obstacles.
 type Detour struct {
 	Reason  string   // "": it has none
-	Instead []string // the command, if that is not a repair which selects the run itself
-	flags   []string // of such a repair
+	Instead Advice   // what to do, if that is not a repair which selects the run itself
+	skip    []string // of such a repair
+	flags   []string // likewise
 }
 
 // Detour suggests only a dry run where the repair would overrule an operator, or repeat work that may not have been undone.
 func (o Obstacles) Detour(root tree.ID, hasPeriod bool) Detour {
 	switch {
 	case o.DeadUndo != 0:
-		return Detour{Reason: "the undo job " + o.DeadUndo.String() + " has failed", Instead: []string{"dlq", "retry", o.DeadUndo.String()}}
+		retry := tree.Remedy{Action: tree.RemedyRetry, Jobs: []tree.ID{o.DeadUndo}}
+		return Detour{Reason: "the undo job " + o.DeadUndo.String() + " has failed", Instead: Advice{Remedy: retry}}
 	case o.UndoFailed:
 		return Detour{
 			Reason:  "the undo of tree " + root.String() + " did not complete",
-			Instead: []string{"tree", "rerun", root.String(), "--allow-undone", "--downstream", "--dry-run"},
+			Instead: Advice{tree.Remedy{Action: tree.RemedyRerun, Tree: root}, []string{"--allow-undone", "--downstream", "--dry-run"}},
 		}
 	case o.Undone && (o.HasDismissed || o.OperatorCompleted): // a backfill withholds the run, and its plan says what else to do
 		return Detour{Reason: "their work was undone, and an operator has dismissed or completed a job there", flags: []string{"--dry-run"}}
 	case o.Undone && !hasPeriod:
-		return Detour{Reason: "their work was undone", Instead: []string{"tree", "rerun", root.String(), "--downstream"}}
+		return Detour{Reason: "their work was undone", Instead: Advice{Remedy: tree.Remedy{Action: tree.RemedyRerun, Tree: root, Downstream: true}}}
 	case o.Undone:
 		return Detour{Reason: "their work was undone"}
 	case o.Cancelled && o.HasDismissed:
-		var flags []string
-		for _, step := range o.DismissedSteps {
-			flags = append(flags, "--skip", step)
-		}
-		return Detour{Reason: "an operator has dismissed a job there", flags: append(flags, "--dry-run")}
+		return Detour{Reason: "an operator has dismissed a job there", skip: o.DismissedSteps, flags: []string{"--dry-run"}}
 	case o.OperatorCompleted:
 		return Detour{Reason: "an operator has completed a job there, which may run again", flags: []string{"--repeat-once-only", "--dry-run"}}
 	case o.Cancelled:
@@ -271,12 +277,13 @@ func (o Obstacles) Detour(root tree.ID, hasPeriod bool) Detour {
 	return Detour{}
 }
 
-// Command adapts a repair that selects the run itself.
-func (d Detour) Command(repair tree.Remedy) []string {
-	if d.Instead != nil {
+// Adapt returns the advice for a run whose plain repair, which selects the run itself, is given.
+func (d Detour) Adapt(repair tree.Remedy) Advice {
+	if d.Instead.Remedy.Action != "" {
 		return d.Instead
 	}
-	return slices.Concat(repair.Command(), d.flags)
+	repair.Skip = slices.Concat(repair.Skip, d.skip)
+	return Advice{repair, d.flags}
 }
 
 // RepairFrom returns the action that repeats what is outdated in some periods of a schedule, or downstream of them.

@@ -131,7 +131,7 @@ func TestEachOriginGetsOneCommand(t *testing.T) {
 			if p.IsNote() {
 				text += " noted"
 			}
-			return text + ": " + strings.Join(p.Command, " ")
+			return text + ": " + strings.Join(p.Command(), " ")
 		})
 		assert.Equal(t, test.want, strings.Join(got, "; "), name)
 	}
@@ -146,6 +146,6 @@ func TestARefusedRepairIsNotSuggested(t *testing.T) {
 	} {
 		p := newAdviceCase().problems()[0]
 		p.Refused(refusal)
-		assert.Equal(t, want, strings.Join(p.Command, " "))
+		assert.Equal(t, want, strings.Join(p.Command(), " "))
 	}
 }

@@ -29,6 +29,7 @@ type Run struct {
 	Rerun bool
 
 	Period   string         // the value of the schedule's date or time param
+	Periods  string         // in its place, for ticks that did not run: a value or a range, by the current definition
 	Recorded *period.Run    // nil: the tree is not that of a period
 	Current  *period.Record // nil: another row has the outcome of its period
 

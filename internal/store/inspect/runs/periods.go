@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +40,22 @@ func OfSchedule(ctx context.Context, db *pgdb.DB, s schedule.Schedule) ([]Run, e
 		}
 	}
 	list := pgdb.Column(recent, func(r schedule.Run) Run { return Run{Run: r} })
-	return addUnstarted(addTrees(list, trees, records), records), nil
+	return nameTicks(addUnstarted(addTrees(list, trees, records), records), s), nil
+}
+
+// nameTicks gives the periods of the remaining ticks that did not run, such as those of a pause.
+func nameTicks(list []Run, s schedule.Schedule) []Run {
+	parsed, err := cron.Parse(s.Cron, s.Zone)
+	if err != nil || period.KindOf(s.Params) == period.ByTick { // only another host may know the zone
+		return list
+	}
+	calendar := period.NewCalendar(parsed, s.Params)
+	for i, r := range list {
+		if r.Period == "" && r.Tree() == 0 && r.Cause != schedule.CauseTrigger {
+			list[i].Periods = strings.Join(slices.Compact([]string{calendar.At(r.ScheduledAt).Value, calendar.At(r.Through).Value}), "..")
+		}
+	}
+	return list
 }
 
 // addTrees gives the recorded trees their periods, and adds a row for each that has none.

@@ -32,6 +32,7 @@ type Step struct {
 	Versions []string // of the application, in the step and in its first children; they may repeat
 	Operator string   // what an operator did to it: completed, dismissed or skipped
 	Optional bool     // its run goes on if it dies
+	Result   string   // as JSON, if it is short and the reader may see it; not read for a timeline
 }
 
 // Name returns the step's key, or else its kind.
@@ -73,11 +74,12 @@ var stepsSQL = `SELECT u.parent, s.* FROM unnest($1::bigint[], $2::bigint[]) u (
 		UNION SELECT p.* FROM stalled c CROSS JOIN LATERAL (SELECT id, parent_id FROM {s}.jobs WHERE id = c.parent_id OFFSET 0) p
 	), stored AS (
 		SELECT DISTINCT ON (id) * FROM (
-			SELECT j.*, NULL::timestamptz AS ended_at, 'stalled' AS mark, NULL::text AS version, '' AS operator FROM stalled c
+			SELECT j.*, NULL::timestamptz AS ended_at, 'stalled' AS mark, NULL::text AS version, '' AS operator, NULL AS result FROM stalled c
 				CROSS JOIN LATERAL (SELECT ` + stepColumns + ` FROM {s}.jobs WHERE id = c.id OFFSET 0) j WHERE c.parent_id = u.parent
-			UNION ALL (SELECT ` + stepColumns + `, NULL, NULL, ` + jobsql.LiveVersion("j") + `, '' FROM {s}.jobs j` + firstSteps + `)
-			UNION ALL (SELECT ` + stepColumns + `, failed_at, NULL, app_version, '' FROM {s}.dead_jobs` + firstSteps + `)
-			UNION ALL (SELECT ` + stepColumns + `, finished_at, CASE WHEN skipped THEN 'skipped' END, app_version, ` + operatorExpr + `
+			UNION ALL (SELECT ` + stepColumns + `, NULL, NULL, ` + jobsql.LiveVersion("j") + `, '', NULL FROM {s}.jobs j` + firstSteps + `)
+			UNION ALL (SELECT ` + stepColumns + `, failed_at, NULL, app_version, '', NULL FROM {s}.dead_jobs` + firstSteps + `)
+			UNION ALL (SELECT ` + stepColumns + `, finished_at, CASE WHEN skipped THEN 'skipped' END, app_version, ` + operatorExpr + `,
+					CASE WHEN NOT $4::boolean AND pg_column_size(result) <= 2000 AND ` + jobsql.Visible("j.queue") + ` THEN left(result::text, 2000) END
 				FROM {s}.history j` + firstSteps + `)
 		) a ORDER BY id, mark
 	)
@@ -86,11 +88,11 @@ var stepsSQL = `SELECT u.parent, s.* FROM unnest($1::bigint[], $2::bigint[]) u (
 			WHEN ended_at IS NOT NULL OR state = 'running' THEN state WHEN held THEN 'held' WHEN blocked THEN 'blocked'
 			WHEN pending > 0 AND began.at IS NOT NULL THEN 'running' ELSE state END,
 		created_at, began.at, ended_at, ` + jobsql.HasInputs + `, CASE WHEN $4::boolean THEN ` + jobsql.After + ` END, children, completed, dead,
-		array_remove(began.versions || j.version, NULL), operator, ` + jobsql.IsOptional + `
+		array_remove(began.versions || j.version, NULL), operator, ` + jobsql.IsOptional + `, coalesce(j.result, '')
 	FROM stored j CROSS JOIN LATERAL (SELECT least(j.started_at, f.at) AS at, f.versions FROM (` + firstRowSQL + `) f OFFSET 0) began
 	UNION ALL
 	SELECT r.child_id, coalesce(r.child_key, ''), r.kind, coalesce(` + jobsql.ChildOutcome + `, 'completed'),
-		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL, '', false
+		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL, '', false, ''
 	FROM ((SELECT child_id FROM {s}.results WHERE parent_id = u.parent ORDER BY child_id LIMIT $3::integer) EXCEPT SELECT id FROM stored) gone
 	CROSS JOIN LATERAL (SELECT * FROM {s}.results WHERE parent_id = u.parent AND child_id = gone.child_id OFFSET 0) r
 ) s ORDER BY s.id`

@@ -24,6 +24,7 @@ type missingPeriods struct {
 	PartlyDone      int64     // and the other cancelled ones that did some work, and whose jobs have expired
 	FailedRuns      []tree.ID // the first ten that a retry can finish
 	Oldest, Newest  string
+	Periods         []string // the first 31
 
 	unhandled int64 // of Count: those without a record, because no scheduler has handled their ticks
 }
@@ -43,7 +44,8 @@ CROSS JOIN LATERAL (
 			AND (SELECT NOT (dismissed OR operator_completed OR undo_failed) FROM {s}.period_runs WHERE root_id = p.root_id) THEN (
 			SELECT true FROM {s}.period_steps WHERE root_id = p.root_id HAVING bool_or(state = 'completed')
 				OR (SELECT other_children AND NOT undone FROM {s}.period_runs WHERE root_id = p.root_id)) END),
-		(array_agg(root_id ORDER BY starts_at) FILTER (WHERE failed))[:10], coalesce(min(value), ''), coalesce(max(value), '')
+		(array_agg(root_id ORDER BY starts_at) FILTER (WHERE failed))[:10], coalesce(min(value), ''), coalesce(max(value), ''),
+		(array_agg(value ORDER BY starts_at))[:31]
 	FROM (SELECT *, state IN ('stalled', 'dead') AND reason IS NULL AS failed FROM {s}.periods WHERE schedule = s.name AND missing) p) m
 WHERE m.n > 0 OR s.overdue`
 
@@ -82,6 +84,7 @@ func (m missingPeriods) problem() Problem {
 		Type: MissingPeriods, NeedsAttention: true, Schedule: m.Schedule, Queue: m.Queue, Count: Count{N: m.Count},
 		Text:    fmt.Sprintf("schedule %s has %s", m.Schedule, human.Plural(m.Count, "missing period")),
 		Command: []string{"schedule", "backfill", m.Schedule, "--missing"},
+		details: Details{Periods: m.Periods},
 	}
 	switch {
 	case m.unhandled > 0: // the records do not have the whole range
@@ -119,6 +122,10 @@ func (m missingPeriods) problem() Problem {
 		}
 	case m.Live + m.Dismissed + m.PartlyDone + m.Failed:
 		p.Command = []string{"dlq", "retry", "--dry-run"}
+		p.details.trees = m.FailedRuns
+		if len(m.FailedRuns) == 1 {
+			p.details.Remedies = []tree.Remedy{{Action: tree.RemedyRetry, Tree: m.FailedRuns[0]}}
+		}
 		for _, root := range m.FailedRuns {
 			p.Command = append(p.Command, "--tree", root.String())
 		}

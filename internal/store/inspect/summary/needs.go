@@ -11,7 +11,7 @@ import (
 // needFindings holds what a status says of needs.
 type needFindings struct {
 	anyWaits, anyOutdated bool
-	waiting               int64
+	waiting               waits.Waiting
 	blockers, outdated    []waits.Finding
 }
 
@@ -34,8 +34,9 @@ func (f *needFindings) addCauses(ctx context.Context, db *pgdb.DB, queues []stri
 func (f *needFindings) problems() (problems []Problem) {
 	add := func(problemType string, w waits.Finding) {
 		problems = append(problems, Problem{
-			Type: problemType, NeedsAttention: w.Failed, Text: w.Text, Command: w.Command, Cause: w.Because,
+			Type: problemType, NeedsAttention: w.Failed, Text: w.Fact + w.Options, Command: w.Command(), Cause: w.Because,
 			Queue: w.Queue, Schedule: w.Schedule, Job: w.Job, Tree: w.Tree, Count: Count{N: int64(w.Steps.Steps), AtLeast: w.Steps.AtLeast},
+			details: Details{Summary: w.Fact, Periods: w.Periods, Remedies: w.Remedies(), trees: w.Trees},
 		})
 	}
 	for _, w := range f.blockers {

@@ -52,6 +52,8 @@ func (p *Problem) canJoinGroup() bool {
 		return !slices.Contains(p.Command, "doctor") // its scheduler is running, but too old
 	case BlockedSchedule:
 		return p.Change == nil || p.Change.RootID == 0
+	case MissingPeriods:
+		return !p.details.Repeats
 	}
 	return true
 }

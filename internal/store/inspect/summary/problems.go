@@ -79,6 +79,7 @@ type Problem struct {
 
 	owner     string // the program that declares an overdue schedule
 	anonymous string // Text without the workers, if it names any
+	details   Details
 }
 
 // findings holds the rows from which problems are derived.
@@ -148,12 +149,16 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 		return err
 	}
 	f.pipelines.addOtherNodes(ctx, db)
-	s.WaitingSteps = f.needs.waiting
+	s.WaitingSteps = f.needs.waiting.All
+	s.explained.WaitingSteps = f.needs.waiting.Blocked
 	for _, m := range f.missing {
 		s.MissingPeriods += m.Count
 	}
 	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(undecided, undecidedLetters.problem), pgdb.Column(purged, purgedTrees.problem),
 		pgdb.Column(keys, stalledKeys.problem), possiblyOutdatedProblems(possibly)), unexamined)
+	if err := s.findRepetitions(ctx, db, queues); err != nil {
+		return err
+	}
 	return addChanges(ctx, db, s.Problems, limit)
 }
 

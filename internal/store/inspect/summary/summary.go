@@ -72,6 +72,7 @@ type Status struct {
 
 	successor  tree.ID // see UnfinishedSuccessor
 	givenUp    givenUpLetters
+	explained  Explained
 	unlisted   []Problem // beyond the limit of their type
 	unexamined bool      // there are too many live jobs to find all problems
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -46,13 +46,14 @@ const noPeriod = "none"
 
 // cause says why a node does not go on.
 type cause struct {
+	standing.Advice // resolves it, or says more
+
 	because     string
-	fact        string   // follows the node's name in a sentence
-	command     []string // resolves it, or says more
-	wholePeriod bool     // it concerns every step of the period
-	canRun      bool     // the command does the work without repeating any, and nobody has given it up
-	pilesUp     bool     // the wait passes by itself, but only after further runs have joined it
-	cycle       link     // closes the cycle
+	fact        string // follows the node's name in a sentence
+	wholePeriod bool   // it concerns every step of the period
+	canRun      bool   // the advice does the work without repeating any, and nobody has given it up
+	pilesUp     bool   // the wait passes by itself, but only after further runs have joined it
+	cycle       link   // closes the cycle
 }
 
 // urgency is higher for the causes that need an operator more, and lowest for none.
@@ -70,26 +71,38 @@ func (c cause) atLeast(because string) bool { return c.urgency() >= cause{becaus
 func (c cause) never() bool { return c.atLeast(becausePausedTick) }
 
 func ofStep(because, fact string, command ...string) cause {
-	return cause{because: because, fact: fact, command: command}
+	return cause{because: because, fact: fact, Advice: standing.Advice{Args: command}}
 }
 
 func ofPeriod(because, fact string, command ...string) cause {
-	return cause{because: because, fact: fact, command: command, wholePeriod: true}
+	c := ofStep(because, fact, command...)
+	c.wholePeriod = true
+	return c
+}
+
+func (c cause) with(advice standing.Advice) cause {
+	c.Advice = advice
+	return c
 }
 
 // runnable returns the cause of a period that a plain backfill or trigger would run.
 func (u *unmetRow) runnable(because, fact string) cause {
-	return cause{because: because, fact: fact, command: u.start(false), wholePeriod: true, canRun: true}
+	return cause{because: because, fact: fact, Advice: u.start(false), wholePeriod: true, canRun: true}
+}
+
+func (u *unmetRow) resume() standing.Advice {
+	return standing.Advice{Remedy: tree.Remedy{Action: tree.RemedyResume, Schedule: u.Schedule}}
 }
 
 // describe explains a job that waits for no other node.
 func (j *jobRow) describe() cause {
 	id := j.leaf.String()
+	retry := standing.Advice{Remedy: tree.Remedy{Action: tree.RemedyRetry, Jobs: []tree.ID{j.leaf}}}
 	switch {
 	case j.state == tree.Dead && j.givenUp:
-		return ofPeriod(becauseGivenUp, "has failed and was given up", "dlq", "retry", id)
+		return ofPeriod(becauseGivenUp, "has failed and was given up").with(retry)
 	case j.state == tree.Dead:
-		return ofStep(becauseDead, "has failed", "dlq", "retry", id)
+		return ofStep(becauseDead, "has failed").with(retry)
 	case j.state == tree.Running:
 		return ofStep(becauseRunning, "is running", "job", "show", id)
 	case j.held && j.awaitsTurn:
@@ -130,7 +143,7 @@ func (u *unmetRow) describe(partial bool) cause {
 	case !u.declared:
 		return ofStep(becauseUnknownStep, "is not a step of that schedule", "schedule", "show", u.Schedule)
 	case u.state == "queued" && u.paused:
-		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
+		return ofPeriod(becausePaused, "cannot start while its schedule is paused").with(u.resume())
 	case u.state == "queued":
 		return ofPeriod(becauseQueued, "waits for an earlier run to end", "schedule", "show", u.Schedule)
 	case state == "dismissed":
@@ -138,7 +151,7 @@ func (u *unmetRow) describe(partial bool) cause {
 	case u.run.HasDismissed && u.state == "cancelled": // which a backfill would leave out
 		return ofPeriod(becauseDismissed, "was cancelled, and has a dismissed job")
 	case u.givenUp:
-		return ofPeriod(becauseGivenUp, "was given up", u.start(u.Tree != 0 && u.state != "cancelled")...)
+		return ofPeriod(becauseGivenUp, "was given up").with(u.start(u.Tree != 0 && u.state != "cancelled"))
 	case u.Tree == 0:
 		return u.describeUnstarted()
 	}
@@ -154,7 +167,7 @@ func (u *unmetRow) describeRequest() cause {
 	case u.request.Bulk != 0:
 		return ofStep(becauseRepeat, "is to be repeated by a bulk operation", "bulk", "show", bulk)
 	case u.request.Paused:
-		return ofPeriod(becausePaused, "is to be run by a backfill, which is paused with its schedule", "schedule", "resume", u.Schedule)
+		return ofPeriod(becausePaused, "is to be run by a backfill, which is paused with its schedule").with(u.resume())
 	case u.Tree == 0:
 		return ofPeriod(becauseQueued, "has not run, and a "+string(u.request.Source)+" is in progress", "schedule", "show", u.Schedule)
 	}
@@ -166,22 +179,22 @@ func (u *unmetRow) describeEnded() cause {
 	detour := u.run.Detour(u.Tree, true)
 	switch {
 	case u.outdatedBy == hiddenRef(), u.outdatedBy.Schedule != "" && detour.Reason != "":
-		return ofStep(becauseOutdated, "is outdated", detour.Command(standing.RepairFrom(u.Schedule, u.Period))...)
+		return ofStep(becauseOutdated, "is outdated").with(detour.Adapt(standing.RepairFrom(u.Schedule, u.Period)))
 	case u.outdatedBy.Schedule != "":
 		repair := standing.RepairFrom(u.outdatedBy.Schedule, u.outdatedBy.Period)
-		return ofStep(becauseOutdated, "was built on an old run of "+u.outdatedBy.String(), repair.Command()...)
+		return ofStep(becauseOutdated, "was built on an old run of "+u.outdatedBy.String()).with(standing.Advice{Remedy: repair})
 	case u.state == "ended":
-		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
+		return ofPeriod(becauseNoPeriod, "has no recorded outcome").with(u.start(true))
 	case u.Job == 0:
-		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
+		return ofStep(becauseUnknownStep, "is not a step of that period's run").with(u.start(true))
 	case u.run.UndoFailed, u.run.DeadUndo != 0:
-		return ofPeriod(becauseCancelled, "was to be undone, but "+detour.Reason, detour.Instead...)
+		return ofPeriod(becauseCancelled, "was to be undone, but "+detour.Reason).with(detour.Instead)
 	case u.run.Undone:
 		return u.runnable(becauseCancelled, "was undone")
 	case u.state == "cancelled":
 		return u.runnable(becauseCancelled, "was cancelled")
 	}
-	return ofStep(becauseCancelled, "was cancelled or deleted", u.start(true)...)
+	return ofStep(becauseCancelled, "was cancelled or deleted").with(u.start(true))
 }
 
 // describeUnstarted explains a period without a run.
@@ -189,24 +202,26 @@ func (u *unmetRow) describeUnstarted() cause {
 	show := []string{"schedule", "show", u.Schedule}
 	switch {
 	case u.requiredParam != "": // every run then has other params than its period
-		return ofPeriod(becauseSignal, "cannot meet a need while its param "+u.requiredParam+" has no default",
-			"schedule", "waive", u.Schedule, "--period", u.Period, "--why", "REASON")
+		waiver := tree.Remedy{Action: tree.RemedyWaive, Schedule: u.Schedule, Periods: []string{u.Period}}
+		return ofPeriod(becauseSignal, "cannot meet a need while its param "+u.requiredParam+" has no default").with(standing.Advice{Remedy: waiver})
 	case u.manual:
-		return ofPeriod(becauseSignal, "waits for a trigger", u.start(false)...)
+		return ofPeriod(becauseSignal, "waits for a trigger").with(u.start(false))
 	case u.backfilling:
 		return ofPeriod(becauseQueued, "has not run, and a backfill is in progress", show...)
 	case u.reason == "paused" || (u.state == "" && !u.handled && u.paused && u.due):
 		return u.runnable(becausePausedTick, "was skipped during a pause")
 	case u.state != "":
-		return ofPeriod(becauseMissing, "is missing", u.start(false)...)
+		return ofPeriod(becauseMissing, "is missing").with(u.start(false))
 	case u.handled && u.neverRan:
 		return u.runnable(becauseNoPeriod, "has not run")
 	case u.handled:
-		return ofPeriod(becauseNoPeriod, "has not run, or its record has expired", u.start(true)...)
+		return ofPeriod(becauseNoPeriod, "has not run, or its record has expired").with(u.start(true))
 	case u.paused:
-		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
+		return ofPeriod(becausePaused, "cannot start while its schedule is paused").with(u.resume())
 	case u.outlasts:
-		return cause{because: becauseNotDue, fact: "is not due until " + human.Time(u.tick), command: show, wholePeriod: true, pilesUp: true}
+		c := ofPeriod(becauseNotDue, "is not due until "+human.Time(u.tick), show...)
+		c.pilesUp = true
+		return c
 	case !u.due:
 		return ofPeriod(becauseNotDue, "is not due until "+human.Time(u.tick), show...)
 	case u.overdue:
@@ -215,39 +230,41 @@ func (u *unmetRow) describeUnstarted() cause {
 	return ofPeriod(becauseQueued, "is due, and has not started", show...)
 }
 
-// start returns the command that runs the period. The period is its fifth argument.
-func (u *unmetRow) start(again bool) []string {
+// start returns the advice to run the period.
+func (u *unmetRow) start(again bool) standing.Advice {
 	if u.manual {
-		return []string{"schedule", "trigger", u.Schedule, "--param", u.param + "=" + u.Period}
+		return standing.Advice{Args: []string{"schedule", "trigger", u.Schedule, "--param", u.param + "=" + u.Period}}
 	}
-	command := []string{"schedule", "backfill", u.Schedule, "--period", u.Period}
-	if again {
-		command = append(command, "--rerun")
-	}
-	return command
+	return standing.Advice{Remedy: tree.Remedy{Action: tree.RemedyBackfill, Schedule: u.Schedule, Periods: []string{u.Period}, Rerun: again}}
 }
 
-// waiveCommand returns the command that waives the node's need in the given periods, if it can never be met.
-func (n *node) waiveCommand(periods ...string) []string {
+// waiver returns the action that waives the node's need in the given periods, if it can never be met.
+func (n *node) waiver(periods ...string) tree.Remedy {
 	if !n.cause.never() {
-		return nil
+		return tree.Remedy{}
 	}
+	waiver := tree.Remedy{Action: tree.RemedyWaive}
 	needed := n
-	var only []string
 	if n.cause.because == becauseCycle {
 		var waiting *node
 		waiting, needed = n.needInCycle()
-		only = []string{"--job", waiting.Job.String()}
+		waiver.Jobs = []tree.ID{waiting.Job}
 		periods = []string{needed.Period}
 	}
-	command := []string{"schedule", "waive", needed.Schedule}
-	if needed.Step != "" && !n.cause.wholePeriod {
-		command = append(command, "--step", needed.Step)
+	waiver.Schedule = needed.Schedule
+	if !n.cause.wholePeriod {
+		waiver.Step = needed.Step
 	}
 	if n.cause.because != becauseUnknownSchedule {
-		command = append(command, "--period", cmp.Or(strings.Join(periods, ","), noPeriod))
+		waiver.Periods = pgdb.Column(periods, func(name string) string { return cmp.Or(name, noPeriod) })
 	}
-	return slices.Concat(command, only, []string{"--why", "REASON"})
+	return waiver
+}
+
+// remedies lists those of some actions that are set, each kind once.
+func remedies(all ...tree.Remedy) []tree.Remedy {
+	all = pgdb.Without(all, func(r tree.Remedy) bool { return r.Action == "" })
+	return slices.CompactFunc(all, func(a, b tree.Remedy) bool { return a.Action == b.Action })
 }
 
 // needInCycle returns the ends of a need on the node's cycle. The waits within a run cannot be waived.
@@ -278,9 +295,10 @@ func (n *node) firstCause() *tree.NeedCause {
 		return nil
 	}
 	first := n.first
+	waiver := first.waiver(first.Period)
 	c := &tree.NeedCause{
 		StepRef: first.causeRef(), Because: first.cause.because, Never: first.cause.never(), Text: first.String() + " " + first.cause.fact,
-		Command: slices.Clone(first.cause.command), Waive: first.waiveCommand(first.Period), Chain: []tree.StepRef{},
+		Command: first.cause.Command(), Waive: waiver.Command(), Remedies: remedies(first.cause.Remedy, waiver), Chain: []tree.StepRef{},
 	}
 	if c.Because == becauseHidden {
 		c.Text = "a step in other queues has not completed"

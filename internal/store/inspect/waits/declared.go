@@ -21,6 +21,9 @@ const (
 	// mentioningSQL scans the definitions for the schedule $1, and for those with needs that mention it. Only args are ever encrypted.
 	mentioningSQL = `SELECT name, queues, removed_at IS NOT NULL, job::text FROM {s}.schedules WHERE name > '' AND (name = $1::text
 		OR (removed_at IS NULL AND strpos(job::text, to_json($1::text)::text) > 0 AND strpos(job::text, '"needs"') > 0)) ORDER BY name LIMIT 10000`
+	// needingSQL scans the schedules, and reads the definitions that have needs.
+	needingSQL = `SELECT name, queues, false, CASE WHEN has_needs THEN job::text ELSE '' END FROM {s}.schedules
+		WHERE name > '' AND removed_at IS NULL ORDER BY name LIMIT 10000`
 	// clockSQL uses schedules_pkey.
 	clockSQL = `SELECT now() + clock_offset_us * interval '1 microsecond' FROM {s}.schedules WHERE name = $1::text`
 	// definitionsSQL uses schedules_pkey.
@@ -105,6 +108,24 @@ func (r Reader) Declared(ctx context.Context, name string) (declared, neededBy [
 		}
 	}
 	return declared, neededBy, nil
+}
+
+// Links returns, for each schedule that needs others, their names. It leaves out the schedules that the reader may not see, on both sides.
+func (r Reader) Links(ctx context.Context) (map[string][]string, error) {
+	all, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanDefinition, needingSQL)
+	if err != nil {
+		return nil, fmt.Errorf("read the needs of all schedules: %w", r.DB.ExplainMissing(err))
+	}
+	all = pgdb.Without(all, func(d definition) bool { return !r.allows(d.queues...) })
+	isVisible := pgdb.SetOf(pgdb.Column(all, func(d definition) string { return d.name }))
+	links := map[string][]string{}
+	for _, d := range all {
+		needed := pgdb.SortedUnique(pgdb.Column(d.needs, func(n tree.ScheduleNeed) string { return n.NeedsSchedule }))
+		if needed = pgdb.Without(needed, func(name string) bool { return name == d.name || !isVisible[name] }); len(needed) > 0 {
+			links[d.name] = needed
+		}
+	}
+	return links, nil
 }
 
 // readTimetables returns those of a schedule and of the others that the reader may see, and the schedule's time. They only explain

@@ -16,29 +16,49 @@ import (
 
 // Finding is one cause, in all its periods, with the steps that it blocks or has outdated.
 type Finding struct {
-	tree.StepRef        // in its first period
-	Queue        string // of one of the steps
-	Because      string
-	Never        bool
-	Failed       bool // the cause is no operator's choice, and will not pass
-	Steps        tree.Blocks
-	Text         string
-	Command      []string
+	tree.StepRef    // in its first period
+	standing.Advice // the next command
+
+	Queue   string // of one of the steps
+	Because string
+	Never   bool
+	Failed  bool // the cause is no operator's choice, and will not pass
+	Steps   tree.Blocks
+	Periods []string  // all those of the cause
+	Trees   []tree.ID // its runs, if a retry finishes them
+
+	Fact        string      // what has happened, and what follows from it
+	Options     string      // continues that sentence with the choices, and may quote commands
+	Alternative tree.Remedy // the other action among those, if there is one
 }
 
-// Blockers returns the causes that wait for an operator, and counts the steps that wait for their needs. It leaves out absent workers
-// and schedulers, which a status reports anyway.
-func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting int64, err error) {
+// Remedies returns the actions that resolve it, the advised one first.
+func (f *Finding) Remedies() []tree.Remedy { return remedies(f.Remedy, f.Alternative) }
+
+// Waiting counts the steps that wait for their own needs.
+type Waiting struct {
+	All     int64
+	Blocked int64 // those that a finding counts too
+}
+
+// isReported is true of the causes that wait for an operator. Absent workers and schedulers do too, but a status reports them anyway.
+func (c cause) isReported() bool { return c.atLeast(becauseSignal) || c.pilesUp }
+
+// Blockers returns the causes that wait for an operator, and counts the steps that wait for their needs.
+func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting Waiting, err error) {
 	g, err := r.readGraph(ctx, nil, true)
 	if err != nil {
-		return nil, 0, err
+		return nil, waiting, err
 	}
 	groups := map[[3]string][]*node{}
 	for _, n := range g.nodes {
 		if n.job != nil && n.job.waits {
-			waiting++
+			waiting.All++
+			if n.first.cause.isReported() {
+				waiting.Blocked++
+			}
 		}
-		if n.cause.atLeast(becauseSignal) || n.cause.pilesUp {
+		if n.cause.isReported() {
 			key := [3]string{n.Schedule, n.Step, n.cause.fact}
 			groups[key] = append(groups[key], n)
 		}
@@ -68,62 +88,67 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 	named := r.listPeriods(ctx, n, periods)
 	f := Finding{
 		StepRef: n.causeRef(), Because: n.cause.because, Never: n.cause.never(), Failed: n.cause.atLeast(becauseMissing), Steps: blocks,
-		Text: fmt.Sprintf("%s %s; this blocks %s", inPeriods(n.StepRef, periods), n.cause.fact, blocks.Text), Command: slices.Clone(n.cause.command),
+		Fact: fmt.Sprintf("%s %s; this blocks %s", inPeriods(n.StepRef, periods), n.cause.fact, blocks.Text), Advice: n.cause.Advice, Periods: periods,
 	}
 	if n.job != nil {
 		f.Queue = n.job.queue
 	} else if len(n.neededBy) > 0 {
 		f.Queue = n.neededBy[0].job.queue
 	}
-	var verb string
-	if f.Command != nil {
-		verb = f.Command[1]
-	}
-	switch verb {
-	case "backfill":
-		if f.Command[2] == n.Schedule && f.Command[4] == n.Period { // a repair starts further upstream
-			f.Command[4] = strings.Join(named, ",")
-		}
-	case "retry":
-		if n.job == nil { // the command names the undo job, which the whole group shares
-			break
-		}
-		for _, other := range group[1:min(len(group), standing.MaxArguments)] {
-			f.Command = append(f.Command, other.causeRef().Job.String())
-		}
-	}
-	if f.Because == becauseOutdated { // a waiver would spread the old data, so the repair comes first
-		f.Text += "; repeat it, or go on with the old data: " + quote(n.waiveCommand(named...)...)
-	} else if n.cause.canRun {
-		f.Text += "; run it, or go on without it: " + quote(n.waiveCommand(named...)...)
-	} else if f.Never {
-		if slices.Contains([]string{"backfill", "retry", "rerun", "trigger"}, verb) {
-			f.Text += "; run " + quote(f.Command...) + ", or waive the need"
-		}
-		f.Command = n.waiveCommand(named...)
-	}
-	if n.cause.pilesUp {
-		f.Failed = true
-		f.Text += `; to need its last run instead, add "latest: true" to the need, and let the waiting steps go on with ` +
-			quote("schedule", "waive", n.Schedule, "--period", strings.Join(named, ","), "--why", "REASON")
-	}
+	f.coverGroup(group, named)
+	f.addWaiver(n, named)
 	if n.hasBackfill {
 		f.awaitBackfill()
 	}
 	return f
 }
 
+// coverGroup extends the advice on the first node of a group to the others.
+func (f *Finding) coverGroup(group []*node, periods []string) {
+	first := group[0]
+	switch {
+	case f.Remedy.Action == tree.RemedyBackfill:
+		if f.Remedy.Schedule == first.Schedule && f.Remedy.Periods[0] == first.Period { // a repair starts further upstream
+			f.Remedy.Periods = periods
+		}
+	case f.Remedy.Action == tree.RemedyRetry && first.job != nil: // otherwise it names the undo job, which the whole group shares
+		retried := group[:min(len(group), standing.MaxArguments)]
+		f.Remedy.Jobs = pgdb.Column(retried, func(n *node) tree.ID { return n.causeRef().Job })
+		f.Trees = pgdb.Column(retried, func(n *node) tree.ID { return n.Tree })
+	}
+}
+
+// addWaiver offers to go on without the needed work, if that does not come by itself or by a retry.
+func (f *Finding) addWaiver(n *node, periods []string) {
+	f.Alternative = n.waiver(periods...)
+	switch {
+	case f.Because == becauseOutdated: // a waiver would spread the old data, so the repair comes first
+		f.Options = "; repeat it, or go on with the old data: " + quote(f.Alternative.Command()...)
+	case n.cause.canRun:
+		f.Options = "; run it, or go on without it: " + quote(f.Alternative.Command()...)
+	case f.Never:
+		if command := f.Command(); len(command) > 1 && slices.Contains([]string{"backfill", "retry", "rerun", "trigger"}, command[1]) {
+			f.Options = "; run " + quote(command...) + ", or waive the need"
+		}
+		f.Advice, f.Alternative = standing.Advice{Remedy: f.Alternative}, f.Remedy
+	case n.cause.pilesUp:
+		f.Failed = true
+		f.Alternative = tree.Remedy{Action: tree.RemedyWaive, Schedule: n.Schedule, Periods: periods}
+		f.Fact += `; to need its last run instead, add "latest: true" to the need`
+		f.Options = ", and let the waiting steps go on with " + quote(f.Alternative.Command()...)
+	}
+}
+
 // awaitBackfill replaces the advice to start a backfill, since a schedule has only one at a time. If the cause blocks the schedule's
 // own runs, the one in progress may never end.
 func (f *Finding) awaitBackfill() {
-	backfill := []string{"schedule", "backfill", f.Schedule}
-	if len(f.Command) < len(backfill) || !slices.Equal(f.Command[:len(backfill)], backfill) {
+	if f.Remedy.Action != tree.RemedyBackfill || f.Remedy.Schedule != f.Schedule {
 		return
 	}
-	f.Text += "; the backfill in progress must end before " + quote(f.Command...)
-	f.Command = []string{"schedule", "show", f.Schedule}
+	f.Options += "; the backfill in progress must end before " + quote(f.Command()...)
+	f.Advice = standing.Advice{Args: []string{"schedule", "show", f.Schedule}}
 	if slices.Contains(f.Steps.Names, f.Schedule) {
-		f.Command = append(backfill, "--cancel")
+		f.Args = []string{"schedule", "backfill", f.Schedule, "--cancel"}
 	}
 }
 

@@ -43,15 +43,17 @@ func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
 	}
 	for _, p := range o.problems() {
 		f := Finding{StepRef: p.Steps[0], Queue: o.runs[p.Steps[0].Tree].queues[0], Failed: !p.IsNote(), Steps: count(p.Steps, o.Partial)}
-		f.Text = o.sentence(p, f.Steps.Text)
+		o.explain(&f, p)
 		if p.Way == standing.RepairUpstream || p.Way == standing.RepairRun {
 			f.Schedule = cmp.Or(p.Upstream, f.Schedule)
 		}
 		if outlook, refused := o.check(ctx, p.RunsToCheck()); refused {
 			p.Refused(standing.Refusal{Skip: outlook.Skip, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly})
-			f.Text = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", event(p), f.Steps.Text, p.Source, outlook.Refusal.Detail)
+			f.Options = ""
+			f.Fact = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", event(p), f.Steps.Text, p.Source, outlook.Refusal.Detail)
 		}
-		f.Command = p.Command
+		f.Advice = p.Advice
+		f.Periods = p.Periods()
 		found = append(found, f)
 	}
 	return found, nil
@@ -84,37 +86,40 @@ func (o *outdated) check(ctx context.Context, roots []tree.ID) (first downstream
 	return first, len(roots) > 0
 }
 
-// sentence describes a problem. steps counts its steps.
-func (o *outdated) sentence(p *standing.Problem, steps string) string {
+// explain sets the sentence of a problem's finding, and the action that it names besides the advised one.
+func (o *outdated) explain(f *Finding, p *standing.Problem) {
 	source := p.Source
-	text := event(p) + ", which has outdated " + steps
+	steps := f.Steps.Text
+	f.Fact = event(p) + ", which has outdated " + steps
 	switch p.Way {
 	case standing.ResumeRepair:
-		return fmt.Sprintf("bulk operation %d is paused, which leaves %s outdated", o.runs[source.Tree].paused, steps)
+		f.Fact = fmt.Sprintf("bulk operation %d is paused, which leaves %s outdated", o.runs[source.Tree].paused, steps)
 	case standing.AcceptStep:
-		return "work in other queues or in a removed schedule is outdated, and with it " + steps + "; have that work repaired, or accept each step"
+		f.Fact = "work in other queues or in a removed schedule is outdated, and with it " + steps + "; have that work repaired, or accept each step"
 	case standing.AcceptGivenUp:
-		return fmt.Sprintf("%s through %s; that period was given up, so no repair reaches them", text, source)
+		f.Fact += fmt.Sprintf(" through %s; that period was given up, so no repair reaches them", source)
 	case standing.AcceptOnce:
 		repeat := append(source.Repair().Command(), "--repeat", source.Schedule+":"+source.Step)
-		text += fmt.Sprintf("; %s is once-only and has happened, so accept that, or do it again with %s", source, quote(repeat...))
+		f.Fact += fmt.Sprintf("; %s is once-only and has happened", source)
+		f.Options = ", so accept that, or do it again with " + quote(repeat...)
 	case standing.AcceptSkip:
-		text += fmt.Sprintf(", because %s was skipped", source)
+		f.Fact += fmt.Sprintf(", because %s was skipped", source)
 		if source.State == standing.Doubtful {
-			text = fmt.Sprintf("%s was skipped after a repeat of it had failed, and may be half overwritten; that has outdated %s", source, steps)
+			f.Fact = fmt.Sprintf("%s was skipped after a repeat of it had failed, and may be half overwritten; that has outdated %s", source, steps)
 		}
 		if source.ByOperator {
-			text += "; accept that, or repeat it with " + quote(source.Repair().Command()...)
+			f.Alternative = source.Repair()
+			f.Options = "; accept that, or repeat it with " + quote(f.Alternative.Command()...)
 		}
 	case standing.RepairUpstream, standing.RepairRun:
 		if p.Detour.Reason != "" {
-			text += " (" + p.Detour.Reason + ")"
+			f.Fact += " (" + p.Detour.Reason + ")"
 		}
 		if p.Upstream != "" {
-			text += "; repeat them, or accept them with " + quote("schedule", "waive", p.Upstream, "--outdated", "--why", "REASON")
+			f.Alternative = tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream}
+			f.Options = "; repeat them, or accept them with " + quote(f.Alternative.Command()...)
 		}
 	}
-	return text
 }
 
 // event says what has happened to the problem's inputs.

@@ -88,6 +88,17 @@ func (r Reader) Runs(ctx context.Context, roots []tree.ID, detail Detail) ([]tre
 	return r.steps(ctx, roots, 0, detail)
 }
 
+// NotableSteps returns up to 100 steps of a run that meet a condition, and that wait for needs, are outdated, have waivers or block other runs.
+func (r Reader) NotableSteps(ctx context.Context, root tree.ID, wanted func(tree.StepNeeds) bool) ([]tree.StepNeeds, error) {
+	const listed = 100
+	steps, err := r.Runs(ctx, []tree.ID{root}, Notable)
+	steps = slices.DeleteFunc(steps, func(step tree.StepNeeds) bool { return !wanted(step) })
+	if len(steps) > listed { // those that only wait for a sibling add least
+		steps = slices.DeleteFunc(steps, func(step tree.StepNeeds) bool { return step.Needs == nil && step.Blocks == nil })
+	}
+	return steps[:min(len(steps), listed)], err
+}
+
 // steps is [Reader.Runs] for one step or root, unless only is 0.
 func (r Reader) steps(ctx context.Context, roots []tree.ID, only tree.ID, detail Detail) ([]tree.StepNeeds, error) {
 	var hasNeeds, waits, needed bool
@@ -191,9 +202,12 @@ func (o *outdated) describe(into *tree.StepNeeds, s *standing.OutdatedStep, list
 	into.MoreNeeds += len(all) - len(into.Needs)
 	into.Outdated = true
 	if source := s.Source; !o.hides(source.Schedule) {
-		into.Repair = o.runs[source.Tree].Detour(source.Tree, source.Start != nil).Command(s.Repair())
+		advice := o.runs[source.Tree].Detour(source.Tree, source.Start != nil).Adapt(s.Repair())
+		into.Repair = advice.Command()
+		into.Remedy = advice.Remedy
 		if slices.Contains(o.once[source.Tree], source.Step) && slices.Contains(into.Repair, "--downstream") { // or it would stop there
 			into.Repair = append(into.Repair, "--repeat", source.Schedule+":"+source.Step)
+			into.Remedy = tree.Remedy{Action: tree.RemedyAccept, Jobs: []tree.ID{source.Job}}
 		}
 	}
 }

@@ -45,6 +45,34 @@ func (b *Bulk) countRerunOutcomes(ctx context.Context, db *pgdb.DB) (err error) 
 	return nil
 }
 
+// ScheduleProgress counts the runs of one schedule in a bulk rerun.
+type ScheduleProgress struct {
+	Schedule  string `json:"schedule"`
+	Planned   int64  `json:"planned"` // a repair has yet to insert their trees
+	Live      int64  `json:"live"`
+	Completed int64  `json:"completed"`
+	Failed    int64  `json:"failed"`
+	Cancelled int64  `json:"cancelled"`
+}
+
+// progressSQL uses rerun_outcomes_bulk, need_repeats_bulk and the primary keys, without locks.
+const progressSQL = `SELECT schedule, count(*) FILTER (WHERE state = 'planned'), count(*) FILTER (WHERE state = 'running'),
+		count(*) FILTER (WHERE state = 'completed'), count(*) FILTER (WHERE state IN ('dead', 'stalled')), count(*) FILTER (WHERE state = 'cancelled')
+	FROM (SELECT r.schedule, r.state FROM {s}.rerun_outcomes t
+			CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = t.root_id OFFSET 0) r WHERE t.bulk_id = $1::bigint
+		UNION ALL SELECT schedule, 'planned' FROM {s}.need_repeats WHERE bulk_id = $1::bigint GROUP BY schedule, starts_at, position, kind) u
+	WHERE $2::text[] IS NULL OR (SELECT queues <@ $2::text[] FROM {s}.schedules WHERE name = u.schedule) GROUP BY schedule ORDER BY schedule`
+
+// ProgressBySchedule counts the scheduled runs of a bulk rerun, on the node that has the schedules. It leaves out the schedules with jobs
+// outside the queues, unless those are nil.
+func ProgressBySchedule(ctx context.Context, db *pgdb.DB, id ID, queues []string) ([]ScheduleProgress, error) {
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[ScheduleProgress], progressSQL, int64(id), queues)
+	if err != nil {
+		return nil, fmt.Errorf("count the runs of bulk operation %d: %w", id, err)
+	}
+	return found, nil
+}
+
 // sumWithOutcomes is sum, after counting the outcomes of each part of a bulk rerun.
 func (rows nodeRows) sumWithOutcomes(ctx context.Context) (*Bulk, error) {
 	for _, r := range rows.found() {

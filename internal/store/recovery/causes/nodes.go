@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/headline"
 )
 
 // List is [deadletter.DeadCauses] for the nodes of [cluster.ReadSpan], which must share [deadletter.Classes].
@@ -68,6 +69,7 @@ func mergeCause(parts []deadletter.DeadCause) deadletter.DeadCause {
 		if c.Last.After(sum.Last) {
 			sum.Last, sum.LastAge, sum.Sample, sum.Error, sum.Headline = c.Last, c.LastAge, c.Sample, c.Error, c.Headline
 		}
+		sum.Common = headline.Common(sum.Common, c.Common)
 	}
 	return sum
 }

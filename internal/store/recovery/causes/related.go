@@ -147,7 +147,7 @@ func (r *Report) summarize(sets []*causeSet) []Related {
 	return pgdb.Column(sets, func(s *causeSet) Related {
 		slices.Sort(s.causes)
 		largest := r.Causes[s.causes[0]]
-		out := Related{Headline: largest.Headline, Count: s.count, First: largest.First, Deaths: make([]int64, Intervals)}
+		out := Related{Headline: largest.Common, Count: s.count, First: largest.First, Deaths: make([]int64, Intervals)}
 		for _, i := range s.causes {
 			c := r.Causes[i]
 			out.Causes, out.Estimated = append(out.Causes, c.ID), out.Estimated || c.Estimated

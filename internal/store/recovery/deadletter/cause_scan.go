@@ -71,7 +71,7 @@ func (s *CauseScan) Widen(queues []string) *CauseScan {
 			wide.groups[0].Total = int64(total)
 		}
 	}
-	wide.Causes = s.c.count(wide.groups, nil)
+	wide.Causes, _ = s.c.count(wide.groups, nil)
 	return wide
 }
 

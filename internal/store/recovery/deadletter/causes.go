@@ -33,6 +33,9 @@ const (
 	statusEntries      = 1_200 // of a cause with status codes, to find a code that 1% have
 )
 
+// comparedErrors is about how many errors of a cause are compared to find what they have in common.
+const comparedErrors = 8
+
 // DeadCause summarizes the dead letters whose errors have the same cause. dlq.Cause documents the fields.
 type DeadCause struct {
 	ID, Template, Status string
@@ -46,6 +49,7 @@ type DeadCause struct {
 	FirstAge, LastAge    time.Duration
 	Sample               tree.ID
 	Error, Headline      string
+	Common               string
 	Kept                 int64
 }
 
@@ -109,13 +113,13 @@ func (s *CauseScan) read(ctx context.Context, limit int) error {
 	if err != nil {
 		return err
 	}
-	all := c.count(groups, parts)
+	all, others := c.count(groups, parts)
 	list.Causes, list.More = all[:min(limit, len(all))], len(all) > limit
 	list.Total, list.Other = groups[0].Total, groups[0].Total
 	for _, listed := range list.Causes {
 		list.Other = max(list.Other-listed.Count, 0) // estimates are rounded
 	}
-	return readSamples(ctx, db, tx, list.Causes)
+	return readSamples(ctx, db, tx, list.Causes, others)
 }
 
 // groupPart is the examined dead letters of a group that have one status code.
@@ -128,6 +132,7 @@ type groupPart struct {
 	First, Last              time.Time
 	Sample                   tree.ID
 	Kept                     int64
+	Others                   []int64 // a few at random
 }
 
 // examineGroups selects the parts of the groups from about CauseEntries matches. For whole groups, see groupEnds. Otherwise
@@ -150,6 +155,7 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.SelectB
 	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), errorStatus(), " ELSE '' END")
 	return sq.Select(groupOfD).Column(status).
 		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id), count(*) FILTER (WHERE d.kept)").
+		Column("(array_agg(d.id ORDER BY hashint8(d.id)))[:4]").
 		FromSelect(rows, "d").GroupBy("1, 2, 3, 4, 5")
 }
 
@@ -208,13 +214,15 @@ type causeSum struct {
 	DeadCause
 	count         float64
 	roots         map[int64]bool
+	others        []int64
 	queues, kinds map[string]float64
 	reasons       map[tree.Reason]float64
 }
 
 // count adds the groups up by cause, largest first. A group that was examined in part is divided among status codes as
-// that part is, and the groups that were not read are divided among causes as the random ones are.
-func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
+// that part is, and the groups that were not read are divided among causes as the random ones are. It also returns a few dead letters
+// of each cause, by its ID.
+func (c *catalog) count(groups []sampledGroup, parts []groupPart) ([]DeadCause, map[string][]int64) {
 	partsOf := map[[4]string][]groupPart{}
 	for _, p := range parts {
 		key := [4]string{p.Fingerprint, p.Queue, p.Kind, string(p.Reason)}
@@ -255,13 +263,15 @@ func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
 		}
 	}
 	out := make([]DeadCause, 0, len(sums))
+	others := map[string][]int64{}
 	for _, sum := range sums {
+		others[sum.ID] = sum.others
 		sum.Count, sum.Trees = int64(math.Round(sum.count)), int64(len(sum.roots))
 		sum.Queues, sum.Kinds, sum.Reasons = mostFrequentFirst(sum.queues), mostFrequentFirst(sum.kinds), mostFrequentFirst(sum.reasons)
 		out = append(out, sum.DeadCause)
 	}
 	slices.SortFunc(out, func(a, b DeadCause) int { return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.ID, b.ID)) })
-	return out
+	return out, others
 }
 
 // randomWeight returns how many dead letters each one in a random group stands for.
@@ -299,6 +309,9 @@ func (s *causeSum) add(g *sampledGroup, p groupPart, n float64) {
 	for _, root := range p.Roots {
 		s.roots[root] = true
 	}
+	if len(s.others) < comparedErrors {
+		s.others = append(append(s.others, int64(p.Sample)), p.Others...)
+	}
 	if p.First.Before(s.First) {
 		s.First = p.First
 	}
@@ -311,22 +324,35 @@ func mostFrequentFirst[T ~string](counts map[T]float64) []T {
 	return slices.SortedFunc(maps.Keys(counts), func(a, b T) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
 }
 
-// samplesSQL reads the errors of dead letters in the given order, using dead_jobs_pkey. It takes no locks.
-var samplesSQL = `SELECT coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, ''), now()
-	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ORDER BY u.n`
+// samplesSQL reads the errors of dead letters, using dead_jobs_pkey. It takes no locks.
+var samplesSQL = `SELECT d.id, coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, ''), now()
+	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
-// readSamples fills in the errors and the ages.
-func readSamples(ctx context.Context, db *pgdb.DB, tx pgx.Tx, causes []DeadCause) error {
+// readSamples fills in the errors and the ages. others has further dead letters of each cause.
+func readSamples(ctx context.Context, db *pgdb.DB, tx pgx.Tx, causes []DeadCause, others map[string][]int64) error {
 	type sample struct {
+		ID    int64
 		Error string
 		Now   time.Time
 	}
-	ids := pgdb.Column(causes, func(c DeadCause) int64 { return int64(c.Sample) })
-	samples, err := queryRows[sample](ctx, db, tx, sq.Expr(samplesSQL, ids))
-	for i, s := range samples {
-		causes[i].Headline = headline.Of(s.Error)
-		causes[i].Error, causes[i].FirstAge, causes[i].LastAge = s.Error, max(s.Now.Sub(causes[i].First), 0), max(s.Now.Sub(causes[i].Last), 0)
+	var ids []int64
+	for _, c := range causes {
+		ids = append(append(ids, int64(c.Sample)), others[c.ID]...)
 	}
-	return err
+	samples, err := queryRows[sample](ctx, db, tx, sq.Expr(samplesSQL, pgdb.SortedUnique(ids)))
+	if err != nil {
+		return err
+	}
+	byID := map[int64]sample{}
+	for _, s := range samples {
+		byID[s.ID] = s
+	}
+	for i := range causes {
+		c := &causes[i]
+		s := byID[int64(c.Sample)]
+		c.Error, c.FirstAge, c.LastAge = s.Error, max(s.Now.Sub(c.First), 0), max(s.Now.Sub(c.Last), 0)
+		c.Headline = headline.Of(s.Error)
+		c.Common = headline.Common(c.Headline, pgdb.Column(others[c.ID], func(id int64) string { return headline.Of(byID[id].Error) })...)
+	}
+	return nil
 }

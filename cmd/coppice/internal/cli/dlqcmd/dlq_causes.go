@@ -29,7 +29,7 @@ another job in their tree did (fail_fast) form one cause.
 
 If the same jobs failed with several causes, such as the timeouts and resets of one outage, these
 related causes share a row. If a varying part of an error has only a few values, each value is
-listed below the cause as a variant, with its own ID for --cause and --exclude-cause.
+a variant, with its own ID for --cause and --exclude-cause. Three are listed, or all with --expand.
 
 Columns:
   CAUSE   value for --cause
@@ -38,7 +38,7 @@ Columns:
   LAST    time since the latest failure
   DEATHS  when they died, between the first and the last failure in the table
   KINDS   their kinds, most frequent first
-  ERROR   the headline of a recent error; below the row if the terminal is narrow
+  ERROR   what the errors have in common; below the row if the terminal is narrow
 
 --json adds the queues, the reasons, the sample's ID and a template of the error.`,
 		Example: `  coppice dlq causes
@@ -55,7 +55,7 @@ Columns:
 	}
 	flags = newFilterFlags(cmd, "all")
 	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxCauses, "maximum number of causes")
-	cmd.Flags().Bool("expand", false, "list each of the related causes")
+	cmd.Flags().Bool("expand", false, "list each of the related causes, and all variants")
 	a.AddJSONFlag(cmd)
 	app.UsualFlags(cmd, "queue", "kind", "since", "where", "expand")
 	return cmd

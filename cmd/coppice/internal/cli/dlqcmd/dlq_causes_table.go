@@ -26,7 +26,7 @@ type causeTable struct {
 	kindsWidth int
 }
 
-// WriteCauses prints a row for each set of related causes and, with expand, for each cause in it.
+// WriteCauses prints a row for each set of related causes and, with expand, for each cause in it and for all its variants.
 func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 	const columnsBeforeKinds = 46
 	columns := []string{"cause", "count>", "trees>", "last>", "deaths", "kinds"}
@@ -44,7 +44,7 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 			largest := byID[set.Causes[0]]
 			t.add(dlq.Cause{
 				ID: fmt.Sprintf("%d related", len(set.Causes)), Count: set.Count, Estimated: set.Estimated, Kinds: set.Kinds,
-				LastAge: largest.LastAge - set.Last.Sub(largest.Last), Headline: set.Headline,
+				LastAge: largest.LastAge - set.Last.Sub(largest.Last), Common: set.Headline,
 			}, set.Deaths)
 			for ids := range slices.Chunk(set.Causes, 5) {
 				t.AddLine("--cause " + strings.Join(ids, ","))
@@ -61,7 +61,7 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 			if byID[id].Kept > 0 {
 				t.AddLine(view.DescribeKept(byID[id]) + ": --kept --cause " + id)
 			}
-			t.addVariants(byID[id], b.Details[id], folded)
+			t.addVariants(byID[id], b.Details[id], folded, expand)
 		}
 	}
 	if err := a.WriteTable(t.Table); err != nil {
@@ -78,7 +78,7 @@ func (t causeTable) add(c dlq.Cause, deaths []int64) {
 		c.ID, app.TextIf(c.Estimated, "~") + human.Count(c.Count), app.TextIf(c.Trees > 0, human.Count(c.Trees)) + app.TextIf(c.MoreTrees, "+"),
 		human.Duration(c.LastAge), sparkline(deaths), joinWithin(c.Kinds, t.kindsWidth),
 	}
-	text := human.OneLine(c.Headline, headlineWidth)
+	text := human.OneLine(c.Common, headlineWidth)
 	if t.narrow {
 		t.AddRow(cells...)
 		t.AddNote(text)
@@ -103,23 +103,39 @@ func (t causeTable) addVersions(d dlq.CauseDetail) {
 	}
 }
 
+// fewVariants is how many variants of a cause are listed without --expand.
+const fewVariants = 3
+
 // addVariants lists what varies within a cause. Of a folded one, it lists only the parts with a value that less than a fifth have.
-func (t causeTable) addVariants(c dlq.Cause, d dlq.CauseDetail, folded bool) {
+// Unless all are wanted, it lists the largest variants of the first part, because a long list would push the other causes off the screen.
+func (t causeTable) addVariants(c dlq.Cause, d dlq.CauseDetail, folded, all bool) {
 	count := func(n int64) string {
 		return fmt.Sprintf("%*s", len(human.Count(c.Count))+1, app.TextIf(d.Sampled, "~")+human.Count(n))
 	}
 	t.addVersions(d)
+	room, omitted := fewVariants, 0
 	for _, p := range d.Varies {
 		if folded && p.Other == 0 && 5*p.Variants[len(p.Variants)-1].Count >= c.Count {
 			continue
 		}
-		t.AddLine("varies" + app.TextIf(p.Name != "", ` after "`+p.Name+`"`) + ":")
-		for _, v := range p.Variants {
+		shown := p.Variants
+		if !all {
+			shown = shown[:min(len(shown), room)]
+			room = 0
+		}
+		if omitted += len(p.Variants) - len(shown); len(shown) == 0 {
+			continue
+		}
+		t.AddLine("varies" + app.TextIf(all && p.Name != "", ` after "`+p.Name+`"`) + ":")
+		for _, v := range shown {
 			t.AddLine(fmt.Sprintf("  %s %s  %s", v.ID, count(v.Count), human.OneLine(cmp.Or(v.Value, "(absent)"), 200)))
 		}
-		if p.Other > 0 {
+		if p.Other > 0 && len(shown) == len(p.Variants) {
 			t.AddLine(fmt.Sprintf("  %*s %s  (rarer values)", len(p.Variants[0].ID), "", count(p.Other)))
 		}
+	}
+	if omitted > 0 {
+		t.AddLine("  and " + human.Plural(omitted, "more variant") + ": --cause " + c.ID)
 	}
 	switch {
 	case d.Examined == 0:

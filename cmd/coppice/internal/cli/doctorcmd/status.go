@@ -1,7 +1,6 @@
 package doctorcmd
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,10 +40,10 @@ Lines that would show zero are omitted, except for dead letters and workers:
   workers           live, draining, or expired and not yet removed by a reaper
   bulk ID           an unfinished bulk operation, or one that stopped itself in the last 24 hours
 
-Problems follow, each with the last related change from the audit log: queues without workers,
-unhandled kinds, held and open jobs, backlogs with their cause and time to drain, blocked schedules,
-missing periods, dropped ticks, slow steps, failed reloads, pipelines with different files, no
-worker or a lost pause, recent and coming purges, and missing archives. Shared ones are shown once.
+Problems follow, the most urgent first, each with the last related change from the audit log: queues
+without workers, unhandled kinds, held and open jobs, backlogs, blocked schedules and steps, missing
+periods, dropped ticks, slow steps, failed reloads, pipelines with different files, no worker or a
+lost pause, purges, and missing archives. What a problem describes is not listed a second time.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
 ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, files, held
@@ -132,7 +131,12 @@ const maxSuggestedTrees = 10
 
 func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusLine {
 	lines := []statusLine{{label: "dead letters", value: "none"}}
-	if s.DeadLetters > 0 {
+	explained := summary.ExplainedOf(s)
+	switch {
+	case s.DeadLetters == 0:
+	case s.DeadLetters <= explained.DeadLetters:
+		lines[0].value = human.Count(s.DeadLetters) + ", in the problems below"
+	default:
 		lines[0].value = fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
 		lines[0].next = nextForDeadLetters(s, scope)
 	}
@@ -147,12 +151,15 @@ func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusL
 	if s.SupersededLetters > 0 {
 		lines = append(lines, supersededLine(s, scope))
 	}
-	add("stalled trees", s.StalledTrees, "; the oldest for "+human.Duration(s.StalledFor), "tree", "list", "--stalled")
+	if s.StalledTrees.N > explained.StalledTrees || s.StalledTrees.AtLeast {
+		add("stalled trees", s.StalledTrees, "; the oldest for "+human.Duration(s.StalledFor), "tree", "list", "--stalled")
+	}
 	add("orphans", s.Orphans, " in "+pluralCount(s.OrphanTrees, "tree"), "dlq", "list", "--orphans")
 	add("held trees", s.HeldTrees, "", "tree", "list", "--held")
 	add("signals", s.WaitingSignals, " awaited", "signal", "list")
-	if s.WaitingSteps > 0 {
-		lines = append(lines, statusLine{"needs", human.Plural(s.WaitingSteps, "step") + " waiting", []string{"schedule", "list"}})
+	if n := s.WaitingSteps - explained.WaitingSteps; n > 0 {
+		text := human.Plural(n, "step") + " waiting" + app.TextIf(explained.WaitingSteps > 0, ", apart from the blocked ones")
+		lines = append(lines, statusLine{"needs", text, []string{"schedule", "list"}})
 	}
 	if len(s.IncompleteRoots) > 0 {
 		lines = append(lines, statusLine{
@@ -230,74 +237,6 @@ func workersLine(w dlq.StatusWorkers) statusLine {
 	return line
 }
 
-// formatProblems returns the groups of problems, and each other problem with its last related change and next command.
-func formatProblems(a *app.App, s *dlq.Status, groups summary.Groups, incomplete bool) string {
-	b := &strings.Builder{}
-	for _, g := range groups {
-		if g.Type != summary.NoScheduler { // it has a line above
-			text := a.Invocation.Rewrite(human.OneLine(g.Text(), 1000))
-			fmt.Fprintf(b, "  %s%s\n    %s\n", app.TextIf(!g.NeedsAttention, "note: "), text, suggest(a, g.Command...))
-		}
-	}
-	for _, p := range view.List(slices.DeleteFunc(slices.Clone(s.Problems), groups.Covers), view.NewStatusProblem) {
-		fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), human.OneLine(p.Text, 1000))
-		for _, line := range p.Errors {
-			fmt.Fprintf(b, "    %s\n", human.OneLine(line, 1000))
-		}
-		if c := p.Change; c != nil {
-			change := fmt.Sprintf("last change: %s by %s, %s ago", c.Action, c.Actor, human.Duration(max(s.At.Sub(c.At), 0))) +
-				app.TextIf(c.Summary != "", ": "+c.Summary) + app.TextIf(c.Reason != "", " ("+c.Reason+")")
-			fmt.Fprintf(b, "    %s\n", a.Paint(term.Faint, human.OneLine(change, 300)))
-		}
-		for _, c := range p.OtherHolds {
-			fmt.Fprintf(b, "    some are held by %s\n", human.OneLine(c.Actor+app.TextIf(c.Reason != "", " ("+c.Reason+")"), 300))
-		}
-		fmt.Fprintf(b, "    %s\n", suggest(a, p.Command...))
-	}
-	if incomplete {
-		fmt.Fprintf(b, "  this list may be incomplete; to examine every job: %s\n", suggest(a, "doctor"))
-	}
-	return b.String()
-}
-
-// formatCauses writes two lines for each cause: its size and next command, and a real error. A third tells equal errors apart.
-func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string) {
-	if len(s.Causes) == 0 {
-		return
-	}
-	subjects, widest := make([]string, len(s.Causes)), 0
-	for i, c := range s.Causes {
-		trees := pluralCount(dlq.StatusCount{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
-		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees + app.TextIf(slices.Contains(s.DiedAgain, c.ID), ", died again")
-		subjects[i] += app.TextIf(s.SupersededCauses[c.ID] >= c.Count, ", superseded")
-		subjects[i] += app.TextIf(summary.GivenUp(s)[c.ID] >= c.Count, ", given up")
-		subjects[i] += app.TextIf(c.Kept > 0, ", "+view.DescribeKept(c))
-		widest = max(widest, len([]rune(subjects[i])))
-	}
-	digits := len(human.Count(s.Causes[0].Count)) + 1
-	width := max(cmp.Or(a.Width(), 200)-digits-4, 40)
-	differences := view.CauseDifferences(s.Causes, width)
-	b.WriteString("\ncauses:\n")
-	for i, c := range s.Causes {
-		next := append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...)
-		if slices.Contains(s.DiedAgain, c.ID) || s.SupersededCauses[c.ID]+summary.GivenUp(s)[c.ID] >= c.Count {
-			next = append([]string{"dlq", "list", "--cause", c.ID}, scope...)
-		}
-		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, app.TextIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], suggest(a, next...))
-		sample := human.OneLine(cmp.Or(c.Headline, "(no error)"), width)
-		fmt.Fprintf(b, " %*s  %s\n", digits, "", a.Paint(term.Faint, sample))
-		if differences[c.ID] != "" {
-			fmt.Fprintf(b, " %*s  differs in: %s\n", digits, "", differences[c.ID])
-		}
-	}
-	if len(s.DiedAgain) > 0 {
-		fmt.Fprintln(b, `  a retry did not help those that died again: fix the cause, or see "coppice dlq edit" and "coppice dlq dismiss"`)
-	}
-	if s.MoreCauses {
-		fmt.Fprintf(b, "  and smaller ones: %s\n", suggest(a, append([]string{"dlq", "causes"}, scope...)...))
-	}
-}
-
 func formatCount(c dlq.StatusCount) string { return human.Count(c.N) + app.TextIf(c.AtLeast, "+") }
 
 func pluralCount(c dlq.StatusCount, noun string) string {
@@ -329,13 +268,12 @@ func attentionSummary(s *dlq.Status) string {
 	add(unfinished, "unfinished bulk operation")
 	problems := dlq.StatusCount{}
 	groups, _ := summary.GroupProblems(s)
-	for _, g := range groups {
-		if g.NeedsAttention && g.Type != summary.NoScheduler { // overdue schedules are counted above
-			problems.N++
+	for _, e := range summary.Entries(s, groups) {
+		isUrgent := e.Problem != nil && e.Problem.NeedsAttention
+		if g := e.Group; g != nil {
+			isUrgent = g.NeedsAttention && g.Type != summary.NoScheduler // overdue schedules are counted above
 		}
-	}
-	for _, p := range s.Problems {
-		if p.NeedsAttention && !groups.Covers(p) {
+		if isUrgent {
 			problems.N++
 		}
 	}

@@ -1,0 +1,194 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// A calendar puts the periods of several schedules on one axis of days. A need of the same day joins a date to the hours of that date
+// in their own zone, so each period is placed by the clock of its schedule, and not by the reader's.
+
+// These bound a calendar. Many schedules share the periods equally, and each gets its newest.
+const (
+	maxCalendarSchedules = 2_000
+	maxCalendarPeriods   = 100_000
+	minPeriodsEach       = 400
+)
+
+// minLateness keeps the runs of a frequent schedule from being late as soon as two overlap.
+const minLateness = time.Hour
+
+// CalendarOptions selects schedules and days.
+type CalendarOptions struct {
+	Names  []string  // nil: all that have not been removed
+	Queues []string  // only schedules whose jobs are all in these queues; nil: any
+	Last   time.Time // the midnight in UTC of the last day; zero: today
+	Days   int
+}
+
+// Calendar is the periods of some days.
+type Calendar struct {
+	First, Last time.Time // as in the options
+	Rows        []CalendarRow
+	More        bool // further schedules are left out
+}
+
+// CalendarRow is the periods of one schedule, oldest first.
+type CalendarRow struct {
+	Name    string
+	Kind    period.Kind
+	Paused  bool
+	Periods []PlacedPeriod
+	More    bool // older periods of these days are left out
+}
+
+// PlacedPeriod is a period with its place on the axis. The times are those of the schedule's clock, as if that were in UTC.
+type PlacedPeriod struct {
+	Period
+
+	Start, End time.Time
+	Unfinished time.Duration // since its tick, if the run of that tick is still in progress
+	Late       bool          // it is, although the next tick is due
+}
+
+// calendarSQL scans schedules_pkey, without locks.
+const calendarSQL = `SELECT ` + rowColumns + ` FROM {s}.schedules WHERE name > '' AND coalesce(name = ANY ($1::text[]), removed_at IS NULL)
+	AND ($2::text[] IS NULL OR queues <@ $2::text[]) ORDER BY name LIMIT $3::integer`
+
+// ReadCalendar returns a calendar, in the order of the names. It takes no locks.
+func ReadCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (Calendar, error) {
+	out, err := readCalendar(ctx, db, o)
+	if err != nil {
+		return Calendar{}, fmt.Errorf("read the periods of schedules: %w", db.ExplainMissing(err))
+	}
+	return out, nil
+}
+
+func readCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (out Calendar, err error) {
+	names := slices.DeleteFunc(slices.Clone(o.Names), func(name string) bool { return !validName.MatchString(name) })
+	all, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(from pgx.CollectableRow) (*locked, error) {
+		r, err := scanRow(from)
+		return &locked{row: r, db: db, tx: db.Autocommit()}, err
+	}, calendarSQL, names, o.Queues, int32(maxCalendarSchedules+1))
+	if err != nil {
+		return out, err
+	}
+	out.More = len(all) > maxCalendarSchedules
+	all = all[:min(len(all), maxCalendarSchedules)]
+	for _, s := range all {
+		s.timing, _ = newTiming(s.Definition) // only another host may know the zone
+	}
+	if out.Last = o.Last; o.Last.IsZero() {
+		out.Last = latestToday(all)
+	}
+	out.First = out.Last.AddDate(0, 0, 1-o.Days)
+
+	names = pgdb.Column(all, func(s *locked) string { return s.Name })
+	each := max(maxCalendarPeriods/max(len(all), 1), minPeriodsEach)
+	// A day more on both sides covers every zone.
+	records, err := period.ListEach(ctx, db, names, out.First.AddDate(0, 0, -1), out.Last.AddDate(0, 0, 2), each)
+	if err != nil {
+		return out, err
+	}
+	for _, s := range all {
+		row, err := s.calendarRow(ctx, records[s.Name], out.First, out.Last.AddDate(0, 0, 1))
+		if err != nil {
+			return out, err
+		}
+		row.More = len(records[s.Name]) == each
+		out.Rows = append(out.Rows, row)
+	}
+	return out, markCalendar(ctx, db, names, out.Rows)
+}
+
+// latestToday returns the date of the schedule whose clock is furthest ahead.
+func latestToday(all []*locked) time.Time {
+	if len(all) == 0 {
+		return time.Now().UTC().Truncate(24 * time.Hour)
+	}
+	return slices.MaxFunc(pgdb.Column(all, func(s *locked) time.Time { return s.wallClock(s.now) }), time.Time.Compare).Truncate(24 * time.Hour)
+}
+
+func (s *locked) zone() *time.Location {
+	if s.timing == nil {
+		return time.UTC
+	}
+	return s.timing.cron.Location()
+}
+
+// wallClock returns the time in UTC that reads as an instant does in the schedule's zone.
+func (s *locked) wallClock(at time.Time) time.Time {
+	_, offset := at.In(s.zone()).Zone()
+	return at.UTC().Add(time.Duration(offset) * time.Second)
+}
+
+// calendarRow places the records, which are oldest first, that begin between two midnights.
+func (s *locked) calendarRow(ctx context.Context, records []period.Record, from, until time.Time) (CalendarRow, error) {
+	row := CalendarRow{Name: s.Name, Kind: period.KindOf(s.Params), Paused: s.paused()}
+	var calendar *period.Calendar
+	if s.timing != nil {
+		calendar = s.calendar()
+		overdue, err := s.overdueRecords(ctx)
+		if err != nil {
+			return row, err
+		}
+		records = withOverdue(records, overdue)
+	}
+	for _, r := range records {
+		if p := s.place(r, calendar); !p.Start.Before(from) && p.Start.Before(until) {
+			row.Periods = append(row.Periods, p)
+		}
+	}
+	return row, nil
+}
+
+// place gives a date its whole day. Any other period lasts until the next one begins, but no longer than its day.
+func (s *locked) place(r period.Record, calendar *period.Calendar) PlacedPeriod {
+	p := PlacedPeriod{Period: newPeriod(r, s.zone()), Start: r.Start}
+	if r.Kind != period.ByDate {
+		p.Start = s.wallClock(r.Start)
+	}
+	p.End = p.Start.Truncate(24*time.Hour).AddDate(0, 0, 1)
+	var next time.Time
+	if calendar != nil {
+		next = s.timing.cron.Next(r.Tick)
+	}
+	if r.Kind != period.ByDate {
+		length := time.Hour
+		if !next.IsZero() && calendar.At(next).Start.After(r.Start) {
+			length = calendar.At(next).Start.Sub(r.Start)
+		}
+		p.End = p.Start.Add(min(length, p.End.Sub(p.Start)))
+	}
+	if r.State.Live() && r.Cause == string(CauseTick) {
+		p.Unfinished = max(s.now.Sub(r.Tick), 0)
+		p.Late = p.Unfinished >= minLateness && !next.IsZero() && !next.After(s.now)
+	}
+	return p
+}
+
+// markCalendar says which periods wait for needs, are outdated or have waivers.
+func markCalendar(ctx context.Context, db *pgdb.DB, names []string, rows []CalendarRow) error {
+	marks, err := needs.ReadMarks(ctx, db, names...)
+	if err != nil {
+		return err
+	}
+	lists := pgdb.Column(rows, func(row CalendarRow) []Period {
+		return pgdb.Column(row.Periods, func(p PlacedPeriod) Period { return p.Period })
+	})
+	err = markPeriods(ctx, db, marks, lists...)
+	for i, periods := range lists {
+		for j, p := range periods {
+			rows[i].Periods[j].Period = p
+		}
+	}
+	return err
+}
