@@ -1,7 +1,10 @@
 import { Graph, layout, type EdgeLabel, type GraphLabel, type NodeLabel, type Point } from "@dagrejs/dagre";
 
-/** The size of a step, in pixels. */
-export const box = { width: 172, height: 72 };
+/** The size of a node, in pixels. */
+export interface Box {
+  width: number;
+  height: number;
+}
 
 const gap = 16;
 
@@ -15,6 +18,7 @@ const maxSpans = 400;
 export type Shape = Map<string, string[]>;
 
 export interface Drawing {
+  box: Box;
   width: number;
   height: number;
   /** The top left corners, column by column. */
@@ -63,7 +67,7 @@ function pack(items: Item[]): number {
 }
 
 /** Places each step to the right of its dependencies. */
-export function draw(shape: Shape): Drawing {
+export function draw(shape: Shape, box: Box): Drawing {
   const all = rankArrows(shape);
   let spans = 0;
   const kept = all.filter(({ span }) => (spans += span) <= maxSpans);
@@ -89,7 +93,7 @@ export function draw(shape: Shape): Drawing {
     return { from, to, path: curve([right(center(from)), ...through, { ...end, x: end.x - 8 }]) };
   });
   const steps = [...shape.keys()].map((id) => ({ id, x: left(center(id)).x, y: center(id).y - box.height / 2 }));
-  return { width, height, steps: steps.sort((a, b) => a.x - b.x || a.y - b.y), arrows, omitted: all.length - kept.length };
+  return { box, width, height, steps: steps.sort((a, b) => a.x - b.x || a.y - b.y), arrows, omitted: all.length - kept.length };
 }
 
 /** Returns the step that an arrow key leads to: the nearest dependency or dependent, or the neighbor in a column. */

@@ -23,14 +23,6 @@ export function hasWaiver(step?: Schema["StepNeeds"]): boolean {
   return !!step?.needs?.some((need) => need.waived);
 }
 
-/** Returns what a suggested "coppice schedule VERB NAME" selects, so that a button can do the same. */
-export function selectedBy(verb: "waive" | "backfill", command: string[] = []) {
-  const [group, given, schedule, ...flags] = command;
-  if (group !== "schedule" || given !== verb || !schedule) return undefined;
-  const value = (flag: string) => (flags.includes(flag) ? flags[flags.indexOf(flag) + 1] : undefined);
-  return { schedule, step: value("--step"), periods: value("--period")?.split(","), job: value("--job") };
-}
-
 /** Groups items by a key, in the order in which the keys first appear. */
 export function groupBy<T>(items: T[], keyOf: (item: T) => string): [T, ...T[]][] {
   const groups = new Map<string, [T, ...T[]]>();

@@ -1,5 +1,6 @@
 import type { Schema } from "./api";
 import { count, duration } from "./format";
+import { encryptionKey } from "./json";
 import { hasWaiver, refName } from "./needs";
 
 const rootKindPrefix = "pipeline:";
@@ -12,6 +13,21 @@ export function pipelineOf(kind: string): string | undefined {
 /** Returns a job's kind, or the name and params of the run whose root it is. A job without a tree counts as a root. */
 export function jobName(job: { id: number; tree?: number; kind: string; run?: string }): string {
   return (String(job.tree ?? job.id) === String(job.id) && job.run) || job.kind;
+}
+
+const maxArgsLength = 120;
+
+/** Says whose a tree is, in one line: the fields of its root's args. The name of a pipeline's run has them already. */
+export function argsOf({ args, run }: Pick<Schema["Job"], "args" | "run">): string {
+  if (run || args == null || encryptionKey(args)) return "";
+  const field = ([name, value]: [string, unknown]) => `${name}=${typeof value === "string" ? value : JSON.stringify(value)}`;
+  const text = Object.getPrototypeOf(args) === Object.prototype ? Object.entries(args).map(field).join(" ") : JSON.stringify(args);
+  return text.length > maxArgsLength ? `${text.slice(0, maxArgsLength)}…` : text;
+}
+
+/** Names a job with its id and args, for a dialog: "invoice.batch #7 (customer=acme)". */
+export function fullName(job: Schema["Job"]): string {
+  return `${jobName(job)} #${job.id}${argsOf(job) && ` (${argsOf(job)})`}`;
 }
 
 /** Returns the name of the schedule whose run a job belongs to. */

@@ -1,14 +1,16 @@
 import { ScrollText } from "lucide";
+import type { ComponentChildren } from "preact";
 import type { Schema } from "../data/api";
-import { label } from "../data/format";
+import { count, label, plural, sum } from "../data/format";
 import { pretty } from "../data/json";
-import { useRoute } from "../data/route";
+import { href, hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { Button } from "../ui/button";
 import { Dialog, openDialog } from "../ui/dialog";
 import { Filters } from "../ui/filters";
-import { Card, Empty, Facts, Page } from "../ui/layout";
+import { Card, Empty, Facts, Page, Tabs } from "../ui/layout";
 import { List } from "../ui/loaded";
+import type { Column } from "../ui/table";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
 
 type Row = Schema["AuditRow"];
@@ -41,8 +43,44 @@ function DetailDialog({ row }: { row: Row }) {
   );
 }
 
+const noEntries = (
+  <Empty icon={ScrollText} title="No entries">
+    Retries, edits, holds and other changes by operators are recorded here.
+  </Empty>
+);
+
+const columns: Column<Row>[] = [
+  { name: "Time", cell: (row) => <Time exact at={row.at} /> },
+  { name: "Actor", cell: (row) => <span class="clamp actor">{row.actor}</span> },
+  {
+    name: "Action",
+    cell: (row) => (
+      <>
+        <strong class="nowrap">{label(row.action)}</strong>
+        <span class="muted small clamp">{row.summary}</span>
+      </>
+    ),
+  },
+  { name: "Subject", cell: (row) => <Subject row={row} /> },
+  { name: "Reason", cell: (row) => <span class="clamp">{row.reason ?? "–"}</span> },
+  {
+    name: "Details",
+    kind: "actions",
+    cell: (row) =>
+      row.detail != null && (
+        <div class="row">
+          <Button kind="quiet" onClick={() => openDialog(<DetailDialog row={row} />)}>
+            Details
+          </Button>
+        </div>
+      ),
+  },
+];
+
+type Params = Record<string, string | number | null>;
+
 /** The entries of the audit log that match the parameters. */
-export function AuditList({ params }: { params: Record<string, string | number | null> }) {
+export function AuditList({ params }: { params: Params }) {
   const list = useRows(
     "/audit",
     params,
@@ -50,44 +88,55 @@ export function AuditList({ params }: { params: Record<string, string | number |
     (row) => String(row.id),
     true,
   );
-  return (
-    <List
-      name="Audit log"
-      list={list}
-      empty={
-        <Empty icon={ScrollText} title="No entries">
-          Retries, edits, holds and other changes by operators are recorded here.
-        </Empty>
-      }
-      columns={[
-        { name: "Time", cell: (row) => <Time exact at={row.at} /> },
-        { name: "Actor", cell: (row) => <span class="clamp actor">{row.actor}</span> },
-        {
-          name: "Action",
-          cell: (row) => (
-            <>
-              <strong class="nowrap">{label(row.action)}</strong>
-              <span class="muted small clamp">{row.summary}</span>
-            </>
-          ),
-        },
-        { name: "Subject", cell: (row) => <Subject row={row} /> },
-        { name: "Reason", cell: (row) => <span class="clamp">{row.reason ?? "–"}</span> },
-        {
-          name: "Details",
-          kind: "actions",
-          cell: (row) =>
-            row.detail != null && (
-              <div class="row">
-                <Button kind="quiet" onClick={() => openDialog(<DetailDialog row={row} />)}>
-                  Details
-                </Button>
-              </div>
-            ),
-        },
-      ]}
-    />
+  return <List name="Audit log" list={list} empty={noEntries} columns={columns} />;
+}
+
+type Action = Schema["AuditAction"];
+
+/** The cells in which an action with several entries differs from a single entry, by column. */
+const cellsOfMany: Record<string, (action: Action, entries: string) => ComponentChildren> = {
+  Action: ({ row, counts }) => (
+    <>
+      <strong class="nowrap">{row.action === "bulk_start" ? "Bulk operation" : label(row.action)}</strong>
+      <span class="muted small clamp">
+        {row.action === "bulk_start" && row.summary
+          ? row.summary
+          : Object.entries(counts)
+              .map(([name, n]) => `${count(n)} × ${label(name).toLowerCase()}`)
+              .join(", ")}
+      </span>
+    </>
+  ),
+  Subject: ({ bulk }) => (bulk ? <a href={href(`/bulks/${bulk}`)}>{`Bulk #${bulk}`}</a> : "–"),
+  Details: ({ row, since, until }, entries) => (
+    <div class="row">
+      <Button kind="quiet" href={hrefWith({ tab: "entries", actor: row.actor, since, until })}>
+        {entries}
+      </Button>
+    </div>
+  ),
+};
+
+const actionColumns = columns.map(({ cell, ...column }): Column<Action> => ({
+  ...column,
+  cell: (action) => {
+    const n = sum(Object.values(action.counts));
+    const ofMany = n > 1 && cellsOfMany[column.name];
+    return ofMany ? ofMany(action, plural(n, "entry", "entries", action.more)) : cell(action.row);
+  },
+}));
+
+/** The audit log with one row for each action, which opens its entries. */
+function ActionList({ params }: { params: Params }) {
+  const list = useRows(
+    "/audit/actions",
+    params,
+    (answer) => answer.actions,
+    (action) => action.key,
+    true,
+    { every: 5 },
   );
+  return <List name="Audit log" list={list} empty={noEntries} columns={actionColumns} />;
 }
 
 const filters = [
@@ -97,16 +146,24 @@ const filters = [
   { name: "tree", label: "Tree id" },
   { name: "job", label: "Job id" },
   { name: "since", label: "Since (2h)" },
+  { name: "until", label: "Until" },
 ];
 
 export function AuditPage() {
   const { query } = useRoute();
+  const params = Object.fromEntries(filters.map(({ name }) => [name, query.get(name)]));
+  const entries = query.get("tab") === "entries";
   return (
     <Page title="Audit log" summary="Who changed what, when and why.">
       <Filters filters={filters} />
-      <Card flush>
-        <AuditList params={Object.fromEntries(filters.map(({ name }) => [name, query.get(name)]))} />
-      </Card>
+      <Tabs
+        name="Views"
+        tabs={[
+          { text: "Actions", href: hrefWith({ tab: null }), current: !entries },
+          { text: "Entries", href: hrefWith({ tab: "entries" }), current: entries },
+        ]}
+      />
+      <Card flush>{entries ? <AuditList params={params} /> : <ActionList params={params} />}</Card>
     </Page>
   );
 }

@@ -1,16 +1,17 @@
 import { Ban } from "lucide";
-import { send, type Schema } from "../data/api";
-import { capitalize, count, duration, parseList, plural } from "../data/format";
+import { get, send, type Schema } from "../data/api";
+import { count, duration, parseList, plural } from "../data/format";
 import { parsePeriods, periodName, periodParam } from "../data/periods";
 import { useCan } from "../data/session";
-import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { ActionDialog, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
-import { openDialog } from "../ui/dialog";
+import { openDialog, opening } from "../ui/dialog";
 import { Check, Field, useForm } from "../ui/form";
-import { Card, Figure, Figures, Notice } from "../ui/layout";
+import { Card } from "../ui/layout";
+import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Bar, State } from "../ui/state";
 import { Names, Time } from "../ui/values";
-import { useDownstream } from "./downstream";
+import { Notes, useDownstream } from "./downstream";
 import { SkipStepsInput, type Step } from "./step-input";
 
 type Schedule = Schema["Schedule"];
@@ -34,43 +35,53 @@ function Contents({ backfill: { periods, param, skip } }: { backfill: Backfill }
   );
 }
 
-function Plan({ plan, inTurn }: { plan: Backfill; inTurn: boolean }) {
-  const { ticks, pace, withheld, warning } = plan;
-  return (
-    <>
-      <Figures>
-        <Figure name="To run" value={count(ticks)} note={ticks > pace ? `at least ${duration((ticks - 1) / pace)}` : ""} />
-        {!plan.missing && <Figure name="Already run" value={count(plan.already_run)} />}
-        {!!withheld && <Figure name="Left out" value={count(withheld)} note="resolved by hand, or not undone" />}
-      </Figures>
-      <Contents backfill={plan} />
-      {plan.notes?.map(({ reason, text }) => (
-        <Notice key={reason} tone={reason === "continued" ? "info" : "warn"}>
-          {text}
-        </Notice>
-      ))}
-      {warning && <Notice tone="warn">{capitalize(warning)}</Notice>}
-      {ticks > 1 && inTurn && <p class="muted">Each run waits for the one before it to end.</p>}
-    </>
-  );
+function partsOf(plan: Backfill, unit: string, inTurn: boolean): PlanParts {
+  const { ticks, pace, withheld, already_run: done } = plan;
+  const notes = [
+    ticks > 1 && (inTurn ? "Each run waits for the one before it to end." : "The oldest starts first."),
+    ticks > pace && `Starting them takes at least ${duration((ticks - 1) / pace)}.`,
+    done > 0 && !plan.missing && `${plural(done, `other ${unit} has`, `other ${unit}s have`)} already run.`,
+    withheld && `${count(withheld)} left out: resolved by hand, or not undone.`,
+  ];
+  return {
+    work: (
+      <>
+        <Headline count={plural(ticks, unit)}>{notes.filter(Boolean).join(" ")}</Headline>
+        <Contents backfill={plan} />
+      </>
+    ),
+    findings: (
+      <>
+        <Notes notes={plan.notes} />
+        <Findings warnings={[plan.warning]} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+      </>
+    ),
+  };
 }
 
-/** A schedule, and the first values of the form. */
-interface Props {
-  schedule: Schedule;
+/** The first values of the form. */
+export interface BackfillForm {
   periods?: string[];
   missing?: boolean;
   rerun?: boolean;
+  downstream?: boolean;
+  skip?: string[];
   from?: string;
   to?: string;
 }
 
-export function BackfillDialog({ schedule, periods = [], missing = false, rerun = false, from = "", to = "" }: Props) {
+/** Returns a handler that reads a schedule, and opens its backfill. */
+export function backfilling(name: string, form: BackfillForm) {
+  return opening(async () => <BackfillDialog schedule={(await get("/schedules/{name}", { name, runs: 1 })).schedule} {...form} />);
+}
+
+export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule: Schedule }) {
+  const { periods = [], missing = false, rerun = false, skip = [], from = "", to = "" } = first;
   const { name, zone, overlap } = schedule;
   const param = periodParam(schedule);
   const unit = unitOf(schedule);
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
-  const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: "", pace: "", rerun });
+  const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: skip.join(", "), pace: "", rerun });
   const named = parsePeriods(form.periods);
   const request = {
     ...form,
@@ -85,8 +96,10 @@ export function BackfillDialog({ schedule, periods = [], missing = false, rerun 
     selected ? send("post", "/schedules/{name}/backfill", { ...request, dry_run: true }, { params: { name }, signal }) : null,
   );
   const plan = preview.current ? preview.data : null;
-  const downstream = useDownstream(selected ? request : null, (body, signal) =>
-    send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
+  const downstream = useDownstream(
+    selected ? request : null,
+    (body, signal) => send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
+    first.downstream,
   );
   const run = async (reason?: string) => {
     // Time passes while the plan is read, so the request is limited to what the plan showed.
@@ -98,6 +111,9 @@ export function BackfillDialog({ schedule, periods = [], missing = false, rerun 
     const { ticks } = await send("post", "/schedules/{name}/backfill", { ...request, ...shown, reason }, { params: { name } });
     return { message: `Started a backfill of ${plural(ticks, unit)}.` };
   };
+  const skipInput = (downstream.steps || steps.length > 0 || schedule.job === "(hidden)") && (
+    <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
+  );
   const range = (
     <div class="stack tight">
       <div class="fields">
@@ -110,18 +126,29 @@ export function BackfillDialog({ schedule, periods = [], missing = false, rerun 
         />
         <Field label="To" placeholder="Now" {...bind("to")} />
       </div>
-      <p class="muted small">{`Both ends are included, and times without an offset are in ${zone}.`}</p>
+      <p class="muted small">{`These select by the time of the tick. Both ends are included, and times without an offset are in ${zone}.`}</p>
     </div>
   );
   return (
-    <ActionDialog
+    <PlanDialog
       title={`Backfill schedule ${name}`}
       confirm={plan ? `Run ${plural(plan.ticks, unit)}` : "Run"}
       disabled={!plan?.ticks}
       run={run}
-      {...downstream.action}
+      preview={preview}
+      parts={preview.data && partsOf(preview.data, unit, overlap !== "allow")}
+      {...downstream.dialog}
+      options={skip.length > 0 && skipInput}
+      rareOptions={
+        <>
+          {param && from === "" && range}
+          <div class="fields">
+            {skip.length === 0 && skipInput}
+            <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
+          </div>
+        </>
+      }
     >
-      <p>{`This runs past ${unit}s, oldest first.`}</p>
       {param ? (
         <>
           <Field
@@ -131,33 +158,21 @@ export function BackfillDialog({ schedule, periods = [], missing = false, rerun 
             autofocus
             {...bind("periods")}
           />
-          <details open={from !== ""}>
-            <summary>Select by the time of the tick</summary>
-            {range}
-          </details>
-          <Check label="Only missing periods" {...bind("missing")} />
+          {from !== "" && range}
         </>
       ) : (
         range
       )}
-      <Check
-        label={form.missing ? "Run failed and partly done periods from the start" : `Include ${unit}s that have already run`}
-        hint="Their completed steps run again."
-        {...bind("rerun")}
-      />
-      {downstream.offer(plan?.outdates)}
-      <div class="fields">
-        {(downstream.steps || steps.length > 0 || schedule.job === "(hidden)") && (
-          <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
-        )}
-        <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
+      <div class="halves choices">
+        <Check
+          label={form.missing ? "Run failed and partly done periods from the start" : `Include ${unit}s that have already run`}
+          hint="Their completed steps run again."
+          {...bind("rerun")}
+        />
+        {downstream.offer(plan?.outdates)}
+        {param && <Check label="Only missing periods" {...bind("missing")} />}
       </div>
-      {downstream.plan ?? (
-        <Previewed preview={preview}>
-          {(latest) => latest && !preview.error && <Plan plan={latest} inTurn={overlap !== "allow"} />}
-        </Previewed>
-      )}
-    </ActionDialog>
+    </PlanDialog>
   );
 }
 

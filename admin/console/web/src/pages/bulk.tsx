@@ -17,6 +17,7 @@ import { BulkProgress, BulkState, bulkTitle, rerunParts } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { Lifts } from "./lifts";
+import { RepairGraph, type PipelineNode } from "./pipeline-graph";
 import { RetryDialog } from "./retry-dialog";
 
 type Bulk = Schema["Bulk"];
@@ -104,13 +105,37 @@ function Progress({ bulk }: { bulk: Bulk }) {
   );
 }
 
+/** Gives a pipeline the state of its least finished runs. */
+function nodeOf({ schedule: name, planned, live, completed, failed, cancelled }: Schema["ScheduleProgress"]): PipelineNode {
+  const done = `${count(completed)} of ${plural(planned + live + completed + failed + cancelled, "run")}`;
+  if (failed > 0) return { name, mark: "failed", text: `${plural(failed, "run")} failed` };
+  if (live + planned > 0) return { name, mark: live > 0 ? "running" : "planned", text: done };
+  return { name, mark: cancelled > 0 ? "cancelled" : "completed", text: done };
+}
+
+/** The picture of the plan, with the progress of each pipeline. */
+function RepairProgress({ bulk, active }: { bulk: Bulk; active: boolean }) {
+  const nodes = useQuery("/bulks/{id}/schedules", { id: bulk.id }, { every: 1, poll: active }).data?.schedules.map(nodeOf) ?? [];
+  return (
+    nodes.length > 1 && (
+      <Card title="Pipelines">
+        <RepairGraph nodes={nodes} />
+      </Card>
+    )
+  );
+}
+
 function RerunOutcome({ bulk }: { bulk: Bulk }) {
   const parts = rerunParts(bulk);
   return (
     parts.length > 0 && (
       <Card
         title="Outcome of the new trees"
-        actions={bulk.rerun?.downstream && !!bulk.rerun.outcomes?.failed && <Button href={href("/")}>Show what has failed</Button>}
+        actions={
+          bulk.rerun?.downstream && (
+            <Button href={href("/")}>{bulk.rerun.outcomes?.failed ? "Show what has failed" : "Go to the overview"}</Button>
+          )
+        }
       >
         <Bar large parts={parts} />
         <Legend parts={parts} />
@@ -246,6 +271,7 @@ export function BulkPage({ id }: { id: string }) {
             <div class="columns">
               <div class="stack">
                 <Progress bulk={bulk} />
+                {bulk.rerun?.downstream && <RepairProgress bulk={bulk} active={active} />}
                 <RerunOutcome bulk={bulk} />
                 {operator && bulk.state === "paused" && <PausedBy id={bulk.id} />}
                 {bulk.why && <Notice tone={bulk.state === "stopped" ? "bad" : "info"}>{capitalize(bulk.why)}</Notice>}

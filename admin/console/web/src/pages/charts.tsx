@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import type { Schema } from "../data/api";
 import { count, duration } from "../data/format";
 import { useQuery } from "../data/query";
@@ -70,8 +71,8 @@ function Plots({ stats: { points, step_seconds } }: { stats: Stats }) {
   );
 }
 
-/** Charts of the per-minute statistics, for the range and queue in the URL. */
-export function Charts() {
+/** Charts of the per-minute statistics, for the range and queue in the URL. The children come before them. */
+export function Charts({ children }: { children: ComponentChildren }) {
   const { query } = useRoute();
   const [range, queue] = [query.get("range") ?? "", query.get("queue") ?? ""];
   const stats = useQuery("/stats", { range, queue }, { every: 10 });
@@ -83,6 +84,7 @@ export function Charts() {
         <Field label="Queue" options={[["", "All"], ...queues]} value={queue} onChange={(queue) => navigate(hrefWith({ queue }))} />
         <Field label="Range" options={ranges} value={range} onChange={(range) => navigate(hrefWith({ range }))} />
       </div>
+      {children}
       <Loaded query={stats}>{(stats) => <Plots stats={stats} />}</Loaded>
     </>
   );

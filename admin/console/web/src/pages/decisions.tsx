@@ -5,6 +5,7 @@ import { Unevaluated } from "../search/coverage";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
+import { Findings } from "../ui/plan";
 import { confirmed } from "./confirmed";
 import { withRefusals } from "./dead-dialogs";
 import { Scope, type DeadSelection } from "./dead-selection";
@@ -85,6 +86,7 @@ export function DecisionDialog({ action, selection }: { action: keyof typeof dec
               {finalizers && <Figure name="Finalizers" value={count(plan.finalizers)} note={finalizers} />}
             </Figures>
             <Consequences plan={plan} />
+            <Findings findings={plan.findings} />
           </>
         )}
       </Previewed>

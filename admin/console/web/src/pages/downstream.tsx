@@ -1,14 +1,16 @@
 import { useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
-import { capitalize, count, label, parseList, plural, sum } from "../data/format";
+import { capitalize, label, parseList, plural, sum } from "../data/format";
 import { groupBy, refName } from "../data/needs";
 import { periodName } from "../data/periods";
 import { href } from "../data/route";
-import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { usePreview, type Outcome } from "../ui/action";
 import { Check, useForm } from "../ui/form";
-import { Figure, Figures, Notice } from "../ui/layout";
+import { Notice } from "../ui/layout";
+import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Table, type Column } from "../ui/table";
 import { Names } from "../ui/values";
+import { RepairGraph } from "./pipeline-graph";
 import { SkipStepsInput } from "./step-input";
 
 type Plan = Schema["Downstream"];
@@ -68,36 +70,58 @@ function cancelledBy(runs: Run[]) {
   };
 }
 
-function PlanSummary({ plan }: { plan: Plan }) {
+/** With more rows than this, the table of steps follows the findings. */
+const maxRowsFirst = 8;
+
+function partsOf(plan: Plan): PlanParts {
   const rows = groupBy(plan.runs, rowKey);
-  return (
-    <>
-      <Figures>
-        <Figure name="Steps" value={count(plan.steps)} note="run once, in order" />
-        <Figure name="Runs" value={count(plan.runs.length)} note={`of ${plural(plan.pipelines, "pipeline")}`} />
-      </Figures>
-      <Replaced plan={cancelledBy(plan.runs)} />
-      {groupBy(plan.left_out, (run) => run.because).map((runs) => (
-        <Notice key={runs[0].because} tone="warn">
-          <strong>{`${plural(runs.length, "run")} left out: ${label(runs[0].because).toLowerCase()}`}</strong>
-          <span class="wrap">{capitalize(runs[0].detail)}</span>
-          <Names label="Runs" names={runs.map((run) => refName(run) || `Tree #${run.tree}`)} />
-        </Notice>
-      ))}
-      {[...(plan.notes ?? []).map(({ text }) => text), ...plan.warnings.map(capitalize)].map((text) => (
-        <Notice key={text} tone="warn">
-          {text}
-        </Notice>
-      ))}
-      {rows.length > 0 ? (
-        <div class="card short-list">
-          <Table name="Steps that run" columns={columns} rows={rows} keyOf={([run]) => rowKey(run)} />
-        </div>
-      ) : (
-        <Notice tone="info">There is nothing to repeat.</Notice>
-      )}
-    </>
+  const table = rows.length > 0 && (
+    <div class="card">
+      <Table name="Steps that run" columns={columns} rows={rows} keyOf={([run]) => rowKey(run)} />
+    </div>
   );
+  const nodes = groupBy(plan.runs, (run) => run.schedule).map((runs) => {
+    const text = plural(sum(runs.map((run) => run.steps.length)), "step");
+    return { name: runs[0].schedule, mark: "planned", text };
+  });
+  const isLong = rows.length > maxRowsFirst;
+  return {
+    work: table ? (
+      <>
+        <Headline count={plural(plan.steps, "step")}>
+          {`in ${plural(plan.runs.length, "run")} of ${plural(plan.pipelines, "pipeline")}, each after the steps that it needs.`}
+        </Headline>
+        <RepairGraph nodes={nodes} />
+        {isLong ? <p class="muted">All steps are listed below.</p> : table}
+      </>
+    ) : (
+      <Notice tone="info">There is nothing to repeat.</Notice>
+    ),
+    findings: (
+      <>
+        <Replaced plan={cancelledBy(plan.runs)} />
+        {groupBy(plan.left_out, (run) => run.because).map((runs) => (
+          <Notice key={runs[0].because} tone="warn">
+            <strong>{`${plural(runs.length, "run")} left out: ${label(runs[0].because).toLowerCase()}`}</strong>
+            <span class="wrap">{capitalize(runs[0].detail)}</span>
+            <Names label="Runs" names={runs.map((run) => refName(run) || `Tree #${run.tree}`)} />
+          </Notice>
+        ))}
+        <Notes notes={plan.notes} />
+        <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+      </>
+    ),
+    rest: isLong && table,
+  };
+}
+
+/** Names the periods that a backfill leaves out, or does not run from the start. */
+export function Notes({ notes }: Pick<Plan, "notes">) {
+  return notes?.map(({ reason, text }) => (
+    <Notice key={reason} tone={reason === "continued" ? "info" : "warn"}>
+      {text}
+    </Notice>
+  ));
 }
 
 interface Options {
@@ -108,15 +132,15 @@ interface Options {
 }
 
 /**
- * Lets the dialog of a rerun or a backfill also repeat what was built on it. While that is chosen, action replaces the dialog's own
- * props, plan its preview, and steps its suggestions of what to skip. A null request is not complete yet.
+ * Lets the dialog of a rerun or a backfill also repeat what was built on it. While that is chosen, dialog replaces the dialog's own
+ * props, and steps its suggestions of what to skip. A null request is not complete yet.
  */
 export function useDownstream<R extends object>(
   request: R | null,
   post: (body: R & Options, signal?: AbortSignal) => Promise<Plan>,
-  always = false,
+  atFirst = false,
 ) {
-  const [{ chosen, repeat_once_only }, bind] = useForm({ chosen: always, repeat_once_only: false });
+  const [{ chosen, repeat_once_only }, bind] = useForm({ chosen: atFirst, repeat_once_only: false });
   const body = chosen && request && { ...request, repeat_once_only };
   const [revision, setRevision] = useState(0);
   const preview = usePreview([body, revision], async (signal) => (body ? post({ ...body, dry_run: true }, signal) : null));
@@ -143,47 +167,53 @@ export function useDownstream<R extends object>(
       throw error;
     }
   };
+  const parts = plan && partsOf(plan);
   const names = plan?.runs.flatMap(({ schedule, steps }) => steps.flatMap(({ name }) => (name ? `${schedule}:${name}` : [])));
   return {
     offer,
     steps: [...new Set(names)].map((key) => ({ key })),
-    action: {
-      wide: true,
+    dialog: {
       confirm: plan ? `Run ${plural(plan.steps, "step")}` : "Run",
       danger: Object.values(cancelledBy(plan?.runs ?? [])).some(Boolean),
       disabled: !preview.current || !plan?.runs.length,
       run,
+      preview,
+      parts: parts && {
+        ...parts,
+        findings: (
+          <>
+            {parts.findings}
+            {(repeat_once_only || plan?.left_out.some(({ because }) => because === "once_only")) && (
+              <Check
+                label="Repeat once-only effects"
+                hint="A payment, or work that an operator completed, happens a second time."
+                {...bind("repeat_once_only")}
+              />
+            )}
+          </>
+        ),
+      },
     },
-    plan: (
-      <>
-        <Previewed preview={preview}>{(latest) => latest && !preview.error && <PlanSummary plan={latest} />}</Previewed>
-        {(repeat_once_only || plan?.left_out.some(({ because }) => because === "once_only")) && (
-          <Check
-            label="Repeat once-only effects"
-            hint="A payment, or work that an operator completed, happens a second time."
-            {...bind("repeat_once_only")}
-          />
-        )}
-      </>
-    ),
   };
 }
 
-/** Repeats the steps that are outdated in some periods of a schedule, or downstream of them. */
-export function RepeatOutdatedDialog({ schedule: name, periods }: { schedule: string; periods?: string[] }) {
-  const [form, bind] = useForm({ skip: "" });
-  const { action, plan, steps } = useDownstream(
-    { periods, skip: parseList(form.skip) },
-    (body, signal) => send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
+/** Repeats the steps that are outdated in some periods of a schedule or in one tree, and all that is downstream of them. */
+export function RepeatOutdatedDialog({ remedy: { schedule: name, periods, tree, from, rerun, skip } }: { remedy: Schema["Remedy"] }) {
+  const [form, bind] = useForm({ skip: skip?.join(", ") ?? "" });
+  const { dialog, steps } = useDownstream(
+    { skip: parseList(form.skip) },
+    (body, signal) =>
+      tree
+        ? send("post", "/trees/rerun/downstream", { ...body, tree, from }, { signal })
+        : send("post", "/schedules/{name}/backfill/downstream", { ...body, periods, rerun }, { params: { name }, signal }),
     true,
   );
+  const skipInput = <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />;
   return (
-    action && (
-      <ActionDialog title="Repeat outdated steps" {...action}>
+    dialog && (
+      <PlanDialog title="Repeat outdated steps" {...dialog} options={skip && skipInput} rareOptions={!skip && skipInput}>
         <p class="muted">This repeats the outdated steps, the steps after them, and all that needed those.</p>
-        <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />
-        {plan}
-      </ActionDialog>
+      </PlanDialog>
     )
   );
 }

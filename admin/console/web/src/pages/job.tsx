@@ -43,6 +43,18 @@ function Data({ name, value }: { name: string; value: unknown }) {
   );
 }
 
+/** A step's result beside its log. A long one opens on request. */
+export function JobResult({ job: { result } }: { job: Job }) {
+  if (result == null || encryptionKey(result)) return null;
+  const text = pretty(result);
+  return (
+    <details open={text.split("\n").length <= 12}>
+      <summary>Result</summary>
+      <Code text={text} />
+    </details>
+  );
+}
+
 /** The headline of a job's error, which opens into the whole text. */
 export function JobError({ job: { error, headline, place } }: { job: Job }) {
   if (!error) return null;

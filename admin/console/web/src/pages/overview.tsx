@@ -57,10 +57,10 @@ function ScheduleFinding({ names, tone, noun, why }: { names: string[]; tone: To
   );
 }
 
-const shownCauses = 8;
+const shownCauses = 6;
 
-/** The largest sets of related causes. */
-function TopCauses() {
+/** The largest sets of related causes, apart from those that a problem has shown. */
+function TopCauses({ explained }: { explained: string[] }) {
   const query = useQuery("/dead-letters/causes", { quick: true }, { every: 10 });
   const compared = useQuery("/dead-letters/compare", {}, { every: 60 });
   return (
@@ -69,6 +69,7 @@ function TopCauses() {
         {(answer) => (
           <ul>
             {rowsOf(answer)
+              .filter((row) => row.causes.some(({ id }) => !explained.includes(id)))
               .slice(0, shownCauses)
               .map((row) => (
                 <li key={row.causes[0]?.id}>
@@ -77,7 +78,7 @@ function TopCauses() {
                   <Deaths row={row} />
                 </li>
               ))}
-            {(answer.more || answer.related.length > shownCauses) && (
+            {(answer.more || answer.related.length - explained.length > shownCauses) && (
               <li>
                 <a href={href("/dead-letters")}>Show the smaller causes</a>
               </li>
@@ -95,11 +96,18 @@ export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
   const { dead_letters, causes, stalled_trees, orphans, held_trees, incomplete_trees, paused_queues, workers } = status;
   const held = status.problems.filter((problem) => problem.type === "held_jobs" && held_trees.count > 0);
-  const others = status.problems.filter((problem) => !problem.grouped && !held.includes(problem));
-  const problems = (urgent: boolean) => [
-    status.problem_groups.map((group, i) => group.needs_attention === urgent && <GroupFinding key={i} group={group} />),
-    others.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />),
-  ];
+  const others = status.problems.filter((problem) => !problem.grouped && !problem.repeats && !held.includes(problem));
+  const ranked = [...status.problem_groups, ...others].sort((a, b) => a.rank - b.rank);
+  const problems = (urgent: boolean) =>
+    ranked.map(
+      (entry, i) =>
+        entry.needs_attention === urgent &&
+        ("names" in entry ? <GroupFinding key={i} group={entry} /> : <ProblemFinding key={i} problem={entry} />),
+    );
+  // What a problem above describes is not counted again.
+  const letters = dead_letters - (status.explained?.dead_letters ?? 0);
+  const stalled = stalled_trees.count - (status.explained?.stalled_trees ?? 0);
+  const explained = status.explained?.causes ?? [];
   // A line about queues without a worker already says that none is running.
   const noWorker = workers.live === 0 && !status.problems.some(({ type }) => type === "no_worker");
   const pausedBy = new Map(Object.entries(status.paused_by ?? {}));
@@ -117,14 +125,26 @@ export function Findings({ status }: { status: Status }) {
           detail="There are no dead letters, no missing periods, and no stalled or held trees."
         />
       )}
+      <ScheduleFinding names={status.failing_schedules} tone="bad" noun="failing schedule" why="A tick could not start in" />
       {problems(true)}
-      {dead_letters > 0 && (
+      {letters > 0 && (
         <Finding
           icon={CircleX}
           tone="bad"
-          title={`${plural(dead_letters, "dead letter")} with ${plural(causes.length, "cause", "causes", status.more_causes)}`}
+          title={`${plural(letters, letters < dead_letters ? "other dead letter" : "dead letter")} with ${plural(causes.length - explained.length, "cause", "causes", status.more_causes)}`}
           detail={
-            superseded < dead_letters ? "Retry those that can succeed now, and dismiss those that must not run." : "None needs a retry."
+            <>
+              {superseded < dead_letters
+                ? "Retry those that can succeed now, and dismiss those that must not run."
+                : "None needs a retry."}
+              {stalled > 0 && (
+                <>
+                  {" They hold up "}
+                  <a href={href("/trees", { state: "stalled" })}>{counted({ ...stalled_trees, count: stalled }, "stalled tree")}</a>
+                  {`, for up to ${duration(status.stalled_seconds)}.`}
+                </>
+              )}
+            </>
           }
         >
           {canRetry && (
@@ -137,19 +157,7 @@ export function Findings({ status }: { status: Status }) {
           </Button>
         </Finding>
       )}
-      {dead_letters > 0 && <TopCauses />}
-      {superseded > 0 && (
-        <Finding
-          icon={Repeat}
-          tone="info"
-          title={`${plural(superseded, "dead letter")} superseded by a rerun`}
-          detail="A rerun has replaced their trees, so a retry would repeat its work. Dismiss or delete them."
-        >
-          <Button label="Show superseded dead letters" href={href("/dead-letters", { tab: "entries", tree: status.superseded_trees })}>
-            Show
-          </Button>
-        </Finding>
-      )}
+      {letters > 0 && <TopCauses explained={explained} />}
       {status.died_again.length > 0 && (
         <Finding
           icon={TriangleAlert}
@@ -160,7 +168,17 @@ export function Findings({ status }: { status: Status }) {
           <Button href={href("/dead-letters", { tab: "entries", cause: status.died_again })}>Review jobs</Button>
         </Finding>
       )}
-      {stalled_trees.count > 0 && (
+      {(noWorker || workers.expired > 0) && (
+        <Finding
+          icon={Cpu}
+          tone="warn"
+          title={noWorker ? "No worker is running" : `${plural(workers.expired, "worker")} stopped responding`}
+          detail={noWorker ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
+        >
+          <Button href={href("/workers")}>Show workers</Button>
+        </Finding>
+      )}
+      {stalled > 0 && letters <= 0 && (
         <Finding
           icon={TriangleAlert}
           tone="warn"
@@ -168,18 +186,6 @@ export function Findings({ status }: { status: Status }) {
           detail={`Waiting for dead letters, for up to ${duration(status.stalled_seconds)}.`}
         >
           <Button label="Show stalled trees" href={href("/trees", { state: "stalled" })}>
-            Show
-          </Button>
-        </Finding>
-      )}
-      {status.waiting_signals.count > 0 && (
-        <Finding
-          icon={Hourglass}
-          tone="info"
-          title={`${counted(status.waiting_signals, "signal")} awaited`}
-          detail="Steps that wait for an approval or another system."
-        >
-          <Button label="Show signals" href={href("/signals")}>
             Show
           </Button>
         </Finding>
@@ -233,6 +239,37 @@ export function Findings({ status }: { status: Status }) {
           </Button>
         </Finding>
       )}
+      {paused_queues.length > 0 && (
+        <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused.join(", ")}>
+          <Button href={href("/queues")}>Show queues</Button>
+        </Finding>
+      )}
+      <ScheduleFinding names={status.paused_schedules} tone="warn" noun="paused schedule" why="Ticks are skipped in" />
+      {status.waiting_signals.count > 0 && (
+        <Finding
+          icon={Hourglass}
+          tone="info"
+          title={`${counted(status.waiting_signals, "signal")} awaited`}
+          detail="Steps that wait for an approval or another system."
+        >
+          <Button label="Show signals" href={href("/signals")}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {superseded > 0 && (
+        <Finding
+          icon={Repeat}
+          tone="info"
+          title={`${plural(superseded, "dead letter")} superseded by a rerun`}
+          detail="A rerun has replaced their trees, so a retry would repeat its work. Dismiss or delete them."
+        >
+          <Button label="Show superseded dead letters" href={href("/dead-letters", { tab: "entries", tree: status.superseded_trees })}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {problems(false)}
       {incomplete_trees.count > 0 && (
         <Finding
           icon={GitBranch}
@@ -245,24 +282,6 @@ export function Findings({ status }: { status: Status }) {
           </Button>
         </Finding>
       )}
-      {paused_queues.length > 0 && (
-        <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused.join(", ")}>
-          <Button href={href("/queues")}>Show queues</Button>
-        </Finding>
-      )}
-      <ScheduleFinding names={status.failing_schedules} tone="bad" noun="failing schedule" why="A tick could not start in" />
-      <ScheduleFinding names={status.paused_schedules} tone="warn" noun="paused schedule" why="Ticks are skipped in" />
-      {(noWorker || workers.expired > 0) && (
-        <Finding
-          icon={Cpu}
-          tone="warn"
-          title={noWorker ? "No worker is running" : `${plural(workers.expired, "worker")} stopped responding`}
-          detail={noWorker ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
-        >
-          <Button href={href("/workers")}>Show workers</Button>
-        </Finding>
-      )}
-      {problems(false)}
       {status.more_ungrouped && (
         <Finding
           icon={ListChecks}
@@ -290,6 +309,7 @@ export function Findings({ status }: { status: Status }) {
 
 export function OverviewPage() {
   const query = useQuery("/status", {}, { every: 5 });
+  const waiting = (query.data?.waiting_steps ?? 0) - (query.data?.explained?.waiting_steps ?? 0);
   const attention = query.data && needsAttention(query.data);
   return (
     <Page
@@ -299,30 +319,20 @@ export function OverviewPage() {
       <Loaded query={query} lines={8}>
         {(status) => (
           <>
-            <Figures>
-              <Figure name="Dead letters" value={count(status.dead_letters)} href={href("/dead-letters")} />
-              <Figure
-                name="Died in the last minute"
-                value={count(status.deaths_per_minute.count, status.deaths_per_minute.at_least)}
-                href={href("/dead-letters", { since: "1m" })}
-              />
-              <Figure
-                name="Stalled trees"
-                value={count(status.stalled_trees.count, status.stalled_trees.at_least)}
-                href={href("/trees", { state: "stalled" })}
-              />
-              {!!status.missing_periods && (
-                <Figure name="Missing periods" value={count(status.missing_periods)} href={href("/schedules", { tab: "missing" })} />
-              )}
-              {!!status.waiting_steps && (
-                <Figure name="Steps waiting for needs" value={count(status.waiting_steps)} href={href("/schedules")} />
-              )}
-              <Figure name="Live workers" value={count(status.workers.live)} href={href("/workers")} />
-            </Figures>
             <Card flush>
               <Findings status={status} />
             </Card>
-            <Charts />
+            <Charts>
+              <Figures>
+                <Figure
+                  name="Died in the last minute"
+                  value={count(status.deaths_per_minute.count, status.deaths_per_minute.at_least)}
+                  href={href("/dead-letters", { since: "1m" })}
+                />
+                {waiting > 0 && <Figure name="Steps waiting for work in progress" value={count(waiting)} href={href("/pipelines")} />}
+                <Figure name="Live workers" value={count(status.workers.live)} href={href("/workers")} />
+              </Figures>
+            </Charts>
           </>
         )}
       </Loaded>

@@ -23,6 +23,7 @@ import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { openDialog, opening } from "../ui/dialog";
 import { Icon } from "../ui/icon";
+import { Remedies } from "../ui/plan";
 import type { Tone } from "../ui/state";
 import { JobLink, Time } from "../ui/values";
 import { byFilter } from "./dead-selection";
@@ -30,10 +31,10 @@ import { ExportButton } from "./export";
 import { LimitDialog } from "./limits";
 import { LiveDialog } from "./live-dialog";
 import { matching } from "./live-selection";
+import { graphLink } from "./pipeline-graph";
 import { ConcurrencyDialog, RetentionDialog } from "./queues";
 import { RerunTreeButton } from "./rerun";
 import { scheduleLink } from "./schedule-dialog";
-import { Remedy, WaiveButton } from "./step-needs";
 
 type Problem = Schema["Status"]["problems"][number];
 
@@ -88,38 +89,32 @@ async function findLimit(key: string, cursor?: string): Promise<Schema["Limit"]>
 
 const aboutNeeds = ["blocked_steps", "unmet_need", "outdated_steps"];
 
-function NeedRemedies({ problem: { type, cause, text, command, schedule, job } }: { problem: Problem }) {
-  const outdated = type === "outdated_steps";
-  return (
-    <>
-      <Remedy command={command} />
-      {/* The server suggests this unless the cause is deleted or outside the reader's queues. */}
-      {outdated && text.includes("--outdated") && <WaiveButton selection={{ schedule, outdated }} />}
-      {job && !outdated ? (
-        <Button href={href(`/jobs/${job}`)}>Show the cause</Button>
-      ) : (
-        schedule && cause !== "unknown_schedule" && <Button href={scheduleLink(schedule)}>Show the schedule</Button>
-      )}
-    </>
-  );
+function FailedWith({ error }: { error?: string }) {
+  return error && <code class="clamp">{error}</code>;
 }
 
-/** A problem with needs. Its text begins with a name, which keeps its case. Buttons replace the commands that it quotes. */
+/** A problem with needs. Its text begins with a name, which keeps its case. */
 function NeedFinding({ problem }: { problem: Problem }) {
-  const [title = "", ...rest] = problem.text.split("; ").filter((part) => !part.includes('"coppice '));
+  const { type, cause, summary = "", error, schedule, period, job, remedies } = problem;
+  const [title = "", ...rest] = summary.split("; ");
+  const detail = (
+    <>
+      {rest.length > 0
+        ? `${rest.join("; ").replace(/^(this|that|have|a) /, capitalize)}.`
+        : "Repeat these steps, or accept them as they are."}
+      <FailedWith error={error} />
+    </>
+  );
   return (
-    <Finding
-      icon={icons[problem.type]!}
-      tone={problem.needs_attention ? "warn" : "info"}
-      title={title}
-      detail={rest.length > 0 ? `${capitalize(rest.join("; "))}.` : "Repeat these steps, or accept them as they are."}
-    >
-      <NeedRemedies problem={problem} />
+    <Finding icon={icons[type]!} tone={error ? "bad" : problem.needs_attention ? "warn" : "info"} title={title} detail={detail}>
+      <Remedies of={remedies} />
+      {job && type !== "outdated_steps" && <Button href={href(`/jobs/${job}`)}>Show the cause</Button>}
+      {schedule && cause !== "unknown_schedule" && <Button href={graphLink(schedule, period)}>Show in the graph</Button>}
     </Finding>
   );
 }
 
-function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree, workers } }: { problem: Problem }) {
+function NextSteps({ problem: { type, cause, queue, kind, limit, schedule, job, tree, workers } }: { problem: Problem }) {
   const [operator, admin] = [useCan("operate"), useCan("administer")];
   if (type === "uneven_settings") return <Button href={href("/audit")}>Show the audit log</Button>;
   if (tree && type === "stalled_key")
@@ -248,6 +243,7 @@ export function ProblemFinding({ problem }: { problem: Problem }) {
     <>
       {rest.length > 0 && <span>{`${capitalize(rest.join("; "))}. `}</span>}
       {finalizers && <span>Finalizers: {finalizers.map((id, i) => [i > 0 && ", ", <JobLink key={i} id={id} />])}. </span>}
+      <FailedWith error={problem.error} />
       {problem.errors?.map((error, i) => (
         <code key={i}>
           <br />
@@ -261,7 +257,8 @@ export function ProblemFinding({ problem }: { problem: Problem }) {
   );
   return (
     <Finding icon={icons[type] ?? TriangleAlert} tone={needs_attention ? "warn" : "info"} title={capitalize(title)} detail={detail}>
-      <Remedies problem={problem} />
+      <Remedies of={problem.remedies} />
+      <NextSteps problem={problem} />
     </Finding>
   );
 }

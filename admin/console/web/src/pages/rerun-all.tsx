@@ -2,9 +2,10 @@ import { send, type Answer } from "../data/api";
 import { capitalize, count, label, parseList, plural } from "../data/format";
 import { href } from "../data/route";
 import { Unevaluated } from "../search/coverage";
-import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { usePreview, type Outcome } from "../ui/action";
 import { Check, Field, useForm } from "../ui/form";
-import { Figure, Figures, Notice } from "../ui/layout";
+import { Notice } from "../ui/layout";
+import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { TreeLink } from "../ui/values";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
@@ -36,17 +37,18 @@ const overrides = [
   },
 ] as const;
 
-function PlanSummary({ plan }: { plan: Plan }) {
+function partsOf(plan: Plan): PlanParts {
   const partial = plan.unchecked > 0;
-  return (
+  const counts = [
+    `${partial ? "At least " : ""}${plural(plan.repeated, "job runs", "jobs run")} again`,
+    plan.reused > 0 && plural(plan.reused, "keeps its result", "keep their results"),
+    plan.skipped && plural(plan.skipped, "step is skipped", "steps are skipped"),
+  ];
+  const work = (
     <>
-      <Figures>
-        <Figure name="Trees" value={count(plan.matched)} note={`from ${plural(plan.jobs, "matching job")}`} />
-        <Figure name="Repeated" value={count(plan.repeated, partial)} note="jobs run again" />
-        <Figure name="Reused" value={count(plan.reused, partial)} note="jobs keep their results" />
-        {!!plan.skipped && <Figure name="Skipped" value={count(plan.skipped, partial)} note="steps do not run" />}
-        <Figure name="Refused" value={count(plan.refused, partial)} note="trees are not rerun" />
-      </Figures>
+      <Headline
+        count={plural(plan.matched, "tree")}
+      >{`from ${plural(plan.jobs, "matching job")}. ${counts.filter(Boolean).join(", ")}.`}</Headline>
       {plan.trees.length > 0 && (
         <p class="row small">
           <span class="muted">Reruns</span>
@@ -59,16 +61,16 @@ function PlanSummary({ plan }: { plan: Plan }) {
           {plan.matched > plan.trees.length && <span class="muted">{`and ${count(plan.matched - plan.trees.length)} more`}</span>}
         </p>
       )}
+    </>
+  );
+  const findings = (
+    <>
       <Replaced plan={plan} />
       <Unevaluated of={plan} />
       {partial && (
         <Notice tone="info">{`The figures and warnings leave out ${plural(plan.unchecked, "tree")}. Each is checked when its turn comes.`}</Notice>
       )}
-      {plan.warnings.map((text) => (
-        <Notice key={text} tone="warn">
-          {capitalize(text)}
-        </Notice>
-      ))}
+      <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
       {Object.entries(plan.refused_by).map(([because, n]) => (
         <Notice key={because} tone="warn">
           <strong>{`${plural(n, "tree")} refused: ${label(because).toLowerCase()}`}</strong>
@@ -77,6 +79,7 @@ function PlanSummary({ plan }: { plan: Plan }) {
       ))}
     </>
   );
+  return { work, findings };
 }
 
 /** Plans and starts a rerun of every tree in which a job meets the conditions. */
@@ -108,41 +111,49 @@ export function RerunAllDialog({ where }: { where: string[] }) {
     return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" };
   };
   return (
-    <ActionDialog
-      wide
+    <PlanDialog
       title="Rerun trees"
       confirm={plan ? `Rerun ${plural(plan.matched, "tree")}` : "Rerun"}
       danger={form.replace}
       disabled={!preview.current || !plan?.matched}
       run={run}
-      {...downstream.action}
+      preview={preview}
+      parts={plan && partsOf(plan)}
+      {...downstream.dialog}
+      options={
+        <>
+          {overrides.map(
+            ({ name, reasons, ...texts }) =>
+              !(downstream.dialog && name === "repeat_once_only") &&
+              (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
+          )}
+          {!downstream.dialog && <CanaryFields {...bindRollout("canary")} />}
+        </>
+      }
+      rareOptions={
+        <>
+          <div class="fields">
+            <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
+            <Field label="Rate" placeholder="No limit, or 30/min" hint="Trees are rerun oldest first." {...bindRollout("rate")} />
+          </div>
+          {from && (
+            <Check
+              label="Undo everything if a new tree fails"
+              hint="For trees with an undo job. This includes the work that they reuse."
+              {...bind("undo_reused")}
+            />
+          )}
+        </>
+      }
     >
       <p class="muted wrap">{["All trees with a matching job", ...where].join(" · ")}</p>
-      <div class="halves">
-        <FromStepInput steps={steps} {...bind("from")} />
-        <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
+      <FromStepInput steps={steps} {...bind("from")} />
+      <div class="halves choices">
+        {(downstream.dialog || scheduled) && downstream.offer(plan?.outdates)}
+        {!downstream.dialog && (
+          <Check label="Replace stalled and dead trees" hint="Their live jobs and dead letters are cancelled." {...bind("replace")} />
+        )}
       </div>
-      {(downstream.plan || scheduled) && downstream.offer(plan?.outdates)}
-      {downstream.plan ?? <Previewed preview={preview}>{(plan) => <PlanSummary plan={plan} />}</Previewed>}
-      {overrides.map(
-        ({ name, reasons, ...texts }) =>
-          !(downstream.plan && name === "repeat_once_only") &&
-          (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
-      )}
-      {!downstream.plan && (
-        <Check label="Replace stalled and dead trees" hint="Their live jobs and dead letters are cancelled." {...bind("replace")} />
-      )}
-      {from && (
-        <Check
-          label="Undo everything if a new tree fails"
-          hint="For trees with an undo job. This includes the work that they reuse."
-          {...bind("undo_reused")}
-        />
-      )}
-      <div class="halves">
-        {!downstream.plan && <CanaryFields {...bindRollout("canary")} />}
-        <Field label="Rate" placeholder="No limit, or 30/min" hint="Trees are rerun oldest first." {...bindRollout("rate")} />
-      </div>
-    </ActionDialog>
+    </PlanDialog>
   );
 }

@@ -1,16 +1,16 @@
 import { Repeat } from "lucide";
 import { get, send, type Schema } from "../data/api";
-import { capitalize, count, parseList, plural } from "../data/format";
+import { parseList, plural } from "../data/format";
 import { periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
-import { scheduleOf } from "../data/runs";
+import { fullName, scheduleOf } from "../data/runs";
 import { useCan } from "../data/session";
-import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Check, useForm } from "../ui/form";
-import { Figure, Figures, Notice } from "../ui/layout";
+import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
 import { Replaced, useDownstream } from "./downstream";
@@ -27,7 +27,30 @@ export function runName({ run = "", period = "" }: Schema["Rerun"]): string {
   return run.includes(period) ? run : `${run} ${periodName(period)}`.trim();
 }
 
-function RerunDialog({ job, root }: { job: Job; root: Job }) {
+function partsOf(plan: Schema["Rerun"]): PlanParts {
+  return {
+    work: (
+      <>
+        <Headline count={plural(plan.repeated, "job")}>
+          {plan.reused > 0
+            ? `in a new tree. ${plural(plan.reused, "other keeps its result", "others keep their results")}.`
+            : "in a new tree."}
+        </Headline>
+        {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
+        <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
+        <Names label="Skips" names={plan.skipped?.map(nameOf)} />
+      </>
+    ),
+    findings: (
+      <>
+        <Replaced plan={plan} />
+        <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+      </>
+    ),
+  };
+}
+
+export function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
   const [form, bind] = useForm({ allow_undone: false, undo_reused: false, replace: root.place === "live", skip: "" });
@@ -40,56 +63,53 @@ function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const downstream = useDownstream({ tree: job.tree, from, skip, allow_undone, undo_reused }, (body, signal) =>
     send("post", "/trees/rerun/downstream", body, { signal }),
   );
-  const replaces = downstream.plan ? root.place !== "history" : form.replace;
+  const replaces = downstream.dialog ? root.place !== "history" : form.replace;
+  const canSkip = downstream.steps || steps.some(({ key }) => key);
+  const canUndo = from && hasUndo;
   const run = async (reason?: string) => {
     const { tree } = await send("post", "/trees/{id}/rerun", { ...request, reason }, { params });
     return { message: `Inserted tree #${tree}.`, next: href(`/trees/${tree}`) };
   };
   return (
-    <ActionDialog
+    <PlanDialog
       title={from ? `Rerun from ${job.key ?? `job #${job.id}`}` : `Rerun tree #${job.tree}`}
       confirm={preview.data ? `Rerun ${plural(preview.data.repeated, "job")}` : "Rerun"}
       danger={form.replace}
       disabled={!preview.current}
       run={run}
-      {...downstream.action}
+      preview={preview}
+      parts={preview.data && partsOf(preview.data)}
+      {...downstream.dialog}
+      options={
+        states?.some(({ state }) => state === "undo_failed") && (
+          <Check
+            label="Rerun although the undo did not complete"
+            hint="Work that was not undone is done twice."
+            {...bind("allow_undone")}
+          />
+        )
+      }
+      rareOptions={
+        (canSkip || canUndo) && (
+          <>
+            {canSkip && <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />}
+            {canUndo && (
+              <Check
+                label="Undo everything if the new tree fails"
+                hint="This includes the work that it reuses."
+                {...bind("undo_reused")}
+              />
+            )}
+          </>
+        )
+      }
     >
-      <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} ${replaces ? "is cancelled" : "stays as it is"}.`}</p>
+      <p class="muted wrap">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. The old one, ${fullName(root)}, ${replaces ? "is cancelled" : "stays as it is"}.`}</p>
       {scheduleOf(root) && downstream.offer(preview.data?.outdates)}
-      {(downstream.steps || steps.some(({ key }) => key)) && (
-        <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
-      )}
-      {root.place === "dead" && !downstream.plan && (
+      {root.place === "dead" && !downstream.dialog && (
         <Check label="Replace the failed tree" hint="Its dead letters are cancelled." {...bind("replace")} />
       )}
-      {states?.some(({ state }) => state === "undo_failed") && (
-        <Check label="Rerun although the undo did not complete" hint="Work that was not undone is done twice." {...bind("allow_undone")} />
-      )}
-      {from && hasUndo && (
-        <Check label="Undo everything if the new tree fails" hint="This includes the work that it reuses." {...bind("undo_reused")} />
-      )}
-      {downstream.plan ?? (
-        <Previewed preview={preview}>
-          {(plan) => (
-            <>
-              <Figures>
-                <Figure name="Repeated" value={count(plan.repeated)} note="run again" />
-                <Figure name="Reused" value={count(plan.reused)} note="keep their results" />
-              </Figures>
-              {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
-              <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
-              <Names label="Skips" names={plan.skipped?.map(nameOf)} />
-              <Replaced plan={plan} />
-              {plan.warnings.map((text) => (
-                <Notice key={text} tone="warn">
-                  {capitalize(text)}
-                </Notice>
-              ))}
-            </>
-          )}
-        </Previewed>
-      )}
-    </ActionDialog>
+    </PlanDialog>
   );
 }
 

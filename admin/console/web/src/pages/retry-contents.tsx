@@ -9,6 +9,8 @@ import { JobLink, Names } from "../ui/values";
 import type { DeadParams } from "./dead-selection";
 import { about, headlineOf, narrowed, Variants } from "./variants";
 
+const fewCauses = 3;
+
 /** Shows the causes and variants among the selected dead letters, if they differ: some may not be safe to retry. */
 export function SelectedCauses({
   preview: { data, error },
@@ -19,24 +21,29 @@ export function SelectedCauses({
 }) {
   if (error) return <Notice tone="warn">{`Their errors could not be compared. ${error.message}`}</Notice>;
   if (!data || (data.causes.length < 2 && !data.causes[0]?.varies)) return null;
+  const lines = data.causes
+    .toSorted((a, b) => Number(!a.varies) - Number(!b.varies))
+    .map((cause) => (
+      <li key={cause.id}>
+        <a class="variant" href={href("/dead-letters", { ...narrowed(params, [cause]), tab: "entries" })}>
+          <strong>{about(cause.count, cause.estimated) + (data.partial ? "+" : "")}</strong>
+        </a>
+        <div class="grow">
+          <code>{headlineOf(cause)}</code>
+          <Variants causes={[cause]} params={params} />
+        </div>
+      </li>
+    ));
   return (
     <Notice tone="info">
       <strong>{`The selected errors differ${data.causes.length > 1 ? ` (${plural(data.causes.length, "cause", "causes", data.more)})` : ""}. Choose one to handle it separately.`}</strong>
-      <ul class="stack tight contents">
-        {data.causes
-          .toSorted((a, b) => Number(!a.varies) - Number(!b.varies))
-          .map((cause) => (
-            <li key={cause.id}>
-              <a class="variant" href={href("/dead-letters", { ...narrowed(params, [cause]), tab: "entries" })}>
-                <strong>{about(cause.count, cause.estimated) + (data.partial ? "+" : "")}</strong>
-              </a>
-              <div class="grow">
-                <code>{headlineOf(cause)}</code>
-                <Variants causes={[cause]} params={params} />
-              </div>
-            </li>
-          ))}
-      </ul>
+      <ul class="stack tight contents">{lines.slice(0, fewCauses)}</ul>
+      {lines.length > fewCauses && (
+        <details>
+          <summary>{plural(lines.length - fewCauses, "more cause")}</summary>
+          <ul class="stack tight contents">{lines.slice(fewCauses)}</ul>
+        </details>
+      )}
     </Notice>
   );
 }
@@ -76,7 +83,7 @@ export const unselectedWarnings = ["unselected", "kept", "rejected"];
 export function Unselected({ plan: { unselected, more }, only }: { plan: Schema["PlanResult"]; only: Binding<boolean> }) {
   return (
     <Notice tone={unselected ? "warn" : "neutral"}>
-      <div class="columns unselected">
+      <div class="stack tight unselected">
         {unselected ? (
           <div class="stack tight">
             <strong>{`Also restores ${plural(unselected.count, "dead letter", undefined, more)} that you did not select`}</strong>

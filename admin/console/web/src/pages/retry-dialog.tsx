@@ -1,20 +1,23 @@
-import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get, send, type Schema } from "../data/api";
-import { capitalize, count, effectsInFlight, parseNumber, plural, sum } from "../data/format";
+import { capitalize, count, parseNumber, plural, sum } from "../data/format";
+import { refName } from "../data/needs";
 import { href } from "../data/route";
 import { FieldInput } from "../search/completion";
 import { Unevaluated } from "../search/coverage";
-import { ActionDialog, Previewed, usePreview, type Outcome, type Preview } from "../ui/action";
-import { Check, Choice, Field, useForm } from "../ui/form";
-import { Figure, Figures, Notice } from "../ui/layout";
-import { JobLink, TreeLink } from "../ui/values";
+import { usePreview, type Outcome, type Preview } from "../ui/action";
+import { Check, Choice, Field, useForm, type Binding } from "../ui/form";
+import { Notice } from "../ui/layout";
+import { Findings, Headline, PlanDialog, useSticky } from "../ui/plan";
+import { Bar } from "../ui/state";
+import { Names } from "../ui/values";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
 import { Scope, similarJobs, type DeadSelection } from "./dead-selection";
 import { Lifts } from "./lifts";
 import { RetriedPeriods, SelectedCauses, Unselected, unselectedWarnings } from "./retry-contents";
 import { Differences, Superseded } from "./retry-differences";
+import { RetryWarnings, type Remedy } from "./retry-warnings";
 import { Unusual } from "./traits";
 
 type Plan = Schema["PlanResult"];
@@ -64,73 +67,6 @@ function rolloutOptions(form: Form) {
   };
 }
 
-/** Returns the first few jobs or trees that a line of the plan is about. */
-function examples(plan: Plan, warning: Schema["Warning"]): ComponentChildren[] {
-  const keys = (list: Plan["held_keys"]) =>
-    list.map((k) => (
-      <>
-        <JobLink id={k.id} /> <code>{k.key}</code>, newer job <JobLink id={k.by} />
-      </>
-    ));
-  switch (warning.type) {
-    case "held":
-      return plan.held_trees.map((t) => (
-        <>
-          Tree <TreeLink id={t.root_id} />: {plural(t.jobs, "job")}
-        </>
-      ));
-    case "orphans":
-      return plan.orphan_groups.map((g) => (
-        <>
-          Parent <JobLink id={g.parent_id} />: {plural(g.entries, "orphan")}
-        </>
-      ));
-    case "keys_held":
-      return keys(plan.held_keys);
-    case "keys_completed":
-      return keys(plan.completed_keys);
-    case "finalizers":
-      return plan.finalizers.map((f) => (
-        <>
-          <JobLink id={f.id} />: {f.state}
-        </>
-      ));
-    case "in_flight":
-      return plan.half_done.map((s) => {
-        const { isOnce, steps } = effectsInFlight(s.step);
-        return isOnce ? (
-          <>
-            <JobLink id={s.id} /> is once-only, and its work may have happened. If it did, complete the job instead.
-          </>
-        ) : (
-          <>
-            <JobLink id={s.id} /> in step <code>{steps}</code>
-          </>
-        );
-      });
-    default:
-      return plan.refusals.filter((r) => r.because === warning.because).map((r) => r.sentence);
-  }
-}
-
-function Warning({ plan, warning }: { plan: Plan; warning: Schema["Warning"] }) {
-  const lines = examples(plan, warning);
-  const text = capitalize(warning.text);
-  if (lines.length === 0) return <Notice tone="warn">{text}</Notice>;
-  return (
-    <Notice tone="warn">
-      <details class="plan-line">
-        <summary>{text}</summary>
-        <ul>
-          {lines.map((line, i) => (
-            <li key={i}>{line}</li>
-          ))}
-        </ul>
-      </details>
-    </Notice>
-  );
-}
-
 function outcome(result: Schema["RetryResult"]): Outcome {
   if (result.bulk) return { next: href(`/bulks/${result.bulk.id}`) };
   const refused = sum(Object.values(result.refused));
@@ -172,18 +108,65 @@ function usePlan(input: unknown, body: () => Schema["PlanRequest"]): Preview<Pla
   return later && later.first === first ? { ...preview, data: later.data, stopped: later.stopped } : preview;
 }
 
-/** Says how much of the selection an incomplete plan covers. */
-function Coverage({ plan, stopped }: { plan: Plan; stopped?: Error }) {
-  const planned = plan.planned ?? 0;
-  const part = plan.matched == null ? plural(planned, "dead letter") : `${count(planned)} of ${plural(plan.matched, "dead letter")}`;
-  const rest = stopped ? `The rest could not be planned: ${stopped.message}` : "Planning the rest…";
-  return <Notice tone={stopped ? "warn" : "info"}>{`This plan covers ${part} so far, but a retry takes all that match. ${rest}`}</Notice>;
+/** Says how far an incomplete plan has got. It has no counts of jobs, which would look like the result. */
+function Coverage({ plan: { planned = 0, matched }, stopped }: { plan: Plan; stopped?: Error }) {
+  const part = matched == null ? plural(planned, "dead letter") : `${count(planned)} of ${plural(matched, "dead letter")}`;
+  return (
+    <>
+      <Bar large total={matched ?? 4 * planned} parts={[{ name: "planned", count: planned, tone: "info" }]} />
+      <p>{`${part} planned so far. If you do not wait, the retry still takes all that match.`}</p>
+      {stopped && <Notice tone="warn">{`The rest could not be planned: ${stopped.message}`}</Notice>}
+    </>
+  );
 }
 
-/** The plan of a retry, with the options that change it. */
+function Work({ plan }: { plan: Plan }) {
+  const notes = [
+    plan.held > 0 && `${count(plan.held)} of them will wait for a release.`,
+    plan.released > 0 && `${plural(plan.released, "held job is", "held jobs are")} released.`,
+    plan.cancelled > 0 && `${plural(plan.cancelled, "job lacks", "jobs lack")} a child or dependency, and will be cancelled.`,
+  ];
+  return (
+    <>
+      <Headline count={plural(plan.jobs, "job")}>{[`in ${plural(plan.trees, "tree")}.`, ...notes.filter(Boolean)].join(" ")}</Headline>
+      <RetriedPeriods plan={plan} />
+      <Names label="Then these can go on" names={plan.releases?.map(refName)} />
+    </>
+  );
+}
+
+const switches = [
+  ["release", "Release held trees", "Lifts the holds above the restored jobs."],
+  ["skip_superseded", "Skip superseded jobs", "Cancels those whose dedup key a newer job took."],
+  ["again", "Retry jobs that keep dying", "Overrides the limit on repeated retries."],
+  ["allow_undone", "Retry undone trees", "The jobs may rely on work that a failure job has undone. A rerun repeats all of it."],
+] as const;
+
+const orphanChoices: [Orphans, string, string?][] = [
+  ["leave", "Leave orphans dead"],
+  ["detach", "Detach orphans", "Each runs as a tree of its own."],
+  ["reopen", "Reopen their parents", "The completed finalizers run again."],
+];
+
+function remediesOf(form: Form, bind: <K extends keyof Form>(name: K) => Binding<Form[K]>): Remedy[] {
+  return [
+    ...switches.map(([name, label, hint]) => ({
+      options: [name],
+      chosen: form[name],
+      control: <Check label={label} hint={hint} {...bind(name)} />,
+    })),
+    {
+      options: ["detach", "reopen"],
+      chosen: form.orphans !== "leave",
+      control: <Choice<Orphans> label="Orphans" options={orphanChoices} {...bind("orphans")} />,
+    },
+  ];
+}
+
+/** The plan of a retry, with the options that change it. Whoever selects only orphans does not mean to leave them dead. */
 export function RetryDialog({ selection: initial }: { selection: DeadSelection }) {
   const [selection, setSelection] = useState(initial);
-  const [form, bind] = useForm(defaults);
+  const [form, bind] = useForm<Form>({ ...defaults, orphans: initial.params.orphans ? "detach" : "leave" });
   const narrow = (part: DeadSelection, only: boolean) => {
     setSelection(part);
     if (only) bind("only").onChange(true);
@@ -209,9 +192,6 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
   const compared = usePreview(selection.params, async (signal) =>
     selection.byFilter ? get("/dead-letters/compare", selection.params, signal) : null,
   );
-  const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
-  const offer = (option: "release" | "skip_superseded" | "again" | "allow_undone") => offered.has(option) || form[option];
-  const offerOrphans = offered.has("detach") || offered.has("reopen") || form.orphans !== "leave";
   const changes = plan ? plan.jobs + plan.skipped : 0;
   const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
   const canary = usePreview([planned, form.canary.enabled, form.canary.trees, form.rate], async (signal) =>
@@ -224,131 +204,84 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     return outcome(await send("post", "/dead-letters/retry", { ...body(), ...counted, reason }));
   };
 
+  const mayBeOutOfDate = useSticky(!!plan?.warnings.some(({ type }) => type === "later_run"));
+  const offersOnly = useSticky(
+    form.only || !!plan?.unselected || [...(plan?.warnings ?? []), large].some((warning) => warning && warning.options.includes("only")),
+  );
+  const supersededBy = (
+    <div class="stack tight">
+      <FieldInput
+        labelled
+        label="Superseded by"
+        placeholder="Nothing, or a field such as args.sku"
+        similar={similarJobs(selection.params)}
+        {...bind("superseded_by")}
+        onSubmit={bind("superseded_by").onChange}
+      />
+      <span class="muted small">Cancels a dead letter if a newer job of its kind has the same value in this field.</span>
+    </div>
+  );
+  const parts = plan && {
+    work: plan.more ? <Coverage plan={plan} stopped={preview.stopped} /> : <Work plan={plan} />,
+    findings: (
+      <>
+        <Unevaluated of={plan} noun="dead letter" />
+        <RetryWarnings
+          plan={plan}
+          warnings={plan.warnings.filter((warning) => !warning.parts && !unselectedWarnings.includes(warning.type))}
+          remedies={remediesOf(form, bind)}
+        />
+        <Findings findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+        <Lifts plan={plan} what="hold" />
+        <Differences plan={plan} selection={selection} narrow={narrow} />
+        {mayBeOutOfDate && supersededBy}
+        <Superseded plan={plan} />
+        {offersOnly && <Unselected plan={plan} only={bind("only")} />}
+        <Unusual kinds={compared.data?.kinds} params={selection.params} />
+        <SelectedCauses preview={causes} params={selection.params} />
+        {plan.at_least && <Notice tone="info">This plan was made in parts, so more jobs may share a dedup key or delay a group.</Notice>}
+        {changes === 0 && plan.warnings.length === 0 && !plan.more && <Notice tone="info">No dead letter matches.</Notice>}
+      </>
+    ),
+  };
   return (
-    <ActionDialog
-      wide
+    <PlanDialog
       title="Retry dead letters"
       confirm={plan?.more ? "Retry all that match" : plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
       disabled={!preview.current || ![causes, compared].every((read) => read.current || read.error) || (changes === 0 && !plan?.more)}
       run={run}
+      preview={preview}
+      parts={parts}
+      unfinished={plan?.more && !preview.stopped}
+      options={
+        selection.byFilter && (
+          <>
+            {(form.canary.enabled || (plan?.jobs ?? 0) > 1) && <CanaryFields {...bind("canary")} />}
+            {large && (
+              <Notice tone="warn">
+                {capitalize(large.text)}
+                {large.options.includes("only") && ". To do so, choose “Only the selected jobs”."}
+              </Notice>
+            )}
+            {missed && <Notice tone="warn">{capitalize(missed.text)}</Notice>}
+          </>
+        )
+      }
+      rareOptions={
+        <>
+          <div class="fields">
+            {selection.byFilter && <Field label="Rate" placeholder="No limit, or 50/s" {...bind("rate")} />}
+            <Field label="Delay" placeholder="None, or 10m" {...bind("delay")} />
+            <Field label="Spread starts over" placeholder="None, or 1h" {...bind("spread")} />
+            <Field label="Priority" placeholder="Unchanged" {...bind("priority")} />
+          </div>
+          {selection.byFilter && <Check label="Stop if jobs die again" hint="Restored jobs stay restored." {...bind("stop")} />}
+          {form.stop && <Field label="Failure threshold (%)" {...bind("stopPercent")} />}
+          {!mayBeOutOfDate && supersededBy}
+        </>
+      }
     >
       <Scope selection={selection} />
-      <Previewed preview={preview}>
-        {(plan) => (
-          <Figures>
-            <Figure name="Restored" value={count(plan.jobs, plan.more)} note={`in ${plural(plan.trees, "tree", "trees", plan.more)}`} />
-            <Figure
-              name="Stay held"
-              value={count(plan.held, plan.more)}
-              note={plan.released > 0 ? `${count(plan.released)} released` : "restored, but not run"}
-            />
-            <Figure name="Skipped" value={count(plan.skipped, plan.more)} note="superseded" />
-            {plan.cancelled > 0 && <Figure name="Cancelled" value={count(plan.cancelled, plan.more)} note="lack a child or dependency" />}
-            <Figure name="Refused" value={count(sum(Object.values(plan.refused)), plan.more)} note="stay dead" />
-          </Figures>
-        )}
-      </Previewed>
-      {plan?.more && <Coverage plan={plan} stopped={preview.stopped} />}
-      {plan && <RetriedPeriods plan={plan} />}
-      <Unevaluated of={plan} noun="dead letter" />
-      {plan && <Differences plan={plan} selection={selection} narrow={narrow} />}
-      {plan && <SelectedCauses preview={causes} params={selection.params} />}
-      {plan && <Unusual kinds={compared.data?.kinds} params={selection.params} />}
-      {plan && <Unselected plan={plan} only={bind("only")} />}
-      <div class="stack tight">
-        <FieldInput
-          labelled
-          label="Superseded by"
-          placeholder="Nothing, or a field such as args.sku"
-          similar={similarJobs(selection.params)}
-          {...bind("superseded_by")}
-          onSubmit={bind("superseded_by").onChange}
-        />
-        <span class="muted small">Cancels a dead letter if a newer job of its kind has the same value in this field.</span>
-      </div>
-      <div class="halves plan">
-        <fieldset class="stack options">
-          <legend>
-            <h3>Options</h3>
-          </legend>
-          {offer("release") && <Check label="Release held trees" hint="Lifts the holds above the restored jobs." {...bind("release")} />}
-          {offer("skip_superseded") && (
-            <Check label="Skip superseded jobs" hint="Cancels those whose dedup key a newer job took." {...bind("skip_superseded")} />
-          )}
-          {offer("again") && (
-            <Check label="Retry jobs that keep dying" hint="Overrides the limit on repeated retries." {...bind("again")} />
-          )}
-          {offer("allow_undone") && (
-            <Check
-              label="Retry undone trees"
-              hint="A failure job undoes their work, and their completed jobs do not run again."
-              {...bind("allow_undone")}
-            />
-          )}
-          {offerOrphans && (
-            <Choice<Orphans>
-              label="Orphans"
-              options={[
-                ["leave", "Leave orphans dead"],
-                ["detach", "Detach orphans", "Each runs as a tree of its own."],
-                ["reopen", "Reopen their parents", "The completed finalizers run again."],
-              ]}
-              {...bind("orphans")}
-            />
-          )}
-        </fieldset>
-        <div class="stack options" aria-live="polite">
-          <h3>Before you retry</h3>
-          {plan?.warnings
-            .filter((warning) => !warning.parts && !unselectedWarnings.includes(warning.type))
-            .map((warning) => (
-              <Warning key={warning.text} plan={plan} warning={warning} />
-            ))}
-          <Lifts plan={plan} what="hold" />
-          {plan && <Superseded plan={plan} />}
-          {plan?.at_least && (
-            <Notice tone="info">This plan was made in parts, so more jobs may share a dedup key or delay a group.</Notice>
-          )}
-          {form.allow_undone && (
-            <Notice tone="warn">The retried jobs may rely on work that has been undone. A rerun repeats all of it.</Notice>
-          )}
-          {plan?.warnings.length === 0 &&
-            !form.allow_undone &&
-            !plan.more &&
-            (changes > 0 ? (
-              <Notice tone="good">Nothing stays held or is refused, and no completed job runs again.</Notice>
-            ) : (
-              <Notice tone="info">No dead letter matches.</Notice>
-            ))}
-        </div>
-      </div>
-      {selection.byFilter && (
-        <fieldset class="stack options">
-          <legend>
-            <h3>Rollout</h3>
-          </legend>
-          <div class="halves">
-            <CanaryFields {...bind("canary")} />
-            <div class="stack options">
-              <Check label="Stop if jobs die again" hint="Restored jobs stay restored." {...bind("stop")} />
-              {form.stop && <Field label="Failure threshold (%)" {...bind("stopPercent")} />}
-            </div>
-          </div>
-          {large && (
-            <Notice tone="warn">
-              {capitalize(large.text)}
-              {large.options.includes("only") && ". To do so, choose “Only the selected jobs”."}
-            </Notice>
-          )}
-          {missed && <Notice tone="warn">{capitalize(missed.text)}</Notice>}
-        </fieldset>
-      )}
-      <div class="fields">
-        {selection.byFilter && <Field label="Rate" placeholder="No limit, or 50/s" {...bind("rate")} />}
-        <Field label="Delay" placeholder="None, or 10m" {...bind("delay")} />
-        <Field label="Spread starts over" placeholder="None, or 1h" {...bind("spread")} />
-        <Field label="Priority" placeholder="Unchanged" {...bind("priority")} />
-      </div>
-    </ActionDialog>
+    </PlanDialog>
   );
 }

@@ -44,7 +44,7 @@ export function Differences({ plan, selection, narrow }: Props) {
             </Notice>
           ),
       )}
-      {plan.more && <Notice tone="warn">The check for later runs, and for jobs that got further, comes at the end of the plan.</Notice>}
+      {plan.more && <Notice tone="info">The check for later runs, and for jobs that got further, comes at the end of the plan.</Notice>}
       {sampled ? (
         <Notice tone="info">{`Only a sample of ${count(sampled)} was checked for later runs and for jobs that got further.`}</Notice>
       ) : null}

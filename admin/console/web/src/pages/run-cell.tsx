@@ -14,7 +14,7 @@ import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
 import { byFilter } from "./dead-selection";
-import { Explanation, JobError, noSuchJob, StepDescription, StepRow } from "./job";
+import { Explanation, JobError, JobResult, noSuchJob, StepDescription, StepRow } from "./job";
 import { Logs } from "./logs";
 import { RerunButton, useRoot } from "./rerun";
 import { RetryDialog } from "./retry-dialog";
@@ -31,6 +31,7 @@ function Output({ job }: { job: Job }) {
       {job.place === "live" && <Explanation id={String(job.id)} />}
       <StepRow job={job} />
       <JobError job={job} />
+      <JobResult job={job} />
       {job.kind === signalKind ? <WaitingSteps tree={job.tree} only={job.id} /> : <Logs job={job} />}
     </>
   );

@@ -21,6 +21,7 @@ import { look, State } from "../ui/state";
 import { JobLink, Time, TreeLink } from "../ui/values";
 import { BackfillDialog } from "./backfill";
 import { MissingPeriods } from "./missing-periods";
+import { ResultChart, useMeasure, valueIn, type Measure } from "./result-chart";
 import { CauseDialog, CellDialog } from "./run-cell";
 import { ScheduleActions } from "./schedule-actions";
 import { scheduleLink } from "./schedule-dialog";
@@ -42,10 +43,12 @@ interface Column {
   name: string;
   longest: number;
   failed: boolean;
+  /** The field of the chart. Its step shows that in place of its time. */
+  measure?: Measure;
 }
 
-function columnsOf(grid: Grid): Column[] {
-  const columns = grid.steps.map((name, index) => ({ index, name, longest: 0, failed: false }));
+function columnsOf(grid: Grid, measure?: Measure): Column[] {
+  const columns = grid.steps.map((name, index) => ({ index, name, longest: 0, failed: false, measure }));
   for (const cell of grid.runs.flatMap((run) => run.cells)) {
     const column = columns[cell.step]!;
     column.longest = Math.max(column.longest, cell.seconds ?? 0);
@@ -99,13 +102,18 @@ function cellText({ state, seconds, rows = 0, completed = 0, failed, operator }:
 function StepCell({ run, cell, column, compact }: { run: Run; cell?: Cell; column: Column; compact: boolean }) {
   if (!cell) return <td class="absent" title={run.unlisted ? "Not listed" : "Not a step of this run"} />;
   const [tone, icon] = look(stateOf(cell));
-  const text = `${column.name}: ${describeStep(cell)}`;
+  const value = valueIn(cell, column.measure);
+  const result = value === undefined ? undefined : `${count(value)} ${column.measure?.field}`.trim();
+  const text = `${column.name}: ${describeStep(cell)}${result ? `, ${result}` : ""}`;
   const props = {
     class: `run-cell ${tone}${hasFailed(cell) ? " failed" : ""}${causeOf(cell.needs) ? " has-cause" : ""}`,
     style: { "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` },
     title: text,
     "aria-label": text,
-    children: [<Icon of={icon} />, !compact && (shortTexts[stateOf(cell)] ?? cellText(cell))],
+    children: [
+      <Icon of={icon} />,
+      !compact && (shortTexts[stateOf(cell)] ?? (cell.operator || cell.failed ? undefined : result) ?? cellText(cell)),
+    ],
   };
   // A step that has left the history has no job to open.
   return (
@@ -128,14 +136,15 @@ interface RowProps {
 
 function RunHeader({ grid, run, nested }: RowProps) {
   const tick = timestamp(run.scheduled_at, grid.zone);
-  const unnamed = grid.period_param && run.ticks > 1 ? `Ticks from ${tick}` : tick; // a bare date would read as a period
+  const period = run.period ?? run.periods;
+  const unnamed = grid.period_param ? `At ${tick}` : tick; // a bare date would read as a period
   const notes = [
     run.rerun ? !nested && "rerun" : run.cause !== "tick" && run.cause,
     run.run
       ?.replace(/^\S+ ?/, "")
       .replace(`${grid.period_param}=${run.period}`, "")
       .trim(), // the other params
-    run.period && !nested && tick,
+    period && !nested && tick,
     run.versions?.length && `version ${run.versions.join(", ")}`,
     run.ticks > 1 && `to ${timestamp(run.through, grid.zone)}`,
     run.unlisted && `${plural(run.unlisted, "job")} not listed`,
@@ -145,7 +154,7 @@ function RunHeader({ grid, run, nested }: RowProps) {
     <th scope="row" class={nested ? "rerun" : undefined}>
       <div>
         {nested && <Icon of={CornerDownRight} />}
-        {nested ? " Rerun" : run.period ? <strong>{periodName(run.period)}</strong> : unnamed}{" "}
+        {nested ? " Rerun" : period ? <strong>{periodName(period)}</strong> : unnamed}{" "}
         {run.job && (run.expired ? <span class="muted">{`#${run.job}`}</span> : <TreeLink id={run.job} />)}
       </div>
       <div class="muted small" title={note}>
@@ -223,7 +232,7 @@ function GridTable({ grid, schedule }: { grid: Grid; schedule?: Schedule }) {
   useStore(timeZone);
   const keys = useArrowKeys();
   const [onlyFailed, setOnlyFailed] = useState(false);
-  const all = columnsOf(grid);
+  const all = columnsOf(grid, useMeasure(grid).chosen);
   const failed = grid.runs.filter((run) => run.missing || runFailed(run));
   const narrowed = onlyFailed && failed.length > 0;
   const runs = narrowed ? failed : grid.runs;
@@ -342,6 +351,7 @@ export function PipelinePage({ id: name }: { id: string }) {
       <Description text={schedule?.description} />
       {!!schedule?.missing_periods && <MissingPeriods schedule={schedule} />}
       <ScheduleNeeds detail={detail} />
+      <ResultChart grid={grid.query.data} />
       <RunGrid {...grid} schedule={schedule} />
     </Page>
   );

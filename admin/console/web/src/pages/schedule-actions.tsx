@@ -10,11 +10,14 @@ import { Description } from "../ui/description";
 import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
+import { Findings, Headline, PlanDialog } from "../ui/plan";
+import { Names } from "../ui/values";
 import { BackfillDialog } from "./backfill";
 import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
 import { overlapPolicies, ScheduleDialog } from "./schedule-dialog";
 import { describeDefault } from "./schedule-params";
+import type { Step } from "./step-input";
 
 interface Props {
   schedule: Schema["Schedule"];
@@ -34,7 +37,7 @@ function PauseDialog({ schedule: { name } }: Props) {
   );
 }
 
-function ResumeDialog({ schedule: { name } }: Props) {
+export function ResumeDialog({ schedule: { name } }: { schedule: { name: string } }) {
   const preview = usePreview(null, (signal) => send("post", "/schedules/{name}/resume", { dry_run: true }, { params: { name }, signal }));
   const run = async (reason?: string) => {
     await send("post", "/schedules/{name}/resume", { reason }, { params: { name } });
@@ -82,16 +85,38 @@ function TriggerDialog({ schedule }: Props) {
   const busy = preview.data?.in_progress ?? 0;
   // A run of which only the undo job is left is not cancelled.
   const cancels = form.overlap === "cancel" ? busy - (preview.data?.undoing ?? 0) : 0;
+  const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
+  const parts = preview.data && {
+    work: (
+      <>
+        <Headline count="1 run">{`of ${name}, even if it is paused. Its ticks stay as they are.`}</Headline>
+        <Names label="Steps" names={steps.map(({ key, kind }) => key ?? kind ?? "signal")} />
+      </>
+    ),
+    findings: (
+      <>
+        {busy > 0 && (
+          <Notice tone="warn">
+            {`${plural(busy, "earlier run is", "earlier runs are")} still in progress.`}
+            <Field label="For this run" options={Object.entries(overlapPolicies)} {...bind("overlap")} />
+          </Notice>
+        )}
+        <FailureJobsNotice plan={preview.data} />
+        <Findings findings={preview.data.findings} />
+      </>
+    ),
+  };
   return (
-    <ActionDialog
+    <PlanDialog
       title={`Trigger schedule ${name}`}
       confirm={cancels > 0 ? `Cancel ${plural(cancels, "run")} and trigger` : "Trigger"}
       danger={cancels > 0}
       disabled={!preview.current || !complete}
       run={run}
+      preview={preview}
+      parts={parts}
     >
       <Description text={schedule.description} />
-      <p>This runs the schedule once, now, even if it is paused. Its ticks stay as they are.</p>
       {declared.map((param, i) => (
         <Field
           key={param.name}
@@ -103,12 +128,7 @@ function TriggerDialog({ schedule }: Props) {
           {...bindParam(param.name)}
         />
       ))}
-      <Previewed preview={preview}>
-        {() => busy > 0 && <Notice tone="warn">{`${plural(busy, "earlier run is", "earlier runs are")} still in progress.`}</Notice>}
-      </Previewed>
-      <FailureJobsNotice plan={preview.data ?? undefined} />
-      {busy > 0 && <Field label="For this run" options={Object.entries(overlapPolicies)} {...bind("overlap")} />}
-    </ActionDialog>
+    </PlanDialog>
   );
 }
 

@@ -1,7 +1,7 @@
 import { Problem, type Schema } from "../data/api";
 import { count, duration } from "../data/format";
 import { pretty } from "../data/json";
-import { manual } from "../data/periods";
+import { manual, periodParam } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { pipelineOf } from "../data/runs";
@@ -12,8 +12,10 @@ import { State } from "../ui/state";
 import { Code, Time } from "../ui/values";
 import { BackfillCard } from "./backfill";
 import { MissingPeriods } from "./missing-periods";
+import { ResultChart } from "./result-chart";
 import { RunGrid, useGrid } from "./run-grid";
 import { ScheduleActions } from "./schedule-actions";
+import { ScheduleCalendar } from "./schedule-calendar";
 import { missedPolicies, overlapPolicies, Ticks } from "./schedule-dialog";
 import { ScheduleNeeds } from "./schedule-needs";
 import { describeDefault } from "./schedule-params";
@@ -63,6 +65,11 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
     <Card title="Details">
       <Facts
         of={{
+          "Next tick": s.next[0] ? (
+            <Time exact at={s.next[0]} zone={s.zone} />
+          ) : (
+            `None: it is ${s.cron === manual ? "started manually" : s.state}.`
+          ),
           "Declared by": s.owner,
           Queues: s.queues.join(", "),
           Overlap: overlapPolicies[s.overlap] ?? s.overlap,
@@ -84,6 +91,21 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
           Changed: <Time at={s.updated_at} zone={s.zone} />,
         }}
       />
+      {s.notes?.map((note) => (
+        <p key={note} class="muted small">
+          {note}
+        </p>
+      ))}
+      {s.next.length > 1 && (
+        <details>
+          <summary>Further ticks</summary>
+          <Ticks ticks={s.next.slice(1)} />
+        </details>
+      )}
+      <details>
+        <summary>The job as JSON</summary>
+        {s.job === "(hidden)" ? <State state="hidden" /> : <Code text={pretty(s.job)} />}
+      </details>
     </Card>
   );
 }
@@ -134,34 +156,23 @@ export function SchedulePage({ id: name }: { id: string }) {
       actions={s && <ScheduleActions schedule={s} />}
     >
       <Loaded query={query}>
-        {({ schedule }) => (
+        {({ schedule, needs, needed_by }) => (
           <>
             <Description text={schedule.description} />
             <Notices schedule={schedule} />
             {!!schedule.missing_periods && <MissingPeriods schedule={schedule} />}
             {schedule.backfill && <BackfillCard schedule={schedule} backfill={schedule.backfill} />}
-            <ScheduleNeeds detail={query.data} />
+            <div class="pictures">
+              {(schedule.cron !== manual || periodParam(schedule)) && (
+                <ScheduleCalendar name={name} isLinked={!!(needs ?? needed_by)} hasDependents={!!needed_by} />
+              )}
+              <ResultChart grid={grid.query.data} />
+            </div>
             <RunGrid {...grid} schedule={schedule} />
-            <div class="columns">
-              <div class="stack">
-                <StepDescriptions schedule={schedule} order={grid.query.data?.steps} />
-                <Card title="Job">{schedule.job === "(hidden)" ? <State state="hidden" /> : <Code text={pretty(schedule.job)} />}</Card>
-              </div>
-              <div class="stack">
-                <Card title="Next ticks">
-                  {schedule.next.length > 0 ? (
-                    <Ticks ticks={schedule.next} />
-                  ) : (
-                    <p class="muted">{`None: it is ${schedule.cron === manual ? "started manually" : schedule.state}.`}</p>
-                  )}
-                  {schedule.notes?.map((note) => (
-                    <p key={note} class="muted small">
-                      {note}
-                    </p>
-                  ))}
-                </Card>
-                <Settings schedule={schedule} />
-              </div>
+            <ScheduleNeeds detail={query.data} />
+            <div class="pictures">
+              <Settings schedule={schedule} />
+              <StepDescriptions schedule={schedule} order={grid.query.data?.steps} />
             </div>
           </>
         )}

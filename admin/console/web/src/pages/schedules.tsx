@@ -1,6 +1,8 @@
 import { CalendarClock, CircleCheck, Plus, SearchX } from "lucide";
 import type { Schema } from "../data/api";
+import { daysFrom, stateName, worst, type Span } from "../data/calendar";
 import { count } from "../data/format";
+import { useQuery } from "../data/query";
 import { hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
@@ -13,33 +15,35 @@ import { List } from "../ui/loaded";
 import { State } from "../ui/state";
 import type { Column } from "../ui/table";
 import { Count, Time, TreeLink } from "../ui/values";
-import { PeriodStrip, StripLegend } from "./period-strip";
+import { AxisDates, MarkLegend, PeriodAxis } from "./period-axis";
 import { ScheduleDialog, scheduleLink } from "./schedule-dialog";
 
 type Schedule = Schema["Schedule"];
 
-/** A schedule's state, and whatever keeps it from ticking. */
-export function ScheduleState({ schedule }: { schedule: Schedule }) {
+/** A schedule's state, and whatever keeps it from ticking. One that is behind or has problems does not read "Active". */
+export function ScheduleState({ schedule, spans = [] }: { schedule: Schedule; spans?: Span[] }) {
+  const { name, failed_periods: failed, missing_periods: missing, outdated_steps: outdated } = schedule;
+  const behind = worst(spans.filter(({ mark }) => mark === "late" || mark === "waiting"));
+  const periods = (state: string, n: number) =>
+    n > 0 && (
+      <a href={scheduleLink(name)} aria-label={`${count(n)} ${state} in ${name}`}>
+        <State state={state} text={`${count(n)} ${state}`} />
+      </a>
+    );
+  const hasProblem = [schedule.error, behind, failed, missing, outdated].some(Boolean);
   return (
-    <span class="row job-state">
-      {!schedule.overdue && <State state={schedule.state} />}
+    <span class="row schedule-state">
+      {!schedule.overdue && !(schedule.state === "active" && hasProblem) && <State state={schedule.state} />}
       {schedule.error ? <State state="failed" text="Failing" /> : schedule.overdue && <State state="warning" text="Overdue" />}
-      {!!schedule.outdated_steps && <State state="outdated" text={`${count(schedule.outdated_steps)} outdated`} />}
+      {behind && <State state={behind.mark} text={stateName(behind)} />}
+      {periods("failed", failed)}
+      {missing > failed && periods("missing", missing)}
+      {!!outdated && <State state="outdated" text={`${count(outdated)} outdated`} />}
     </span>
   );
 }
 
-function PeriodCount({ schedule, state }: { schedule: Schedule; state: "failed" | "missing" }) {
-  const n = schedule[`${state}_periods`];
-  if (!n) return <Count n={0} />;
-  return (
-    <a href={scheduleLink(schedule.name)} aria-label={`${count(n)} ${state} in ${schedule.name}`}>
-      <State state={state} text={count(n)} />
-    </a>
-  );
-}
-
-const columns: Column<Schedule>[] = [
+const columnsFor = (days: string[], spansOf: (schedule: Schedule) => Span[]): Column<Schedule>[] => [
   {
     name: "Schedule",
     kind: "main",
@@ -56,16 +60,14 @@ const columns: Column<Schedule>[] = [
       </>
     ),
   },
-  { name: "Recent periods", cell: (s) => <PeriodStrip periods={s.recent ?? []} /> },
-  { name: "Failed", kind: "number", cell: (s) => <PeriodCount schedule={s} state="failed" /> },
-  { name: "Missing", kind: "number", cell: (s) => <PeriodCount schedule={s} state="missing" /> },
-  { name: "State", cell: (s) => <ScheduleState schedule={s} /> },
+  { name: "Last 14 days", header: <AxisDates days={days} />, cell: (s) => <PeriodAxis days={days} spans={spansOf(s)} /> },
+  { name: "State", cell: (s) => <ScheduleState schedule={s} spans={spansOf(s)} /> },
   {
     name: "Last run",
     cell: ({ last, recent, zone }) =>
       last?.job ? (
         <span class="row job-state">
-          {/* A run with other params has no period, so the strip does not show it. */}
+          {/* A run with other params has no period, so the axis does not show it. */}
           {!recent?.some(({ job }) => String(job) === String(last.job)) && <State state={last.state} />}
           <TreeLink id={last.job} />
           <Time at={last.started_at} zone={zone} />
@@ -99,6 +101,11 @@ export function SchedulesPage() {
     (schedule) => schedule.name,
     true,
   );
+  // The names of a long list would not fit in an address, and all are read then.
+  const names = list.rows?.map(({ name }) => name);
+  const axis = useQuery("/calendar", names?.length ? { schedule: names.length > 50 ? null : names } : null, { every: 5, poll: true });
+  const spans = new Map(axis.data?.schedules.map((row) => [row.name, row.spans]));
+  const columns = columnsFor(axis.data ? daysFrom(axis.data.first, axis.data.last) : [], ({ name }) => spans.get(name) ?? []);
   return (
     <Page
       title="Schedules"
@@ -120,7 +127,11 @@ export function SchedulesPage() {
         ]}
       />
       <Card flush>
-        {!!list.rows?.length && <StripLegend />}
+        {!!list.rows?.length && (
+          <div class="graph-bar axis-bar" aria-busy={!axis.data && !axis.error}>
+            {axis.error ? `The periods could not be read. ${axis.error.message}` : <MarkLegend spans={[...spans.values()].flat()} />}
+          </div>
+        )}
         <List name="Schedules" list={list} columns={columns} empty={<NoSchedules {...filter} />} />
       </Card>
     </Page>

@@ -1,10 +1,9 @@
-import { ZoomIn, ZoomOut } from "lucide";
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, duration, plural } from "../data/format";
-import { box, draw, neighbor, type Shape } from "../data/graph";
+import { draw, type Shape } from "../data/graph";
 import { hrefWith } from "../data/route";
-import { Button } from "../ui/button";
+import { Graph } from "../ui/graph";
 import { look, State, stateOf } from "../ui/state";
 import { childParts, total } from "./tree-node";
 
@@ -67,6 +66,8 @@ function StepText({ step, unseen, stuck }: { step: Step; unseen: number; stuck: 
   );
 }
 
+const box = { width: 172, height: 72 };
+
 const arrowKinds = { met: "Finished", unmet: "Waiting", stuck: "Blocked by a failure" };
 
 /** Draws siblings, with an arrow from each dependency. A step is a link that selects it. */
@@ -75,93 +76,29 @@ export function StepGraph({ steps, selected }: { steps: Step[]; selected: string
   const byKey = new Map([...byID].map(([id, step]) => [step.key, id]));
   const shape: Shape = new Map([...byID].map(([id, step]) => [id, (step.after ?? []).flatMap((key) => byKey.get(key) ?? [])]));
   // eslint-disable-next-line react-hooks/exhaustive-deps -- a job's dependencies never change, so the ids determine the shape
-  const drawing = useMemo(() => draw(shape), [[...byID.keys()].join()]);
+  const drawing = useMemo(() => draw(shape, box), [[...byID.keys()].join()]);
   const path = blockingPath(steps, shape);
-  const [focused, setFocused] = useState<string>();
-  const [zoom, setZoom] = useState(1);
   const notable = steps.find(failed) ?? steps.find((step) => step.place === "live" && !step.blocked);
-  const entry = [focused, selected, String(notable?.id), drawing.steps[0]?.id].find((id) => id && byID.has(id));
-
-  const frame = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => {
-    const [view, step] = [frame.current, frame.current?.querySelector<HTMLElement>("[tabindex='0']")];
-    if (view && step)
-      view.scrollTo(
-        zoom * (step.offsetLeft + box.width / 2) - view.clientWidth / 2,
-        zoom * (step.offsetTop + box.height / 2) - view.clientHeight / 2,
-      );
-  }, [zoom]);
-  const move = (event: KeyboardEvent, id: string) => {
-    if (!event.key.startsWith("Arrow") || event.altKey || event.metaKey || event.ctrlKey) return;
-    event.preventDefault();
-    frame.current?.querySelector<HTMLElement>(`[data-job="${neighbor(drawing, id, event.key)}"]`)?.focus();
+  const node = (id: string) => {
+    const step = byID.get(id)!;
+    const unseen = (step.after?.length ?? 0) - (shape.get(id)?.length ?? 0);
+    return {
+      class: look(stateOf(step))[0] + (failed(step) ? " failed" : path.has(id) ? " stuck" : ""),
+      href: hrefWith({ tab: "graph", job: id }),
+      title: `${stepName(step)}: ${step.kind}`,
+      content: <StepText step={step} unseen={unseen} stuck={path.has(id) && !failed(step)} />,
+    };
   };
-  const arrows = Object.groupBy(drawing.arrows, ({ from, to }): string =>
-    path.has(from) && path.has(to) ? "stuck" : byID.get(from)?.place === "history" ? "met" : "unmet",
-  );
-
   return (
-    <>
-      <div ref={frame} class="graph">
-        <div style={{ width: `${drawing.width}px`, height: `${drawing.height}px`, zoom: String(zoom) }}>
-          <svg width={drawing.width} height={drawing.height} aria-hidden="true">
-            {Object.keys(arrowKinds).map((kind) => (
-              <g key={kind} class={kind}>
-                <marker id={`arrow-${kind}`} markerUnits="userSpaceOnUse" markerWidth="8" markerHeight="8" refY="4">
-                  <polygon points="0,0 8,4 0,8" />
-                </marker>
-                {arrows[kind]?.map(({ from, to, path }) => (
-                  <path key={`${from} ${to}`} d={path} marker-end={`url(#arrow-${kind})`} />
-                ))}
-              </g>
-            ))}
-          </svg>
-          <ul aria-label="Steps. The arrow keys move between them.">
-            {drawing.steps.map(({ id, x, y }) => {
-              const step = byID.get(id)!;
-              return (
-                <li key={id}>
-                  <a
-                    class={`step ${look(stateOf(step))[0]}${failed(step) ? " failed" : path.has(id) ? " stuck" : ""}`}
-                    style={{ left: `${x}px`, top: `${y}px`, width: `${box.width}px`, height: `${box.height}px` }}
-                    href={hrefWith({ tab: "graph", job: id })}
-                    title={`${stepName(step)}: ${step.kind}`}
-                    data-job={id}
-                    aria-current={id === selected || undefined}
-                    tabIndex={id === entry ? 0 : -1}
-                    onFocus={() => setFocused(id)}
-                    onKeyDown={(event) => move(event, id)}
-                  >
-                    <StepText
-                      step={step}
-                      unseen={(step.after?.length ?? 0) - (shape.get(id)?.length ?? 0)}
-                      stuck={path.has(id) && !failed(step)}
-                    />
-                  </a>
-                </li>
-              );
-            })}
-          </ul>
-        </div>
-      </div>
-      <div class="row graph-bar muted">
-        {Object.entries(arrowKinds).map(
-          ([kind, text]) =>
-            arrows[kind] && (
-              <span key={kind} class={`arrow-key ${kind}`}>
-                {text}
-              </span>
-            ),
-        )}
-        <span class="graph-hint">
-          {drawing.omitted > 0 && `${plural(drawing.omitted, "arrow is", "arrows are")} not drawn. `}
-          Select a step for its logs and dependencies.
-        </span>
-        <span class="row">
-          <Button kind="quiet" icon={ZoomOut} label="Zoom out" onClick={() => setZoom(Math.max(zoom - 0.25, 0.25))} />
-          <Button kind="quiet" icon={ZoomIn} label="Zoom in" onClick={() => setZoom(Math.min(zoom + 0.25, 1.5))} />
-        </span>
-      </div>
-    </>
+    <Graph
+      drawing={drawing}
+      name="Steps. The arrow keys move between them."
+      kinds={arrowKinds}
+      node={node}
+      arrow={(from, to) => ({ kind: path.has(from) && path.has(to) ? "stuck" : byID.get(from)?.place === "history" ? "met" : "unmet" })}
+      selected={selected}
+      notable={String(notable?.id)}
+      hint="Select a step for its logs and dependencies."
+    />
   );
 }

@@ -1,22 +1,17 @@
-import { Check, History, Repeat, RotateCcw, Unlink } from "lucide";
-import { get, type Schema } from "../data/api";
+import type { Schema } from "../data/api";
 import { count, plural } from "../data/format";
-import { parse } from "../data/json";
-import { causeOf, groupBy, isHidden, refName, selectedBy } from "../data/needs";
+import { causeOf, groupBy, isHidden, refName } from "../data/needs";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
-import { closeDialog, openDialog, opening } from "../ui/dialog";
+import { closeDialog } from "../ui/dialog";
 import { Card, Notice } from "../ui/layout";
+import { Remedies } from "../ui/plan";
 import { State } from "../ui/state";
 import { Table, type Column } from "../ui/table";
 import { JobLink, Time } from "../ui/values";
-import { BackfillDialog } from "./backfill";
-import { byIDs } from "./dead-selection";
-import { RepeatOutdatedDialog } from "./downstream";
-import { RetryDialog } from "./retry-dialog";
 import { scheduleLink } from "./schedule-dialog";
-import { WaiveDialog, type NeedSelection } from "./waive";
+import { WaiveButton } from "./waive";
 
 type Step = Schema["StepNeeds"];
 type Need = Schema["NeededStep"];
@@ -31,51 +26,6 @@ function StepLink({ to }: { to: Schema["StepRef"] }) {
       </a>{" "}
       {to.job && <JobLink id={to.job} />}
     </span>
-  );
-}
-
-export function WaiveButton({ selection, text }: { selection: NeedSelection; text?: string }) {
-  return (
-    useCan("operate") && (
-      <Button icon={selection.outdated ? Check : Unlink} onClick={() => openDialog(<WaiveDialog selection={selection} />)}>
-        {text ?? (selection.outdated ? "Accept" : "Waive")}
-      </Button>
-    )
-  );
-}
-
-/** The button for a command that the server suggests to resolve a need, if the console has its dialog. */
-export function Remedy({ command = [] }: { command?: string[] }) {
-  if (!useCan("operate")) return null;
-  const waive = selectedBy("waive", command);
-  if (waive) return <WaiveButton selection={{ ...waive, job: waive.job ? (parse(waive.job) as number) : undefined }} />;
-  const backfill = selectedBy("backfill", command);
-  if (backfill && command.includes("--downstream"))
-    return (
-      <Button icon={Repeat} onClick={() => openDialog(<RepeatOutdatedDialog {...backfill} />)}>
-        Repeat outdated steps
-      </Button>
-    );
-  if (backfill) {
-    const read = async () => {
-      const { schedule } = await get("/schedules/{name}", { name: backfill.schedule, runs: 1 });
-      return <BackfillDialog schedule={schedule} periods={backfill.periods} rerun={command.includes("--rerun")} />;
-    };
-    return (
-      <Button icon={History} onClick={opening(read)}>
-        Make up
-      </Button>
-    );
-  }
-  const [group, verb, ...ids] = command;
-  return (
-    group === "dlq" &&
-    verb === "retry" &&
-    ids.every((id) => /^\d+$/.test(id)) && (
-      <Button icon={RotateCcw} onClick={() => openDialog(<RetryDialog selection={byIDs(ids)} />)}>
-        Retry the cause
-      </Button>
-    )
   );
 }
 
@@ -100,8 +50,7 @@ function Waiting({ step, cause }: { step: Step; cause: Schema["NeedCause"] }) {
       </ol>
       <div class="row need-actions">
         {cause.job && <Button href={href(`/jobs/${cause.job}`)}>{because === "dead" ? "Open the dead letter" : "Open the cause"}</Button>}
-        <Remedy command={cause.command} />
-        {!selectedBy("waive", cause.command) && <Remedy command={cause.waive} />}
+        <Remedies of={cause.remedies} />
       </div>
     </Notice>
   );
@@ -120,8 +69,8 @@ function Outdated({ step }: { step: Step }) {
           ),
       )}
       <div class="row need-actions">
-        <Remedy command={step.repair} />
-        <WaiveButton selection={{ job: step.job, outdated: true }} />
+        <Remedies of={[step.remedy]} />
+        {step.remedy?.action !== "accept" && <WaiveButton selection={{ job: step.job, outdated: true }} />}
       </div>
     </Notice>
   );

@@ -2,15 +2,14 @@ import { ChevronLeft, ChevronRight, Network } from "lucide";
 import { useEffect, useRef } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, plural, sum } from "../data/format";
-import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href, hrefWith, navigate, useRoute } from "../data/route";
 import { Button } from "../ui/button";
 import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
-import { Code, Tags } from "../ui/values";
-import { Explanation, JobError, noSuchJob, StepDescription } from "./job";
+import { Tags } from "../ui/values";
+import { Explanation, JobError, JobResult, noSuchJob, StepDescription } from "./job";
 import { Logs } from "./logs";
 import { RerunButton } from "./rerun";
 import { signalKind, WaitingSteps } from "./signals";
@@ -64,12 +63,7 @@ function SelectedStep({ id, root }: { id: string; root?: Schema["Job"] }) {
             <JobError job={job} />
             <NeedNotices step={job.needs} />
             {job.kind === signalKind ? <WaitingSteps tree={job.tree} only={job.id} /> : <Logs job={job} />}
-            {job.result != null && !encryptionKey(job.result) && (
-              <details>
-                <summary>Result</summary>
-                <Code text={pretty(job.result)} />
-              </details>
-            )}
+            <JobResult job={job} />
             {job.after && (
               <div class="row">
                 <span class="muted small">After</span>

@@ -39,10 +39,12 @@ interface Props {
   current?: boolean;
   /** Links a parent to its branch, instead of to its details. */
   descend?: boolean;
+  /** Omits the count of its descendants, because the page has the one count of the tree. */
+  uncounted?: boolean;
 }
 
 /** One job of a tree. */
-export function Node({ job, lead, blocking, current, descend }: Props) {
+export function Node({ job, lead, blocking, current, descend, uncounted }: Props) {
   const subtree = job.summary?.subtree;
   const parts = subtree
     ? stateParts({ live: subtree.live, completed: subtree.completed, dead: subtree.dead, cancelled: subtree.cancelled })
@@ -59,7 +61,7 @@ export function Node({ job, lead, blocking, current, descend }: Props) {
       <code class="node-note" title={job.last_error}>
         {(job.state !== "completed" && job.last_error) || (job.after && `after ${job.after.join(", ")}`)}
       </code>
-      <NodeProgress parts={parts} atLeast={subtree?.at_least} />
+      <NodeProgress parts={uncounted ? [] : parts} atLeast={subtree?.at_least} />
     </div>
   );
 }

@@ -7,10 +7,10 @@ import { href } from "../data/route";
 import { jobName } from "../data/runs";
 import { Button } from "../ui/button";
 import { Icon } from "../ui/icon";
-import { look, stateOf, stateParts, type Part } from "../ui/state";
+import { Bar, look, stateOf, stateParts, type Part } from "../ui/state";
 import { VirtualList } from "../ui/virtual";
 import { ChildList, listHeight } from "./child-list";
-import { childParts, Node, NodeProgress, total } from "./tree-node";
+import { childParts, Node, total } from "./tree-node";
 
 type Branch = Schema["Branch"];
 
@@ -27,6 +27,8 @@ interface Layout {
 interface Fold {
   kind?: string;
   members: Branch[];
+  /** Some of that kind have rows of their own. */
+  isRest?: boolean;
 }
 
 function flatten(branch: Branch): Branch[] {
@@ -51,7 +53,10 @@ function arrange(job: Branch, pinned: (string | null)[]): Layout {
   );
   const rows = [...kinds].flatMap(([kind, siblings]): Layout["rows"] => {
     if (siblings.length <= maxUnfolded) return own(siblings);
-    return [...own(siblings.filter(isPinned)), { kind, members: siblings.filter((child) => !isPinned(child)) }];
+    return [
+      ...own(siblings.filter(isPinned)),
+      { kind, members: siblings.filter((child) => !isPinned(child)), isRest: siblings.some(isPinned) },
+    ];
   });
   return { job, rows };
 }
@@ -97,14 +102,17 @@ function FoldRow({ parent, fold, view }: { parent: Branch; fold: Fold; view: Vie
   const [open, setOpen] = useState(false);
   const members = fold.members.map(view.latest);
   const parts = fold.kind === undefined ? childParts(parent) : tally(members);
-  const name = fold.kind === undefined ? `All ${plural(total(parts), "child", "children")}` : `${count(members.length)} × ${fold.kind}`;
+  const name =
+    fold.kind === undefined
+      ? `All ${plural(total(parts), "child", "children")}`
+      : `${count(members.length)} ${fold.isRest ? "more" : "×"} ${fold.kind}`;
   return (
     <li>
       <div class="node">
         <Toggle open={open} name={name} onClick={() => setOpen(!open)} />
         <span class="node-name">{name}</span>
         <span class="node-note">{parts.map((part) => `${count(part.count)} ${part.name}`).join(", ")}</span>
-        <NodeProgress parts={parts} />
+        <Bar parts={parts} />
       </div>
       {open &&
         (fold.kind === undefined ? (
@@ -132,7 +140,13 @@ function BranchRow({ layout, view, top }: { layout: Layout; view: View; top?: bo
     layout.rows.length > 0 ? <Toggle open={open} name={`${job.kind} #${job.id}`} onClick={() => setOpen(!open)} /> : <Leaf job={job} />;
   return (
     <li class={blocking ? "blocking" : undefined}>
-      <Node job={job} lead={lead} blocking={blocking && String(job.id) === view.blocker} current={String(job.id) === view.current} />
+      <Node
+        uncounted={top}
+        job={job}
+        lead={lead}
+        blocking={blocking && String(job.id) === view.blocker}
+        current={String(job.id) === view.current}
+      />
       {open && (layout.rows.length > 0 || job.gone) && (
         <ul class="branches">
           {layout.rows.map((row) =>

@@ -4,7 +4,7 @@ import type { Schema } from "../data/api";
 import { capitalize, count, plural, sum } from "../data/format";
 import { useQuery } from "../data/query";
 import { href, hrefWith, useRoute } from "../data/route";
-import { isLocal, jobName, pipelineOf } from "../data/runs";
+import { argsOf, fullName, isLocal, jobName, pipelineOf } from "../data/runs";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
@@ -108,10 +108,14 @@ function Actions({ job, dead, maxRunning }: { job: Job; dead: number; maxRunning
   const target = () => ({
     of: root ? ("trees" as const) : ("jobs" as const),
     id: job.id,
-    text: `${jobName(job)} #${job.id} and its live descendants`,
+    text: `${fullName(job)} and its live descendants`,
   });
   const retry = () =>
-    openDialog(<RetryDialog selection={byFilter({ tree: [String(job.tree)] }, `The dead letters of tree #${job.tree}`)} />);
+    openDialog(
+      <RetryDialog
+        selection={byFilter({ tree: [String(job.tree)] }, `The dead letters of ${root ? fullName(job) : `tree #${job.tree}`}`)}
+      />,
+    );
   return (
     <>
       {root && job.place !== "history" && <LimitTree tree={job.tree} maxRunning={maxRunning} />}
@@ -187,6 +191,7 @@ export function TreePage({ id }: { id: string }) {
       summary={
         top && (
           <>
+            {argsOf(top) && <code class="tree-args">{argsOf(top)}</code>}
             {isLocal(top.queue) ? (
               "Local run"
             ) : (

@@ -1,13 +1,14 @@
+import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { including, oneOf } from "../data/conditions";
-import { count, sum } from "../data/format";
+import { count, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import type { DeadParams } from "./dead-selection";
 
 type Cause = Schema["DeadCause"];
 
-export function headlineOf(of: { headline?: string; error?: string }): string {
-  return of.headline || of.error || "(no error text)";
+export function headlineOf(of: { common?: string; headline?: string; error?: string }): string {
+  return of.common || of.headline || of.error || "(no error text)";
 }
 
 export function about(n: number, estimated?: boolean): string {
@@ -32,8 +33,14 @@ function withValue(params: DeadParams, variants: (Schema["Variant"] & { cause: C
   return { ...narrowed(params, causes), exclude_cause: [...(params.exclude_cause ?? []), ...others] };
 }
 
-/** Shows the values that differ within causes. Each links to its dead letters among those that match params. */
+const fewVariants = 3;
+
+/**
+ * Shows the values that differ within causes. Each links to its dead letters among those that match params. At first it shows only the
+ * largest three of one part, because a long list would push the other causes off the screen.
+ */
 export function Variants({ causes, params }: { causes: Cause[]; params: DeadParams }) {
+  const [isOpen, setOpen] = useState(false);
   // The same part of several causes is shown once. Two parts of one cause may have the same name.
   const parts = causes.flatMap((cause) =>
     (cause.varies ?? []).map((part, i, varies) => ({
@@ -42,26 +49,40 @@ export function Variants({ causes, params }: { causes: Cause[]; params: DeadPara
       key: `${part.name} ${varies.slice(0, i).filter((p) => p.name === part.name).length}`,
     })),
   );
-  return [...Map.groupBy(parts, (part) => part.key)].map(([key, same]) => {
-    const sampled = same.some((part) => part.cause.sampled);
-    const other = sum(same.map((part) => part.other));
+  const rows = [...Map.groupBy(parts, (part) => part.key)].map(([key, same]) => {
     const all = same.flatMap(({ variants, cause }) => variants.map((variant) => ({ ...variant, cause })));
-    const values = Map.groupBy(all, (variant) => variant.value);
+    const values = [...Map.groupBy(all, (variant) => variant.value)].map(([value, variants]) => ({
+      value,
+      headline: variants[0]?.headline,
+      total: sum(variants.map((variant) => variant.count)),
+    }));
+    return { key, same, all, values: values.sort((a, b) => b.total - a.total) };
+  });
+  const omitted = sum(rows.map(({ values }) => values.length)) - Math.min(rows[0]?.values.length ?? 0, fewVariants);
+  return rows.slice(0, isOpen ? undefined : 1).map(({ key, same, all, values }, i) => {
+    const sampled = same.some((part) => part.cause.sampled);
+    const shown = isOpen ? values : values.slice(0, fewVariants);
+    const other = sum(same.map((part) => part.other));
     return (
       <div key={key} class="row variants small">
-        <span class="muted">{same[0]?.name || "varies"}</span>
-        {[...values].map(([value, variants]) => (
+        <span class="muted">{isOpen && same[0]?.name ? `after “${same[0].name}”` : "varies"}</span>
+        {shown.map(({ value, headline, total }) => (
           <a
             key={value}
             class="variant"
-            title={variants[0]?.headline}
+            title={headline}
             href={href("/dead-letters", { ...withValue(params, all, value), tab: "entries" })}
           >
-            <code>{value || "(none)"}</code> <strong>{about(sum(variants.map((variant) => variant.count)), sampled)}</strong>
+            <code>{value || "(none)"}</code> <strong>{about(total, sampled)}</strong>
           </a>
         ))}
-        {other > 0 && <span class="muted">{`${about(other, sampled)} with other values`}</span>}
+        {other > 0 && shown.length === values.length && <span class="muted">{`${about(other, sampled)} with other values`}</span>}
         {sampled && <span class="muted">(from a sample)</span>}
+        {i === 0 && omitted > 0 && (
+          <button type="button" class="variant" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            {isOpen ? "Show fewer" : plural(omitted, "more variant")}
+          </button>
+        )}
       </div>
     );
   });

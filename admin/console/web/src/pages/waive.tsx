@@ -1,15 +1,20 @@
+import { Check, Unlink } from "lucide";
 import { send, type Body } from "../data/api";
 import { count, plural } from "../data/format";
 import { refName } from "../data/needs";
+import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
+import { Findings } from "../ui/plan";
 import { Names } from "../ui/values";
 
-export type NeedSelection = Pick<Body<"/needs/waive">, "schedule" | "step" | "periods" | "job" | "outdated">;
+type NeedSelection = Pick<Body<"/needs/waive">, "schedule" | "step" | "periods" | "job" | "outdated">;
 
 /** Lets steps start without some of their needs, or accepts outdated steps. */
-export function WaiveDialog({ selection }: { selection: NeedSelection }) {
+function WaiveDialog({ selection }: { selection: NeedSelection }) {
   const { outdated } = selection;
   const [form, bind] = useForm({ reason: "" });
   const reason = form.reason.trim();
@@ -36,7 +41,7 @@ export function WaiveDialog({ selection }: { selection: NeedSelection }) {
           : "The steps start without this work. If it completes later, they become outdated."}
       </p>
       <Previewed preview={preview}>
-        {({ needs, steps, waived, dead }) => (
+        {({ needs, steps, waived, dead, findings }) => (
           <>
             <Figures>
               <Figure name="Needs" value={count(needs)} />
@@ -48,10 +53,21 @@ export function WaiveDialog({ selection }: { selection: NeedSelection }) {
             {dead && (
               <Notice tone="warn">{`${plural(dead.length, "step is", "steps are")} dead, and will start only after a retry.`}</Notice>
             )}
+            <Findings findings={findings} />
           </>
         )}
       </Previewed>
       <Field label="Reason" placeholder="Required; shown with the step and in the audit log" required autofocus {...bind("reason")} />
     </ActionDialog>
+  );
+}
+
+export function WaiveButton({ selection, text }: { selection: NeedSelection; text?: string }) {
+  return (
+    useCan("operate") && (
+      <Button icon={selection.outdated ? Check : Unlink} onClick={() => openDialog(<WaiveDialog selection={selection} />)}>
+        {text ?? (selection.outdated ? "Accept" : "Waive")}
+      </Button>
+    )
   );
 }

@@ -5,11 +5,13 @@ import { watchChanges } from "../data/live";
 import { useRoute } from "../data/route";
 import { loadSession, session, useCan, type Session } from "../data/session";
 import { useStore } from "../data/store";
+import { RemedyButton } from "../pages/remedy";
 import { Button } from "../ui/button";
 import { CurrentDialog } from "../ui/dialog";
 import { Page, Skeleton } from "../ui/layout";
 import { Failure } from "../ui/loaded";
 import { MissingNodes } from "../ui/missing-nodes";
+import { RemedyView } from "../ui/plan";
 import { Toasts } from "../ui/toast";
 import { Gate, SignIn } from "./gate";
 import { listenForKeys } from "./keys";
@@ -83,5 +85,9 @@ export function App() {
       </Gate>
     );
   }
-  return <Shell caller={caller} />;
+  return (
+    <RemedyView.Provider value={RemedyButton}>
+      <Shell caller={caller} />
+    </RemedyView.Provider>
+  );
 }

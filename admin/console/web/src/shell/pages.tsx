@@ -9,6 +9,7 @@ import { JobPage } from "../pages/job";
 import { JobsPage } from "../pages/jobs";
 import { LimitsPage } from "../pages/limits";
 import { OverviewPage } from "../pages/overview";
+import { PipelinesPage } from "../pages/pipelines";
 import { QueuesPage } from "../pages/queues";
 import { PipelinePage } from "../pages/run-grid";
 import { SchedulePage } from "../pages/schedule";
@@ -31,6 +32,7 @@ const pages = new Map<string, FunctionComponent<{ id: string }>>([
   ["/jobs/{id}", JobPage],
   ["/schedules", SchedulesPage],
   ["/schedules/{id}", SchedulePage],
+  ["/pipelines", PipelinesPage],
   ["/pipelines/{id}", PipelinePage],
   ["/signals", SignalsPage],
   ["/impact", ImpactPage],

@@ -65,11 +65,16 @@ export function Sidebar({ caller, skip }: { caller: Session; skip: () => void })
             Find a job <kbd>/</kbd>
           </Button>
           <nav class="nav" aria-label="Sections">
-            {sections.map(({ path, name, icon }) => (
-              <a key={path} href={href(path)} aria-current={path === section ? "page" : undefined}>
-                <Icon of={icon} />
-                {name}
-              </a>
+            {[...Map.groupBy(sections, ({ group }) => group)].map(([group, entries]) => (
+              <div key={group} role={group ? "group" : undefined} aria-label={group || undefined}>
+                {group && <p aria-hidden="true">{group}</p>}
+                {entries.map(({ path, name, icon }) => (
+                  <a key={path} href={href(path)} aria-current={path === section ? "page" : undefined}>
+                    <Icon of={icon} />
+                    {name}
+                  </a>
+                ))}
+              </div>
             ))}
           </nav>
           <div class="account">

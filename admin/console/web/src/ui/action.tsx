@@ -75,13 +75,14 @@ function finish({ message, tone, next }: Outcome) {
   if (next) navigate(next);
 }
 
-interface Props {
+export interface ActionProps {
   title: string;
   /** The text of the button. It should include the count. */
   confirm: string;
   danger?: boolean;
   disabled?: boolean;
   wide?: boolean;
+  plan?: boolean;
   /** Omits the reason, for a change that is not audited. */
   noReason?: boolean;
   run: (reason: string | undefined) => Promise<Outcome>;
@@ -89,7 +90,7 @@ interface Props {
 }
 
 /** A dialog that confirms a change. If the change fails, it stays open with the error and all that was typed. */
-export function ActionDialog({ title, confirm, danger, disabled, wide, noReason, run, children }: Props) {
+export function ActionDialog({ title, confirm, danger, disabled, wide, plan, noReason, run, children }: ActionProps) {
   const [reason, setReason] = useState("");
   const [error, setError] = useState<Error>();
   const [busy, setBusy] = useState(false);
@@ -120,7 +121,7 @@ export function ActionDialog({ title, confirm, danger, disabled, wide, noReason,
     </>
   );
   return (
-    <Dialog title={title} wide={wide} footer={footer} onSubmit={() => void submit()}>
+    <Dialog title={title} wide={wide} plan={plan} footer={footer} onSubmit={() => void submit()}>
       <MissingNodes>Jobs and settings there are not counted or changed.</MissingNodes>
       {children}
       {!noReason && <Field label="Reason" placeholder="Optional; recorded in the audit log" value={reason} onChange={setReason} />}

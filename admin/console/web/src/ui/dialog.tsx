@@ -30,12 +30,14 @@ export function CurrentDialog() {
 interface Props {
   title: string;
   wide?: boolean;
+  /** It scrolls as a whole, so that its button comes after all that it says. */
+  plan?: boolean;
   footer?: ComponentChildren;
   onSubmit?: () => void;
   children: ComponentChildren;
 }
 
-export function Dialog({ title, wide, footer, onSubmit = closeDialog, children }: Props) {
+export function Dialog({ title, wide, plan, footer, onSubmit = closeDialog, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
@@ -47,7 +49,7 @@ export function Dialog({ title, wide, footer, onSubmit = closeDialog, children }
     };
   }, []);
   return (
-    <dialog ref={dialog} class={wide ? "wide" : undefined} aria-labelledby={id} onCancel={closeDialog}>
+    <dialog ref={dialog} class={plan ? "plan" : wide ? "wide" : undefined} aria-labelledby={id} onCancel={closeDialog}>
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -58,7 +60,7 @@ export function Dialog({ title, wide, footer, onSubmit = closeDialog, children }
           <h2 id={id}>{title}</h2>
           <Button kind="quiet" icon={X} label="Close" onClick={closeDialog} />
         </div>
-        <div class="dialog-body stack" tabIndex={0}>
+        <div class="dialog-body stack" tabIndex={plan ? undefined : 0}>
           {children}
         </div>
         {footer && <div class="dialog-footer row end">{footer}</div>}

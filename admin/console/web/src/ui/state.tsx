@@ -1,4 +1,5 @@
 import {
+  AlarmClock,
   Ban,
   Bird,
   CalendarOff,
@@ -73,6 +74,8 @@ const looks: Record<string, [Tone, IconNode]> = {
   reused: ["neutral", CopyCheck],
   incomplete: ["warn", CircleAlert],
   missing: ["warn", CalendarX],
+  late: ["warn", AlarmClock],
+  planned: ["info", CircleDashed],
   given_up: ["neutral", CalendarOff],
   completed_by_operator: ["warn", UserCheck],
   dismissed_by_operator: ["warn", UserX],

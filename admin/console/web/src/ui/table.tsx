@@ -4,6 +4,8 @@ import type { Rows } from "../data/rows";
 
 export interface Column<T> {
   name: string;
+  /** Shown in place of the name, which is then only read aloud. */
+  header?: ComponentChildren;
   /** The main column takes the spare width. The name of an actions column is only read aloud. */
   kind?: "main" | "number" | "actions";
   cell: (row: T) => ComponentChildren;
@@ -53,9 +55,10 @@ export function Table<T>({ name, columns, rows, keyOf, selection, gone }: TableP
                 </label>
               </th>
             )}
-            {columns.map(({ name, kind }) => (
+            {columns.map(({ name, kind, header }) => (
               <th key={name} scope="col" class={kind}>
-                {kind === "actions" ? <span class="sr-only">{name}</span> : name}
+                {kind === "actions" || header ? <span class="sr-only">{name}</span> : name}
+                {header}
               </th>
             ))}
           </tr>

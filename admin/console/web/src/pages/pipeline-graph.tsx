@@ -1,0 +1,126 @@
+import { useMemo } from "preact/hooks";
+import { urgency } from "../data/calendar";
+import { plural } from "../data/format";
+import { draw } from "../data/graph";
+import { Links, maxDrawn, shapeAround, wholeShape } from "../data/links";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { Graph, type ArrowLook } from "../ui/graph";
+import { Skeleton } from "../ui/layout";
+import { look, State } from "../ui/state";
+
+/** A pipeline on a day, or in a repair. */
+export interface PipelineNode {
+  name: string;
+  /** The mark of its periods, which sets its color. */
+  mark: string;
+  text: string;
+}
+
+/** Returns the link to the graph around a pipeline, on the day of a period. */
+export function graphLink(focus: string, period?: string): string {
+  return href("/pipelines", { day: period?.slice(0, 10), focus });
+}
+
+export function isBlocked(mark?: string): boolean {
+  return mark === "waiting" || mark === "late";
+}
+
+const box = { width: 156, height: 54 };
+
+const arrowKinds = { met: "Needs it", unmet: "Waits for it", stuck: "Blocked by a failure", stale: "Built on an older run" };
+
+/** Returns the pipelines that have failed or are missing, and all that wait for them. */
+function stuckAmong(links: Links, marks: Map<string, string>): Set<string> {
+  const causes = [...marks].filter(([, mark]) => mark === "failed" || mark === "missing").map(([name]) => name);
+  return new Set(causes.flatMap((name) => [name, ...links.below(name, (other) => isBlocked(marks.get(other)))]));
+}
+
+interface Props {
+  nodes: PipelineNode[];
+  links: Links;
+  /** If there are too many to draw, the picture is about this one. */
+  focus: string;
+  /** Makes each pipeline a link, and marks the focus as selected. */
+  linkTo?: (name: string) => string;
+  minFit: number;
+}
+
+/** Draws pipelines, each to the right of those that it needs. */
+export function PipelineGraph({ nodes, links, focus, linkTo, minFit }: Props) {
+  const byName = new Map(nodes.map((node) => [node.name, node]));
+  const marks = new Map(nodes.map(({ name, mark }) => [name, mark]));
+  const isWhole = nodes.length <= maxDrawn;
+  const shape = isWhole ? wholeShape(links, [...byName.keys()]) : shapeAround(links, focus, (name) => urgency(marks.get(name)));
+  // eslint-disable-next-line react-hooks/exhaustive-deps -- the layout is slow, and the shape is a new object each time
+  const drawing = useMemo(() => draw(shape, box), [JSON.stringify([...shape])]);
+  const stuck = stuckAmong(links, marks);
+
+  const kindOf = (needed: string, name: string) => {
+    if (marks.get(name) === "outdated" && marks.get(needed) !== undefined) return "stale";
+    if (!isBlocked(marks.get(name)) || urgency(marks.get(needed)) >= urgency("waived")) return "met";
+    return stuck.has(needed) ? "stuck" : "unmet";
+  };
+  const arrow = (from: string, to: string): ArrowLook => {
+    const [forward, backward] = [links.needs(to).includes(from), links.needs(from).includes(to)];
+    return { kind: forward ? kindOf(from, to) : kindOf(to, from), heads: backward ? (forward ? "both" : "left") : undefined };
+  };
+  const node = (name: string) => {
+    const { mark, text } = byName.get(name)!;
+    const unseen = links.neighbors(name).filter((other) => !shape.has(other)).length;
+    return {
+      class: `pipeline ${look(mark)[0]}${mark === "failed" ? " failed" : stuck.has(name) ? " stuck" : ""}`,
+      title: `${name}: ${text}`,
+      href: linkTo?.(name),
+      content: (
+        <>
+          <span class="step-line">
+            <strong>{name}</strong>
+            {unseen > 0 && <span class="muted" title={`${plural(unseen, "linked pipeline")} not shown`}>{`+${unseen}`}</span>}
+          </span>
+          <span class="step-line">
+            <State state={mark} text={text} />
+          </span>
+          {links.needs(name).length > 0 && <span class="sr-only">{`Needs ${links.needs(name).join(", ")}.`}</span>}
+        </>
+      ),
+    };
+  };
+  return (
+    <Graph
+      key={isWhole || focus}
+      drawing={drawing}
+      name={linkTo ? "Pipelines. The arrow keys move between them." : "Pipelines"}
+      kinds={arrowKinds}
+      node={node}
+      arrow={arrow}
+      selected={linkTo && focus}
+      minFit={minFit}
+      hint={
+        isWhole
+          ? "Select a pipeline for its causes and repairs."
+          : `${shape.size} of ${nodes.length} pipelines. A number such as +3 counts the neighbors that are not shown.`
+      }
+    />
+  );
+}
+
+/** The pipelines of a repair. A large one is drawn around the most urgent of those on which most others depend. */
+export function RepairGraph({ nodes }: { nodes: PipelineNode[] }) {
+  const { data, error } = useQuery("/needs", nodes.length > 1 ? {} : null, { every: "never" });
+  if (nodes.length < 2 || error) return null; // the list of the plan or the counts of the page have all that it shows
+  if (!data) return <Skeleton lines={2} />;
+  const links = new Links(
+    data.needs,
+    nodes.map(({ name }) => name),
+  );
+  const reach = new Map(nodes.map(({ name }) => [name, links.below(name, () => true).length]));
+  const isFailed = (node: PipelineNode) => Number(node.mark === "failed");
+  const focus = nodes.toSorted((a, b) => isFailed(b) - isFailed(a) || reach.get(b.name)! - reach.get(a.name)!)[0]!.name;
+  return (
+    <figure class="repair-graph">
+      <PipelineGraph nodes={nodes} links={links} focus={focus} minFit={0} />
+      {nodes.length > maxDrawn && <figcaption class="muted small">{`Only ${focus} and its nearest neighbors are drawn.`}</figcaption>}
+    </figure>
+  );
+}

@@ -1,0 +1,103 @@
+import { useState } from "preact/hooks";
+import { describe, hasRun, urgency, worst, type Row } from "../data/calendar";
+import { count, plural } from "../data/format";
+import type { Links } from "../data/links";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { Button } from "../ui/button";
+import { Card, Notice } from "../ui/layout";
+import { State } from "../ui/state";
+import { PeriodActions } from "./period-actions";
+import { isBlocked, type PipelineNode } from "./pipeline-graph";
+import { scheduleLink } from "./schedule-dialog";
+import { RunNeedNotices } from "./step-needs";
+import { headlineOf } from "./variants";
+
+const fewChips = 12;
+
+interface ChipsProps {
+  title: string;
+  nodes: PipelineNode[];
+  linkTo: (name: string) => string;
+}
+
+/** Links to some pipelines, each in the color of its state. */
+export function PipelineChips({ title, nodes, linkTo }: ChipsProps) {
+  const [all, setAll] = useState(false);
+  if (nodes.length === 0) return null;
+  return (
+    <div class="row pipeline-chips">
+      <strong>{title}</strong>
+      {nodes.slice(0, all ? undefined : fewChips).map(({ name, mark, text }) => (
+        <a key={name} href={linkTo(name)} title={text} aria-label={`${name}: ${text}`}>
+          <State state={mark} text={name} />
+        </a>
+      ))}
+      {nodes.length > fewChips && (
+        <Button kind="quiet" expanded={all} onClick={() => setAll(!all)}>
+          {all ? "Show fewer" : `Show all ${count(nodes.length)}`}
+        </Button>
+      )}
+    </div>
+  );
+}
+
+/** The errors of a failed run. */
+function Errors({ tree }: { tree: number }) {
+  const causes = useQuery("/dead-letters/causes", { tree, quick: true }, { every: 10 }).data?.causes ?? [];
+  return causes.slice(0, 3).map((cause) => (
+    <Notice key={cause.id} tone="bad">
+      <div class="row">
+        <code class="grow">{headlineOf(cause)}</code>
+        <Button href={href(`/dead-letters/${cause.sample}`)}>Open the dead letter</Button>
+      </div>
+    </Notice>
+  ));
+}
+
+interface Props {
+  row: Row;
+  day: string;
+  nodes: PipelineNode[];
+  links: Links;
+  linkTo: (name: string) => string;
+}
+
+/** One pipeline on one day: why it is in its state, all that it blocks or has fed, and its repair. */
+export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
+  const { name } = row;
+  const spans = row.spans.filter((span) => span.day === day);
+  const { mark, job } = worst(spans) ?? {};
+  const asksWhy = job && (isBlocked(mark) || mark === "outdated");
+  const steps = useQuery("/schedules/{name}/needs", asksWhy ? { name, tree: job } : null, { every: 5, poll: true }).data?.steps;
+  const byName = new Map(nodes.map((node) => [node.name, node]));
+  const below = (passes: (mark?: string) => boolean) =>
+    links
+      .below(name, (other) => passes(byName.get(other)?.mark))
+      .map((other) => byName.get(other)!)
+      .sort((a, b) => urgency(a.mark) - urgency(b.mark));
+  const blocked = spans.every((span) => hasRun(span.mark)) ? [] : below(isBlocked);
+  const fed = spans.length > 0 ? below((other) => other === "outdated" || (hasRun(mark) && hasRun(other))) : [];
+  const notable = spans.filter((span) => span.mark !== "completed");
+  return (
+    <Card
+      title={name}
+      actions={
+        <>
+          <State state={byName.get(name)!.mark} text={byName.get(name)!.text} />
+          {row.paused && <State state="paused" />}
+          <Button href={scheduleLink(name)}>Show all runs</Button>
+          <PeriodActions row={row} first={day} last={day} hasDependents={links.neededBy(name).length > 0} />
+        </>
+      }
+    >
+      {row.kind !== "date" && notable.length > 0 && <p class="muted wrap">{notable.slice(0, 6).map(describe).join("; ")}</p>}
+      {mark === "failed" && job && <Errors tree={job} />}
+      <RunNeedNotices steps={steps?.map((step) => ({ ...step, blocks: undefined }))} />
+      <PipelineChips title={`It blocks ${plural(blocked.length, "pipeline")}`} nodes={blocked} linkTo={linkTo} />
+      <PipelineChips title={`It has fed ${plural(fed.length, "pipeline")}`} nodes={fed} linkTo={linkTo} />
+      <PipelineChips title="It needs" nodes={links.needs(name).map((other) => byName.get(other)!)} linkTo={linkTo} />
+      {links.neighbors(name).length === 0 && <p class="muted">It needs no other pipeline, and none needs it.</p>}
+    </Card>
+  );
+}

@@ -1,0 +1,171 @@
+import { ChevronLeft, ChevronRight, Workflow } from "lucide";
+import { useRef } from "preact/hooks";
+import type { Schema } from "../data/api";
+import { addDays, daysFrom, formatDay, markName, needsAttention, notableDay, stateName, urgency, worst, type Row } from "../data/calendar";
+import { Links, maxDrawn } from "../data/links";
+import { useQuery } from "../data/query";
+import { href, hrefWith, navigate, useRoute } from "../data/route";
+import { Button } from "../ui/button";
+import { Field } from "../ui/form";
+import { Icon } from "../ui/icon";
+import { Card, Empty, Page } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { look } from "../ui/state";
+import { PipelineGraph, type PipelineNode } from "./pipeline-graph";
+import { PipelineChips, PipelinePanel } from "./pipeline-panel";
+
+type Calendar = Schema["Calendar"];
+
+const days = 14;
+
+/** The days of the calendar, each with the most urgent mark of all its periods. */
+function Days({ calendar: { first, last, schedules }, day }: { calendar: Calendar; day: string }) {
+  const byDay = Map.groupBy(
+    schedules.flatMap((row) => row.spans),
+    (span) => span.day,
+  );
+  const turn = (by: number) => hrefWith({ last: addDays(last, by), day: null });
+  return (
+    <nav class="days" aria-label="Days">
+      <Button kind="quiet" icon={ChevronLeft} label="Earlier days" href={turn(-days)} />
+      <ol>
+        {daysFrom(first, last).map((date) => {
+          const mark = worst(byDay.get(date) ?? [])?.mark;
+          const [tone, icon] = look(mark ?? "");
+          return (
+            <li key={date}>
+              <a
+                class={tone}
+                href={hrefWith({ day: date })}
+                aria-current={date === day ? "date" : undefined}
+                aria-label={`${date}: ${mark ? markName(mark).toLowerCase() : "no periods"}`}
+              >
+                <span class="muted">{formatDay(date, { weekday: "short" })}</span>
+                {formatDay(date, { day: "numeric" })}
+                <Icon of={icon} />
+              </a>
+            </li>
+          );
+        })}
+      </ol>
+      <Button kind="quiet" icon={ChevronRight} label="Later days" href={turn(days)} />
+    </nav>
+  );
+}
+
+function nodeOf({ name, spans }: Row, day: string): PipelineNode {
+  const span = worst(spans.filter((span) => span.day === day));
+  return span ? { name, mark: span.mark, text: stateName(span) } : { name, mark: "none", text: "No period" };
+}
+
+/** Orders pipelines so that the one to look at comes first: the most urgent, and of those the one on which most others depend. */
+function byImportance(nodes: PipelineNode[], links: Links): PipelineNode[] {
+  const rank = ({ mark }: PipelineNode) => (needsAttention(mark) ? urgency(mark) : urgency(undefined));
+  const reach = new Map(nodes.map(({ name }) => [name, links.below(name, () => true).length]));
+  return nodes.toSorted((a, b) => rank(a) - rank(b) || reach.get(b.name)! - reach.get(a.name)!);
+}
+
+function Night({ calendar, needs, day }: { calendar: Calendar; needs: Record<string, string[] | null>; day: string }) {
+  const { query } = useRoute();
+  const all = calendar.schedules.map((row) => nodeOf(row, day));
+  const marks = new Map(all.map(({ name, mark }) => [name, mark]));
+  const links = new Links(needs, marks.keys());
+  const ordered = byImportance(all, links);
+  // The first choice stays while a repair changes the states.
+  const first = useRef(ordered[0]!.name).current;
+  const focus = [query.get("focus"), first].find((name) => name && marks.has(name)) ?? ordered[0]!.name;
+  const isLinked = ({ name }: PipelineNode) => links.neighbors(name).length > 0;
+  const drawn = all.length <= maxDrawn ? all : all.filter((node) => isLinked(node) || node.name === focus);
+  const origins = ordered.filter(
+    ({ name, mark }) =>
+      needsAttention(mark) && (mark === "failed" || !links.needs(name).some((other) => needsAttention(marks.get(other)))),
+  );
+  const linkTo = (name: string) => hrefWith({ day, focus: name });
+  return (
+    <>
+      <Card
+        flush
+        title={formatDay(day, { weekday: "long", year: "numeric", month: "long", day: "numeric" })}
+        actions={
+          all.length > maxDrawn && (
+            <div class="inline-fields">
+              <Field
+                label="Pipeline"
+                options={all.map(({ name }) => [name, name])}
+                value={focus}
+                onChange={(name) => navigate(linkTo(name))}
+              />
+            </div>
+          )
+        }
+      >
+        {all.length > maxDrawn && origins.length > 0 && (
+          <div class="graph-bar">
+            <PipelineChips title="Problems begin in" nodes={origins} linkTo={linkTo} />
+          </div>
+        )}
+        <PipelineGraph nodes={drawn} links={links} focus={focus} linkTo={linkTo} minFit={0.8} />
+      </Card>
+      <PipelinePanel
+        key={focus}
+        row={calendar.schedules.find(({ name }) => name === focus)!}
+        day={day}
+        nodes={all}
+        links={links}
+        linkTo={linkTo}
+      />
+    </>
+  );
+}
+
+function isDate(text: string | null): text is string {
+  return /^\d{4}-\d\d-\d\d$/.test(text ?? "") && !Number.isNaN(Date.parse(text ?? ""));
+}
+
+function ChosenDay({ calendar, needs }: { calendar: Calendar; needs: Record<string, string[] | null> }) {
+  const given = useRoute().query.get("day");
+  // The first choice stays, so that the page does not leave a day as soon as it has been repaired.
+  const first = useRef(notableDay(calendar.schedules) ?? calendar.last).current;
+  const day = isDate(given) ? given : first;
+  return (
+    <>
+      <Days calendar={calendar} day={day} />
+      <Night key={day} calendar={calendar} needs={needs} day={day} />
+      {calendar.more && <p class="muted">Only the first 2,000 schedules are shown.</p>}
+    </>
+  );
+}
+
+/** The scheduled pipelines on one day, as a graph of their needs. */
+export function PipelinesPage() {
+  const { query } = useRoute();
+  const [day, last] = [query.get("day"), query.get("last")];
+  const recent = useQuery("/calendar", { days, last }, { every: 3, poll: true });
+  // A link may name a day that lies before those.
+  const isElsewhere = isDate(day) && !!recent.data && (day < recent.data.first || day > recent.data.last);
+  const around = useQuery("/calendar", isElsewhere ? { days, last: addDays(day, days / 2) } : null, { every: 3, poll: true });
+  const calendar = isElsewhere ? around : recent;
+  const needs = useQuery("/needs", {}, { every: 30 });
+  const both = {
+    ...calendar,
+    error: calendar.error ?? needs.error,
+    data: calendar.data && needs.data && { ...needs.data, calendar: calendar.data },
+  };
+  return (
+    <Page title="Pipelines" summary="The periods of one day in all schedules, and which need which.">
+      <Loaded query={both} lines={8}>
+        {(data) =>
+          data.calendar.schedules.length > 0 ? (
+            <ChosenDay key={data.calendar.last} {...data} />
+          ) : (
+            <Card flush>
+              <Empty icon={Workflow} title="No schedules" action={<Button href={href("/trees")}>Show the trees</Button>}>
+                A pipeline appears here once it has a schedule.
+              </Empty>
+            </Card>
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}
