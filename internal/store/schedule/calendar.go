@@ -31,7 +31,7 @@ type CalendarOptions struct {
 	Names  []string  // nil: all that have not been removed
 	Queues []string  // only schedules whose jobs are all in these queues; nil: any
 	Last   time.Time // the midnight in UTC of the last day; zero: today
-	Days   int
+	Days   int       // up to and including the last
 }
 
 // Calendar is the periods of some days.
@@ -87,7 +87,9 @@ func readCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (out Cale
 		s.timing, _ = newTiming(s.Definition) // only another host may know the zone
 	}
 	if out.Last = o.Last; o.Last.IsZero() {
-		out.Last = latestToday(all)
+		if out.Last, err = latestToday(ctx, db, all); err != nil {
+			return out, err
+		}
 	}
 	out.First = out.Last.AddDate(0, 0, 1-o.Days)
 
@@ -109,12 +111,16 @@ func readCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (out Cale
 	return out, markCalendar(ctx, db, names, out.Rows)
 }
 
-// latestToday returns the date of the schedule whose clock is furthest ahead.
-func latestToday(all []*locked) time.Time {
+// latestToday returns the date of the schedule whose clock is furthest ahead, or else the database's date in UTC.
+func latestToday(ctx context.Context, db *pgdb.DB, all []*locked) (time.Time, error) {
+	clocks := pgdb.Column(all, func(s *locked) time.Time { return s.wallClock(s.now) })
 	if len(all) == 0 {
-		return time.Now().UTC().Truncate(24 * time.Hour)
+		var err error
+		if clocks, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[time.Time], `SELECT now()`); err != nil {
+			return time.Time{}, err
+		}
 	}
-	return slices.MaxFunc(pgdb.Column(all, func(s *locked) time.Time { return s.wallClock(s.now) }), time.Time.Compare).Truncate(24 * time.Hour)
+	return slices.MaxFunc(clocks, time.Time.Compare).UTC().Truncate(24 * time.Hour), nil
 }
 
 func (s *locked) zone() *time.Location {

@@ -5,7 +5,8 @@
 // and encrypt.go prepare definitions, timing.go computes ticks, and step.go and ticks.go start them. declare.go reconciles
 // schedules that are declared in code, and run_on_start.go triggers them when their process starts. redeclare.go replaces them
 // at a reload.
-// manage.go, backfill.go, give_up.go, periods.go and read.go have the operator's calls.
+// manage.go, backfill.go, give_up.go, periods.go and read.go have the operator's calls. calendar.go puts the periods of several
+// schedules on one axis of days.
 //
 // backfill_plan.go selects the periods of a backfill, backfill_read.go reads their facts, and backfill_rules.go decides about each.
 // backfill_gate.go takes them through the gate, backfill_warnings.go words the result, and backfill_run.go starts them.
