@@ -82,6 +82,34 @@ export interface NeededStep {
   waived?: Waived;
 }
 
+/** An action that resolves a finding or a problem. */
+export interface Remedy {
+  /** Such as backfill, rerun, retry, resume, inspect, waive or accept. */
+  action?: string;
+  /** The backfill or rerun also repeats what was built on the work. */
+  downstream?: boolean;
+  /** The key or ID of the job from which the rerun starts. */
+  from?: string;
+  /** The dead letters to retry, or the one step whose needs to waive or accept. */
+  jobs?: number[];
+  /** Options of the same request that avoid the finding, such as only or reopen. */
+  options?: string[];
+  /** Its periods to backfill, waive or accept. */
+  periods?: string[];
+  /** The rerun cancels what is left of the tree. */
+  replace?: boolean;
+  /** The backfill includes periods that have run. */
+  rerun?: boolean;
+  /** The schedule to backfill or resume, or the one whose work is needed. */
+  schedule?: string;
+  /** The steps that the backfill or rerun leaves out. */
+  skip?: string[];
+  /** The needed step to waive. */
+  step?: string;
+  /** The tree to rerun, retry or inspect. */
+  tree?: number;
+}
+
 /** The first cause for which a step waits. */
 export interface NeedCause {
   /** A stable word, such as dead, missing, signal, not_due, running or given_up. */
@@ -102,6 +130,8 @@ export interface NeedCause {
   omitted?: number;
   /** The value of the schedule's date or time param, or else the tick. */
   period?: string;
+  /** The actions of command and waive, as far as they change something. */
+  remedies?: Remedy[];
   /** Empty for the whole run. */
   step?: string;
   /** The root of that run. */
@@ -144,6 +174,8 @@ export interface StepNeeds {
   outdated?: boolean;
   /** The value of the schedule's date or time param, or else the tick. */
   period?: string;
+  /** The action of repair. If that would repeat once-only work, the acceptance of that work. */
+  remedy?: Remedy;
   /** The arguments of the coppice command that repeats an outdated step. */
   repair?: string[];
   /** Empty for the whole run. */
@@ -285,30 +317,6 @@ export interface FailurePreview {
   first: PlannedFailure[];
   jobs: number;
   undos: number;
-}
-
-/** An action that resolves a finding. */
-export interface Remedy {
-  /** Such as backfill, rerun, retry, resume or inspect. */
-  action?: string;
-  /** The backfill or rerun also repeats what was built on the work. */
-  downstream?: boolean;
-  /** The key or ID of the job from which the rerun starts. */
-  from?: string;
-  /** Options of the same request that avoid the finding, such as only or reopen. */
-  options?: string[];
-  /** The periods to backfill. */
-  periods?: string[];
-  /** The rerun cancels what is left of the tree. */
-  replace?: boolean;
-  /** The backfill includes periods that have run. */
-  rerun?: boolean;
-  /** The schedule to backfill or resume. */
-  schedule?: string;
-  /** The steps that the backfill or rerun leaves out. */
-  skip?: string[];
-  /** The tree to rerun, retry or inspect. */
-  tree?: number;
 }
 
 /** What an action does that its caller may not expect. */

@@ -85,6 +85,27 @@ class NeededStep(_NeededStep, total=False):
     waived: Waived
 
 
+Remedy = TypedDict(
+    "Remedy",
+    {
+        "action": str,
+        "downstream": bool,
+        "from": str,
+        "jobs": Sequence[int],
+        "options": Sequence[str],
+        "periods": Sequence[str],
+        "replace": bool,
+        "rerun": bool,
+        "schedule": str,
+        "skip": Sequence[str],
+        "step": str,
+        "tree": int,
+    },
+    total=False,
+)
+"""An action that resolves a finding or a problem."""
+
+
 class _NeedCause(TypedDict):
     because: str
     chain: Sequence[StepRef]
@@ -100,6 +121,7 @@ class NeedCause(_NeedCause, total=False):
     never: bool
     omitted: int
     period: str
+    remedies: Sequence[Remedy]
     step: str
     tree: int
     waive: Sequence[str]
@@ -133,6 +155,7 @@ class StepNeeds(_StepNeeds, total=False):
     needs: Sequence[NeededStep]
     outdated: bool
     period: str
+    remedy: Remedy
     repair: Sequence[str]
     step: str
     tree: int
@@ -254,25 +277,6 @@ class FailurePreview(TypedDict):
     first: Sequence[PlannedFailure]
     jobs: int
     undos: int
-
-
-Remedy = TypedDict(
-    "Remedy",
-    {
-        "action": str,
-        "downstream": bool,
-        "from": str,
-        "options": Sequence[str],
-        "periods": Sequence[str],
-        "replace": bool,
-        "rerun": bool,
-        "schedule": str,
-        "skip": Sequence[str],
-        "tree": int,
-    },
-    total=False,
-)
-"""An action that resolves a finding."""
 
 
 class _ActionFinding(TypedDict):

@@ -63,3 +63,24 @@ func TestCausesOfAnOutage(t *testing.T) {
 		f.run("dlq", "delete", "--cause", bad, "--yes").fails(exitUsage, "--cause: invalid cause")
 	}
 }
+
+func TestCausesShowThreeVariantsUnderWhatTheyShare(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.addEvidence(60)
+	f.exec(`UPDATE {s}.dead_jobs SET fingerprint = '0123456789abcdef',
+		error = format('charge "%s": declined', (ARRAY['acme', 'globex', 'initech', 'hooli', 'umbrella'])[1 + id % 5])`)
+	cause := readJSON[view.DeadCauses](f.run("dlq", "causes", "--json")).Causes[0]
+	require.Equal(t, `charge "…": declined`, cause.Common)
+	require.NotContains(t, cause.Headline, "…", "it is that of the sample")
+	require.Len(t, cause.Varies[0].Variants, 5)
+
+	variants := func(table string) int { return strings.Count(table, " "+cause.ID+"-") }
+	table := f.run("dlq", "causes").ok()
+	require.Contains(t, table, cause.Common)
+	require.Equal(t, 3, variants(table), table)
+	require.Contains(t, table, "and 2 more variants: --cause "+cause.ID)
+	require.Equal(t, 5, variants(f.run("dlq", "causes", "--expand").ok()))
+	require.Equal(t, 5, variants(f.run("dlq", "causes", "--cause", cause.ID).ok()))
+	require.Contains(t, f.run("status").ok(), cause.Common)
+}

@@ -131,7 +131,7 @@ func TestOneFailureReadsAsOneProblem(t *testing.T) {
 		"schedule show report":                                  cause,
 		"schedule periods report":                               "waiting for steps of other runs",
 		"schedule list --search report":                         " ... ",
-		"status":                                                "6 steps waiting",
+		"status":                                                "3, in the problems below",
 	} {
 		require.Contains(t, f.runWords(command).ok(), want, command)
 	}

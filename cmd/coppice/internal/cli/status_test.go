@@ -39,7 +39,7 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 		`incomplete trees +2 completed without some children +coppice tree list --incomplete`,
 		`paused queues +mail( \(by .*\))? +coppice queue resume mail`,
 		`bulk 1 +retry, paused at 0 of 4 +coppice bulk resume 1`,
-		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-\d+.dat: unsupported format version 2`,
+		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-…: unsupported format version 2`,
 	} {
 		require.Regexp(t, `(?m)^`+line+`$`, out)
 	}

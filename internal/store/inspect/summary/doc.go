@@ -6,6 +6,7 @@
 //   - problems.go: the list of problems, which job_groups.go, job_problems.go, start_faults.go, schedules.go,
 //     missing_periods.go, needs.go, slow_steps.go, expiring.go and purged.go find
 //   - problem_groups.go: what many problems have in common
+//   - repetitions.go: which problem stands for the other signs of a failure, and the order of urgency
 //   - changes.go: the audited changes that may explain a problem
 //   - gauges.go: how gauges are read
 //   - gauges_queues.go: depth, age, workers and circuits
