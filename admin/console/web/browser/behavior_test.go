@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -55,6 +56,7 @@ func TestConsole(t *testing.T) {
 		{"keyboard and time zone", testKeyboardAndTimeZone},
 		{"bad input keeps the dialog open", testBadInput},
 		{"a bulk retry can be paused and cancelled", testBulkControls},
+		{"a retry of the orphans detaches them", testRetryOrphans},
 		{"held trees are released together", testReleaseAll},
 		{"one field is set in many dead letters", testPatch},
 		{"queues and limits can be changed", testSettings},
@@ -239,6 +241,7 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 	}
 	b.visit("/dead-letters?kind=paced")
 	b.click("Retry all matching")
+	b.click("More options")
 	b.fill("Rate", "1/h")
 	b.click("Retry 3 jobs")
 	b.seeIn(".facts", "1/h")
@@ -250,6 +253,17 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 	b.click("Cancel the operation")
 	b.see("What is left")
 	b.seeIn(".page-header", "Cancelled")
+}
+
+func testRetryOrphans(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	b.visit("/")
+	b.click("Retry orphans")
+	b.find("button", "", "Retry "+human.Plural(s.Size.Digests.Dead, "job"))
+	b.until(control("input", "", "Detach orphans") + " && found.checked")
+	b.click("Leave orphans dead")
+	b.seeExactly("dialog button:disabled", "Retry 0 jobs")
+	b.seeIn("dialog .notice", "are refused")
 }
 
 func testReleaseAll(t *testing.T, s *site, b *tab) {

@@ -196,10 +196,14 @@ func testTwoVariants(t *testing.T, s *site, b *tab) {
 	w := k.Worker()
 	k.MustInsert(storetest.Tasks(60, tree.Queue("parcels"))...)
 	for i := range 60 {
-		depot, why := []string{"north", "south"}[i%2], []string{"full", "full", "banned"}[i%3]
+		depot := []string{"north", "south", "north", "south", "north", "east", "north", "east", "north", "west"}[i%10]
+		why := []string{"full", "full", "banned"}[i%3]
 		k.KillWithError(w, "parcels", fmt.Sprintf(`the carrier declined the parcel: {"depot":%q,"why":%q}`, depot, why))
 	}
 	b.visit("/dead-letters?queue=parcels")
+	b.seeExactly("tbody a.variant strong", "30", "12", "12")
+	b.click("3 more variants")
+	b.seeCount("tbody a.variant", 6)
 	b.click("north 30")
 	b.click("banned 10")
 	b.seeCount("tbody tr", 10)

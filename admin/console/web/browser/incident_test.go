@@ -2,6 +2,7 @@ package browser_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,10 +47,12 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 	for _, warning := range []string{"stay held", "stay dead", "held by newer live jobs", "that have completed"} {
 		b.see(warning)
 	}
+	b.assertNoInnerScroller()
 	b.click("Release held trees")
 	b.click("Skip superseded jobs")
 	b.click("Detach orphans")
-	b.until(`/Stay held\s+0\s[^]*Refused\s+0\s/.test(document.body.innerText)`)
+	b.seeIn(".plan-headline", "held jobs are released")
+	b.until(`!/stay held|stay dead|refused|wait for a release/.test(` + textOf("dialog") + `)`)
 	b.see("without the results of superseded jobs")
 	b.click("Start with a canary")
 	b.see("The canary takes the oldest dead letters")
@@ -63,6 +66,13 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 
 	t.Logf("%d actions", b.actions)
 	assert.LessOrEqual(t, b.actions, 15)
+
+	b.visit("/audit?actor=on-call")
+	b.seeIn("tbody tr:first-child", "kind retry")
+	assert.Less(t, evaluate[int](b, `document.querySelectorAll("tbody tr").length`), 10, "rows for the actions on all these jobs")
+	b.click("5 entries")
+	b.seeExactly("tbody strong", slices.Repeat([]string{"Edit"}, 5)...)
+
 	require.NoError(t, s.SendScheduledMails(t.Context()))
 	require.NoError(t, s.Drain(t.Context()))
 	assert.Empty(t, s.Repeats(), "jobs that ran again after they had succeeded")

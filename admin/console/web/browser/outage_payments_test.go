@@ -124,7 +124,8 @@ func TestPaymentsOutageIsCleanedUpFromTheOverview(t *testing.T) {
 		b.click("Dismiss 4 dead letters")
 		b.click("Clear")
 		b.clickInRow("bank_offline", "Retry")
-		b.seeIn(".unselected", "Nothing returns that you did not select")
+		b.seeIn(".plan-headline", "396 jobs")
+		b.seeCount(".unselected", 0)
 		b.retry("396 jobs")
 	})
 	b.solve("order.charge", func() {

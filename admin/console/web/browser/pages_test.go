@@ -65,7 +65,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "entry", view: entry, text: "Stack trace"},
 		{name: "trees", view: "/trees", text: "Stalled"},
 		{name: "tree", view: album, text: incident.KindResize},
-		{name: "deep", view: fmt.Sprint("/trees/", deep), text: "Blocks the tree", clicks: []string{"Expand 7"}},
+		{name: "deep", view: fmt.Sprint("/trees/", deep), text: "Blocks the tree", clicks: []string{"Expand 7 more"}},
 		{name: "children", view: archive, text: "oldest first", clicks: []string{"Expand All 400"}},
 		{name: "timeline", view: album + "?tab=timeline", text: incident.KindAlbum},
 		{name: "cancel", view: album, text: "cannot be undone", clicks: []string{"Cancel"}},

@@ -114,6 +114,7 @@ func testTruncatedRuns(t *testing.T, s *site, b *tab) {
 	b.complete("From step", "pa", "parse")
 	b.click("Start with a canary")
 	b.fill("Canary trees", "1")
+	b.click("More options")
 	b.fill("Rate", "500/s")
 	b.screenshot("rerun-plan")
 	b.click("Rerun 2 trees")

@@ -238,3 +238,11 @@ func (b *tab) assertAccessible(name string) {
 		.then((result) => result.violations.map((v) => v.id + ": " + v.nodes[0].html + " " + v.nodes[0].failureSummary))`)
 	assert.Empty(b.t, strings.Join(findings, "\n"), name)
 }
+
+// assertNoInnerScroller checks that the open dialog hides nothing in a part that scrolls by itself.
+func (b *tab) assertNoInnerScroller() {
+	b.t.Helper()
+	assert.Empty(b.t, evaluate[[]string](b, `[...document.querySelector("dialog").querySelectorAll("*")]
+		.filter((e) => /auto|scroll/.test(getComputedStyle(e).overflowY) && e.scrollHeight > e.clientHeight + 1)
+		.map((e) => e.cloneNode().outerHTML)`), "parts of the dialog that scroll")
+}

@@ -18,7 +18,7 @@ import (
 // insertDeepTree inserts three levels of jobs, and returns the root and the dead letter that blocks it.
 func (s *site) insertDeepTree(t *testing.T) (root, dead tree.ID) {
 	t.Helper()
-	node := tree.New(anyJob{"site.publish", "{}"})
+	node := tree.New(anyJob{"site.publish", `{"site":"docs"}`})
 	for range 3 {
 		section := tree.New(anyJob{"section.render", "{}"})
 		for range 8 {
@@ -41,6 +41,12 @@ func testBlockingPath(t *testing.T, s *site, b *tab) {
 	path := fmt.Sprintf(`^site.publish #%d\s+section.render #\d+\s+page.render #%d\s*$`, root, dead)
 	b.until(js(`new RegExp(%s)`, path) + ".test(" + textOf(".blocking > .node > .node-name") + ")")
 	b.see("8 × page.render")
+	b.seeExactly(".tree-args", "site=docs")
+	b.see("0 of 28 jobs completed")
+	assert.NotRegexp(t, `(of |/ ?)27\b`, evaluate[string](b, textOf("main")), "a second count, without the root")
+	b.click("Retry the tree")
+	b.seeIn("dialog", fmt.Sprintf("site.publish #%d (site=docs)", root))
+	b.click("Close")
 	b.click("Show all causes")
 	b.see("1 dead letter, 1 cause")
 	b.visit(fmt.Sprint("/trees/", root))

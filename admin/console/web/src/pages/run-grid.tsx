@@ -92,9 +92,11 @@ const shortTexts: Record<string, string> = {
   optional_and_dead: "Dead, optional",
 };
 
-function cellText({ state, seconds, rows = 0, completed = 0, failed, operator }: Cell): string {
+/** A result replaces only the time, and never a word such as "Reused". */
+function cellText({ state, seconds, rows = 0, completed = 0, failed, operator }: Cell, result?: string): string {
   if (operator) return operator === "completed" ? "By operator" : label(operator);
   if (failed) return `${count(failed)}/${count(rows)} dead`;
+  if (state === "completed" && result) return result;
   if (state === "running" && rows > 0) return `${count(completed)}/${count(rows)}`;
   return seconds !== undefined && (state === "completed" || state === "running") ? duration(seconds) : label(state);
 }
@@ -110,10 +112,7 @@ function StepCell({ run, cell, column, compact }: { run: Run; cell?: Cell; colum
     style: { "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` },
     title: text,
     "aria-label": text,
-    children: [
-      <Icon of={icon} />,
-      !compact && (shortTexts[stateOf(cell)] ?? (cell.operator || cell.failed ? undefined : result) ?? cellText(cell)),
-    ],
+    children: [<Icon of={icon} />, !compact && (shortTexts[stateOf(cell)] ?? cellText(cell, result))],
   };
   // A step that has left the history has no job to open.
   return (
