@@ -1,4 +1,4 @@
--- Coppice schema version 139, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 140, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3642,7 +3642,8 @@ BEGIN
       run.kind <> 'tick' AND run.kind = _period_kind(params) FROM schedules WHERE name = run.schedule
     ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
       tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
-    WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND p.state IN ('stalled', 'dead', 'cancelled'));
+    WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND (p.state IN ('stalled', 'dead', 'cancelled')
+      OR (p.state = 'completed' AND p.root_id < root))); -- an older tree has stood in while this one was stalled
     IF FOUND THEN
       current_root := root;
     END IF;
@@ -3762,6 +3763,9 @@ $$$$ DECLARE
 BEGIN
   IF TG_TABLE_SCHEMA = '$$user' THEN -- which no search_path can hold
     RETURN NULL;
+  END IF;
+  IF strpos(NEW.job::text, '"once":') > 0 AND NEW.job::text <> OLD.job::text THEN
+    PERFORM _apply_once_steps(r) FROM period_runs r WHERE schedule = NEW.name AND state IN ('running', 'stalled');
   END IF;
   new_kind := _period_kind(NEW.params);
   IF TG_OP = 'UPDATE' AND new_kind = _period_kind(OLD.params) THEN
@@ -4269,7 +4273,9 @@ BEGIN
       early := early || e.job_id;
     END IF;
     IF (CASE WHEN n.newer THEN e.outdated_at IS NULL
-        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' FROM period_runs WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
+        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' OR (SELECT bool_and(reused OR s.state IN ('pending', 'skipped')) FROM period_steps s
+            WHERE s.root_id = r.root_id AND e.step IN ('', name))
+          FROM period_runs r WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
       PERFORM FROM need_edges WHERE job_id = e.job_id AND number = e.number FOR UPDATE SKIP LOCKED;
       IF FOUND THEN
         UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END
@@ -5047,15 +5053,20 @@ $$$$ BEGIN
       AND NOT ((d.step).once AND (d.step).started_at IS NOT NULL) AS skipped) c -- such a step has found its work done
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
     UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
-  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
+  ), elsewhere AS MATERIALIZED ( -- the steps of the other runs in which such work was done
+    SELECT DISTINCT ON (root_id, name) root_id, name, s AS step FROM period_steps s
+    WHERE root_id = ANY (ARRAY(SELECT DISTINCT (work).root_id FROM uses WHERE (work).root_id <> run.root_id)) ORDER BY root_id, name, job_id
+  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input
+  LEFT JOIN elsewhere o ON o.root_id = (u.work).root_id AND o.name = i.name
+  CROSS JOIN LATERAL (SELECT CASE WHEN (u.work).root_id = run.root_id THEN i.step ELSE o.step END AS given) g WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
     WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
-      (u.work).root_id = run.root_id AND CASE (i.step).state
-        WHEN 'completed' THEN (i.step).ended_at < i.changed_at AND ((i.step).has_result OR i.standing = 'doubtful')
-        WHEN 'skipped' THEN (i.step).once AND (i.step).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
-          AND ((i.step).has_result OR (i.done).has_result) END
+      CASE (g.given).state
+        WHEN 'completed' THEN (g.given).ended_at < i.changed_at AND ((g.given).has_result OR i.standing = 'doubtful')
+        WHEN 'skipped' THEN (g.given).once AND (g.given).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
+          AND ((g.given).has_result OR (i.done).has_result) END
     WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
       AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
     WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)
@@ -5332,4 +5343,4 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work
 CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skipped_in) WHERE skipped_in IS NOT NULL;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_changed_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_read_at timestamptz, ADD COLUMN refused_secret_names text[];
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 139; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 140; oldest program version 1';

@@ -127,7 +127,8 @@ BEGIN
 END $$;
 
 -- Compares the edges of released steps with the records. It marks those that are outdated, and blocks a step again if it has not begun.
--- A mark is taken back if the run that caused it ends without doing the work. It returns the runs in which it had to skip a locked row.
+-- A mark is taken back if the run that caused it ends or is replaced without doing the work.
+-- It returns the runs in which it had to skip a locked row.
 CREATE FUNCTION coppice.recheck_needs(schema_name text, edges coppice.need_edges[]) RETURNS bigint[]
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -145,7 +146,9 @@ BEGIN
       early := early || e.job_id;
     END IF;
     IF (CASE WHEN n.newer THEN e.outdated_at IS NULL
-        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' FROM period_runs WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
+        ELSE e.outdated_by = n.root OR (SELECT state = 'cancelled' OR (SELECT bool_and(reused OR s.state IN ('pending', 'skipped')) FROM period_steps s
+            WHERE s.root_id = r.root_id AND e.step IN ('', name))
+          FROM period_runs r WHERE root_id = e.outdated_by AND n.root IS NOT NULL) END) THEN
       PERFORM FROM need_edges WHERE job_id = e.job_id AND number = e.number FOR UPDATE SKIP LOCKED;
       IF FOUND THEN
         UPDATE need_edges SET outdated_at = CASE WHEN n.newer THEN now() END, outdated_by = CASE WHEN n.newer THEN n.root END

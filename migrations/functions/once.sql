@@ -36,8 +36,8 @@ BEGIN
 END $$;
 
 -- A rerun or a retry takes its jobs from an old tree, which may be from before the file said "once". Whoever adds that word means last
--- week's payments too, so this makes those steps and their rows once-only. The transaction has just written the jobs that matter, so
--- it can skip locked ones. It uses jobs_pkey and jobs_tree.
+-- week's payments too, so this makes those steps and their rows once-only. It skips locked jobs: a rerun or retry has just written those
+-- that matter, and a new definition cannot overtake a claim. It uses jobs_pkey and jobs_tree.
 CREATE FUNCTION coppice._apply_once_steps(run coppice.period_runs) RETURNS void
 LANGUAGE plpgsql AS
 $$ DECLARE

@@ -234,7 +234,8 @@ BEGIN
       run.kind <> 'tick' AND run.kind = _period_kind(params) FROM schedules WHERE name = run.schedule
     ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
       tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
-    WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND p.state IN ('stalled', 'dead', 'cancelled'));
+    WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND (p.state IN ('stalled', 'dead', 'cancelled')
+      OR (p.state = 'completed' AND p.root_id < root))); -- an older tree has stood in while this one was stalled
     IF FOUND THEN
       current_root := root;
     END IF;
@@ -378,7 +379,8 @@ $$ BEGIN
 END $$;
 
 -- Deletes the records of a schedule with it. If its periods become another kind, only covered can tell which ticks have run.
--- Without a date or time param, no period is expected. It locks the periods in order, and then the runs.
+-- Without a date or time param, no period is expected. A step that becomes once-only is so in the unfinished runs too. It locks the
+-- periods in order, and then the runs.
 CREATE FUNCTION coppice.follow_schedule() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
 $$ DECLARE
@@ -387,6 +389,9 @@ $$ DECLARE
 BEGIN
   IF TG_TABLE_SCHEMA = '$user' THEN -- which no search_path can hold
     RETURN NULL;
+  END IF;
+  IF strpos(NEW.job::text, '"once":') > 0 AND NEW.job::text <> OLD.job::text THEN
+    PERFORM _apply_once_steps(r) FROM period_runs r WHERE schedule = NEW.name AND state IN ('running', 'stalled');
   END IF;
   new_kind := _period_kind(NEW.params);
   IF TG_OP = 'UPDATE' AND new_kind = _period_kind(OLD.params) THEN

@@ -78,15 +78,20 @@ $$ BEGIN
       AND NOT ((d.step).once AND (d.step).started_at IS NOT NULL) AS skipped) c -- such a step has found its work done
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled') AND (d.standing = 'completed' OR c.skipped)
     UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
-  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input WHERE CASE
+  ), elsewhere AS MATERIALIZED ( -- the steps of the other runs in which such work was done
+    SELECT DISTINCT ON (root_id, name) root_id, name, s AS step FROM period_steps s
+    WHERE root_id = ANY (ARRAY(SELECT DISTINCT (work).root_id FROM uses WHERE (work).root_id <> run.root_id)) ORDER BY root_id, name, job_id
+  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input
+  LEFT JOIN elsewhere o ON o.root_id = (u.work).root_id AND o.name = i.name
+  CROSS JOIN LATERAL (SELECT CASE WHEN (u.work).root_id = run.root_id THEN i.step ELSE o.step END AS given) g WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
     WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
-      (u.work).root_id = run.root_id AND CASE (i.step).state
-        WHEN 'completed' THEN (i.step).ended_at < i.changed_at AND ((i.step).has_result OR i.standing = 'doubtful')
-        WHEN 'skipped' THEN (i.step).once AND (i.step).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
-          AND ((i.step).has_result OR (i.done).has_result) END
+      CASE (g.given).state
+        WHEN 'completed' THEN (g.given).ended_at < i.changed_at AND ((g.given).has_result OR i.standing = 'doubtful')
+        WHEN 'skipped' THEN (g.given).once AND (g.given).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
+          AND ((g.given).has_result OR (i.done).has_result) END
     WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
       AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
     WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)

@@ -39,6 +39,13 @@ func PeriodOf(root string) string {
 		WHERE o.others IS NOT NULL OR p.given_up_at IS NOT NULL OFFSET 0)`
 }
 
+// SupersededInPeriod is true if a tree's row of [PeriodOf] names a tree that is not one of its own reruns or originals. That tree may be
+// the older one, if it was retried later. It uses reruns_pkey.
+func SupersededInPeriod(root, link string) string {
+	return `(` + link + `.superseded_by IS NOT NULL AND ((SELECT original_id FROM {s}.reruns WHERE root_id = ` + root + `)
+		= (SELECT original_id FROM {s}.reruns WHERE root_id = ` + link + `.superseded_by)) IS NOT TRUE)`
+}
+
 // addPeriod records what follows from the tree's period. Between a tree and its own reruns, the later one always counts.
 func (t *Tree) addPeriod(l link) {
 	t.ofPeriod = l.period.others
@@ -66,9 +73,7 @@ func (t Tree) SameWork() []tree.ID { return pgdb.SortedUnique(slices.Concat(t.Ru
 func AnyLeftForPeriod(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (found bool, err error) {
 	text := `SELECT EXISTS (SELECT FROM (SELECT root_id FROM {s}.period_runs r WHERE root_id > 0
 			AND CASE WHEN state <> 'completed' OR partial THEN (SELECT true FROM {s}.dead_jobs WHERE root_id = r.root_id LIMIT 1) END OFFSET 0) r
-		CROSS JOIN LATERAL ` + PeriodOf("r.root_id") + ` l WHERE l.given_up IS NOT NULL OR (l.superseded_by IS NOT NULL
-			AND ((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id)
-				= (SELECT original_id FROM {s}.reruns WHERE root_id = l.superseded_by)) IS NOT TRUE))`
+		CROSS JOIN LATERAL ` + PeriodOf("r.root_id") + ` l WHERE l.given_up IS NOT NULL OR ` + SupersededInPeriod("r.root_id", "l") + `)`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), nil, pgdb.ScanTxRow(&found))
 	return found, err
 }

@@ -15,7 +15,8 @@ import (
 // holds nothing back, and does not spread to what was built on the report.
 //
 // The note is computed from the times. It ends when the step starts again or an operator accepts it, since both are later than the
-// trigger's work. If the period's own run follows, the step is plainly outdated instead.
+// trigger's work. A once-only step that finds its work done has not started again. If the period's own run follows, the step is plainly
+// outdated instead.
 
 // FromPossiblyOutdated selects such edges e, with their steps s, their current runs r, and the run m that may have repeated what they used.
 // It examines each needed schedule's newest 1,000 runs without a period, and none that an older release has recorded. It uses
@@ -26,7 +27,7 @@ const FromPossiblyOutdated = `FROM (SELECT name FROM {s}.schedules c WHERE name 
 		WHERE schedule = needed.name AND starts_at IS NULL AND maybe_same ORDER BY root_id + 0 DESC LIMIT 1000) m
 	CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE ` + period.NeedsNamedPeriod + ` AND outdated_at IS NULL OFFSET 0) e
 	CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps s WHERE job_id = e.job_id AND root_id <> m.root_id AND released_at IS NOT NULL
-		AND (SELECT greatest(started_at, s.released_at, e.waived_at) FROM {s}.period_steps
+		AND (SELECT greatest(CASE WHEN NOT (once AND state = 'skipped') THEN started_at END, s.released_at, e.waived_at) FROM {s}.period_steps
 				WHERE root_id = s.root_id AND job_id = s.job_id AND state IN ('completed', 'skipped'))
 			< (SELECT CASE WHEN count(*) = 0 AND e.step = '' AND m.state = 'completed' THEN m.ended_at
 					ELSE max(ended_at) FILTER (WHERE NOT reused AND state <> 'skipped' AND (state = 'completed' OR started_at IS NOT NULL)) END
@@ -45,6 +46,7 @@ type PossiblyOutdated struct {
 	By                                     tree.ID // the latest run that may have repeated the work
 	Failed                                 bool    // that run waits for a retry
 	Hidden                                 bool    // Upstream has queues that the reader may not see
+	Once                                   bool    // the step is once-only, so no repair repeats it
 }
 
 // Input returns the need, for an acceptance.
@@ -57,7 +59,8 @@ func (p PossiblyOutdated) Input() *Input {
 
 const possiblyOutdatedSQL = `SELECT r.schedule, coalesce(r.value, r.named_value, ''), s.name, s.job_id, s.root_id, c.queues[1],
 		m.schedule, e.step, e.value, e.starts_at, e.number, max(m.root_id), (array_agg(m.state IN ('stalled', 'dead') ORDER BY m.root_id DESC))[1],
-		(SELECT queues <@ $1::text[] FROM {s}.schedules WHERE name = m.schedule) IS FALSE ` + FromPossiblyOutdated + `
+		(SELECT queues <@ $1::text[] FROM {s}.schedules WHERE name = m.schedule) IS FALSE,
+		s.name = ANY ({s}.once_steps({name}, r.schedule)) ` + FromPossiblyOutdated + `
 	CROSS JOIN LATERAL (SELECT queues FROM {s}.schedules WHERE name = r.schedule AND removed_at IS NULL OFFSET 0) c
 	WHERE (c.queues <@ $1::text[]) IS NOT FALSE GROUP BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11 ORDER BY 2, 4, 11`
 

@@ -33,6 +33,9 @@ func possiblyOutdatedProblem(group []standing.PossiblyOutdated) Problem {
 	cause := first.Upstream + " for " + FirstNames(runs)
 	accept := first.Upstream
 	command := tree.Remedy{Action: tree.RemedyRerun, Tree: first.Tree, From: first.Job.String(), Downstream: true}.Command()
+	if first.Once {
+		command = tree.Remedy{Action: tree.RemedyAccept, Jobs: []tree.ID{first.Job}}.Command()
+	}
 	if first.Hidden {
 		cause = "a needed step"
 		accept = "--job " + first.Job.String()

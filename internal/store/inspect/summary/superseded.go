@@ -22,7 +22,7 @@ const newestDeadRuns = `SELECT d.root_id FROM (SELECT DISTINCT root_id
 var supersededSQL = `SELECT root_id FROM (SELECT root_id, original_id FROM {s}.reruns ORDER BY root_id DESC LIMIT $2::integer) r
 	WHERE CASE WHEN (SELECT true FROM (SELECT queue FROM {s}.dead_jobs WHERE root_id = r.root_id LIMIT $2::integer) d WHERE ` + inQueues + ` LIMIT 1)
 		THEN (SELECT max(root_id) FROM {s}.reruns WHERE original_id = r.original_id) > r.root_id END
-	UNION ` + newestDeadRuns + endstate.PeriodOf("d.root_id") + ` p WHERE p.superseded_by > d.root_id
+	UNION ` + newestDeadRuns + endstate.PeriodOf("d.root_id") + ` p WHERE p.superseded_by > d.root_id OR ` + endstate.SupersededInPeriod("d.root_id", "p") + `
 	ORDER BY root_id DESC LIMIT 100`
 
 // unfinishedSuccessorSQL finds a live or dead tree among the latest runs of the trees $1. It uses the primary keys, reruns_original and

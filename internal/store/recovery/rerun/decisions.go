@@ -31,7 +31,7 @@ func (d *draft) checkDecisions(ctx context.Context, others *otherRuns) error {
 		return err
 	}
 	for _, made := range slices.Backward(decisions) {
-		if made.Tree > root && made.Withholds() && !made.Copied {
+		if made.Tree > root && made.Withholds() && !made.Copied && !d.isCheckedAtStart(made) {
 			return d.refuseEarlierRun(ctx, made)
 		}
 	}
@@ -39,6 +39,13 @@ func (d *draft) checkDecisions(ctx context.Context, others *otherRuns) error {
 		return err
 	}
 	return d.warnOfStopped(ctx, decisions)
+}
+
+// isCheckedAtStart reports whether a decision is the completion of a step that is once-only in this tree too. The check at the step's
+// start finds that work done, whichever tree it is in.
+func (d *draft) isCheckedAtStart(made standing.Decision) bool {
+	return made.Kind == standing.CompletionByHand && made.Step != "" &&
+		slices.ContainsFunc(d.jobs, func(j *job) bool { return j.isOnce && j.parent == d.jobs[0] && j.stepName() == made.Step })
 }
 
 // addDecided looks for decided work that runs again although the old tree no longer shows it. It refuses such work if it was dismissed,
