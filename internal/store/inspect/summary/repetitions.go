@@ -180,9 +180,9 @@ func (e Entry) rank() int {
 	return Rank(e.Problem.Type, e.Problem.NeedsAttention)
 }
 
-// Rank is lower for the more urgent problems. Types without a gauge follow the others.
+// Rank is lower for the more urgent problems. Types without a gauge follow the others, and so do holds, which someone has chosen.
 func Rank(problemType string, needsAttention bool) int {
-	types := append(ProblemTypes(), problemType)
+	types := append(slices.DeleteFunc(ProblemTypes(), func(t string) bool { return t == HeldJobs }), problemType)
 	if needsAttention {
 		return slices.Index(types, problemType)
 	}
