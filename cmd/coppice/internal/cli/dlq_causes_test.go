@@ -75,7 +75,7 @@ func TestCausesShowThreeVariantsUnderWhatTheyShare(t *testing.T) {
 	require.NotContains(t, cause.Headline, "…", "it is that of the sample")
 	require.Len(t, cause.Varies[0].Variants, 5)
 
-	variants := func(table string) int { return strings.Count(table, " "+cause.ID+"-") }
+	variants := func(table string) int { return strings.Count(table, " "+cause.ID+":") }
 	table := f.run("dlq", "causes").ok()
 	require.Contains(t, table, cause.Common)
 	require.Equal(t, 3, variants(table), table)

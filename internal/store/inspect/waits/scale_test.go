@@ -53,7 +53,7 @@ func TestReadsGrowOnlyWithTheStepsThatWait(t *testing.T) {
 			found, waiting, err := waits.Reader{DB: pgdb.Of(s)}.Blockers(ctx)
 			require.Len(t, found, 1, err)
 			require.Equal(t, "5,000 steps in 100 runs of 100 pipelines", found[0].Steps.Text)
-			require.EqualValues(t, pipelines*steps, waiting)
+			require.Equal(t, waits.Waiting{All: pipelines * steps, Blocked: pipelines * steps}, waiting)
 			return err
 		})
 		explain := k.WorkOf(func(ctx context.Context, s *store.Store) error {
