@@ -95,14 +95,16 @@ func TestCalendarPlacesPeriodsByTheClockOfTheirSchedule(t *testing.T) {
 	}
 }
 
+// dailyInHalfADay returns a schedule whose tick does not pass during a test.
+func dailyInHalfADay(name string) object {
+	cron := fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24)
+	return object{"name": name, "cron": cron, "zone": "UTC", "params": []object{{"name": "day", "date": "-1d"}}, "job": object{"kind": "task"}}
+}
+
 func TestCalendarMarksARunAsLateOnceTheNextTickIsDue(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	// The tick is half a day away, so that none passes during the test.
-	cron := fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24)
-	decode[object](f.post("/schedules", object{
-		"name": "payouts", "cron": cron, "zone": "UTC", "params": []object{{"name": "day", "date": "-1d"}}, "job": object{"kind": "task"},
-	}))
+	decode[object](f.post("/schedules", dailyInHalfADay("payouts")))
 	readSpans := func() []view.CalendarSpan {
 		return decode[view.Calendar](f.get("/calendar")).Schedules[0].Spans
 	}
@@ -222,4 +224,19 @@ func TestGridHasTheNumbersOfResultsThatTheReaderMaySee(t *testing.T) {
 	assert.Equal(t, []map[string]float64{{"rows": 1200, "ratio": 0.5}, {"": 7}, nil, nil, nil}, numbers())
 	decode[object](f.post("/queues/sales/hide", object{}))
 	assert.Equal(t, make([]map[string]float64, 5), numbers())
+}
+
+func TestTicksThatAPauseSkippedAreNamedByTheirPeriods(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	decode[object](f.post("/schedules", dailyInHalfADay("sales")))
+	decode[object](f.post("/schedules/sales/pause", object{}))
+	require.NoError(t, rows.SkipTime(t.Context(), pgdb.Of(f.Store), 3*24*time.Hour))
+	decode[object](f.post("/schedules/sales/resume", object{}))
+	f.runSchedulerOnce()
+	skipped := f.grid("/schedules/sales/grid?only=skipped").Runs
+	require.NotEmpty(t, skipped)
+	for _, row := range skipped {
+		assert.Regexp(t, `^\d{4}-\d\d-\d\d(\.\.\d{4}-\d\d-\d\d)?$`, row.Period+row.Periods)
+	}
 }
