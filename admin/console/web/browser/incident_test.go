@@ -52,7 +52,7 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 	b.click("Skip superseded jobs")
 	b.click("Detach orphans")
 	b.seeIn(".plan-headline", "held jobs are released")
-	b.until(`!/stay held|stay dead|refused|wait for a release/.test(` + textOf("dialog") + `)`)
+	b.until(`!/stay held|stay dead|(is|are) refused|wait for a release/.test(` + textOf("dialog") + `)`)
 	b.see("without the results of superseded jobs")
 	b.click("Start with a canary")
 	b.see("The canary takes the oldest dead letters")

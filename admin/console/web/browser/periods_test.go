@@ -116,6 +116,7 @@ func findMissingDays(s nightlySite, b *tab) {
 	s.signIn("guest", api.RoleViewer)
 	b.load("/")
 	b.find("a", "", "Show missing periods")
+	b.seeIn(".findings", "has 6 missing periods")
 	b.screenshot("periods-overview")
 	b.visit("/schedules?tab=missing")
 	b.find("a", "", "1 failed in orders")
