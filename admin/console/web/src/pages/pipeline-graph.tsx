@@ -28,7 +28,7 @@ export function isBlocked(mark?: string): boolean {
 
 const box = { width: 156, height: 54 };
 
-const arrowKinds = { met: "Needs it", unmet: "Waits for it", stuck: "Blocked by a failure", stale: "Built on an older run" };
+const arrowKinds = { met: "Needs it", unmet: "Waits for it", stuck: "Blocked by a failure", stale: "Built on outdated work" };
 
 /** Returns the pipelines that have failed or are missing, and all that wait for them. */
 function stuckAmong(links: Links, marks: Map<string, string>): Set<string> {
@@ -57,7 +57,7 @@ export function PipelineGraph({ nodes, links, focus, linkTo, minFit }: Props) {
   const stuck = stuckAmong(links, marks);
 
   const kindOf = (needed: string, name: string) => {
-    if (marks.get(name) === "outdated" && marks.get(needed) !== undefined) return "stale";
+    if (marks.get(name) === "outdated" && marks.get(needed) === "outdated") return "stale";
     if (!isBlocked(marks.get(name)) || urgency(marks.get(needed)) >= urgency("waived")) return "met";
     return stuck.has(needed) ? "stuck" : "unmet";
   };

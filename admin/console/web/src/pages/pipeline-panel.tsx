@@ -6,6 +6,7 @@ import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { Button } from "../ui/button";
 import { Card, Notice } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
 import { State } from "../ui/state";
 import { PeriodActions } from "./period-actions";
 import { isBlocked, type PipelineNode } from "./pipeline-graph";
@@ -47,7 +48,7 @@ function Errors({ tree }: { tree: number }) {
   const causes = useQuery("/dead-letters/causes", { tree, quick: true }, { every: 10 }).data?.causes ?? [];
   return causes.slice(0, 3).map((cause) => (
     <Notice key={cause.id} tone="bad">
-      <div class="row">
+      <div class="row finding">
         <code class="grow">{headlineOf(cause)}</code>
         <Button href={href(`/dead-letters/${cause.sample}`)}>Open the dead letter</Button>
       </div>
@@ -69,7 +70,7 @@ export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
   const spans = row.spans.filter((span) => span.day === day);
   const { mark, job } = worst(spans) ?? {};
   const asksWhy = job && (isBlocked(mark) || mark === "outdated");
-  const steps = useQuery("/schedules/{name}/needs", asksWhy ? { name, tree: job } : null, { every: 5, poll: true }).data?.steps;
+  const why = useQuery("/schedules/{name}/needs", asksWhy ? { name, tree: job } : null, { every: 5, poll: true });
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const below = (passes: (mark?: string) => boolean) =>
     links
@@ -93,7 +94,11 @@ export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
     >
       {row.kind !== "date" && notable.length > 0 && <p class="muted wrap">{notable.slice(0, 6).map(describe).join("; ")}</p>}
       {mark === "failed" && job && <Errors tree={job} />}
-      <RunNeedNotices steps={steps?.map((step) => ({ ...step, blocks: undefined }))} />
+      {asksWhy && (
+        <Loaded query={why} lines={2}>
+          {({ steps }) => <RunNeedNotices steps={steps?.map((step) => ({ ...step, blocks: undefined }))} />}
+        </Loaded>
+      )}
       <PipelineChips title={`It blocks ${plural(blocked.length, "pipeline")}`} nodes={blocked} linkTo={linkTo} />
       <PipelineChips title={`It has fed ${plural(fed.length, "pipeline")}`} nodes={fed} linkTo={linkTo} />
       <PipelineChips title="It needs" nodes={links.needs(name).map((other) => byName.get(other)!)} linkTo={linkTo} />

@@ -34,15 +34,10 @@ function Days({ calendar: { first, last, schedules }, day }: { calendar: Calenda
           const [tone, icon] = look(mark ?? "");
           return (
             <li key={date}>
-              <a
-                class={tone}
-                href={hrefWith({ day: date })}
-                aria-current={date === day ? "date" : undefined}
-                aria-label={`${date}: ${mark ? markName(mark).toLowerCase() : "no periods"}`}
-              >
-                <span class="muted">{formatDay(date, { weekday: "short" })}</span>
-                {formatDay(date, { day: "numeric" })}
+              <a class={tone} href={hrefWith({ day: date })} aria-current={date === day ? "date" : undefined} title={date}>
+                <span class="muted">{formatDay(date, { weekday: "short" })}</span> {formatDay(date, { day: "numeric" })}
                 <Icon of={icon} />
+                <span class="sr-only">{` ${formatDay(date, { month: "long" })}: ${mark ? markName(mark).toLowerCase() : "no periods"}`}</span>
               </a>
             </li>
           );
@@ -71,15 +66,16 @@ function Night({ calendar, needs, day }: { calendar: Calendar; needs: Record<str
   const marks = new Map(all.map(({ name, mark }) => [name, mark]));
   const links = new Links(needs, marks.keys());
   const ordered = byImportance(all, links);
-  // The first choice stays while a repair changes the states.
-  const first = useRef(ordered[0]!.name).current;
-  const focus = [query.get("focus"), first].find((name) => name && marks.has(name)) ?? ordered[0]!.name;
-  const isLinked = ({ name }: PipelineNode) => links.neighbors(name).length > 0;
-  const drawn = all.length <= maxDrawn ? all : all.filter((node) => isLinked(node) || node.name === focus);
   const origins = ordered.filter(
     ({ name, mark }) =>
       needsAttention(mark) && (mark === "failed" || !links.needs(name).some((other) => needsAttention(marks.get(other)))),
   );
+  // The first choice stays while a repair changes the states.
+  const first = useRef((origins[0] ?? ordered[0]!).name).current;
+  const focus = [query.get("focus"), first].find((name) => name && marks.has(name)) ?? ordered[0]!.name;
+  const isLinked = ({ name }: PipelineNode) => links.neighbors(name).length > 0;
+  const linked = all.filter((node) => isLinked(node) || node.name === focus);
+  const drawn = all.length > maxDrawn && linked.length <= maxDrawn ? linked : all;
   const linkTo = (name: string) => hrefWith({ day, focus: name });
   return (
     <>

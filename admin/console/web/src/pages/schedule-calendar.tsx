@@ -66,7 +66,7 @@ function Weeks({ calendar, row, range, onClick }: WeeksProps) {
                 <button
                   type="button"
                   aria-pressed={day >= first && day <= last}
-                  aria-label={`${day}, ${summarize(byDay.get(day))}`}
+                  aria-label={`${day}, ${summarize(byDay.get(day))}, ${formatDay(day, { month: "short", day: "numeric" })}`}
                   onClick={() => onClick(day)}
                 >
                   <span>{formatDay(day, { day: "numeric", month: day === shown[0] || day.endsWith("-01") ? "short" : undefined })}</span>

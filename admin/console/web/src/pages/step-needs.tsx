@@ -64,7 +64,7 @@ function Outdated({ step }: { step: Step }) {
         (need, i) =>
           need.state === "outdated" && (
             <p key={i}>
-              <StepLink to={need} /> has run since this step started.
+              <StepLink to={need} /> has run since this step started, or is itself outdated.
             </p>
           ),
       )}
