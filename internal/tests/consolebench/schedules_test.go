@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // recordsSQL gives each schedule 400 past days with five steps, whose trees have left the history. Of every hundred days, one was
@@ -32,20 +33,31 @@ const recordsSQL = `
 	FROM coppice.period_runs, unnest('{extract,clean,load,report,mail}'::text[]) WITH ORDINALITY AS step(name, n);
 	SELECT setval('coppice.job_ids', max(job_id)) FROM coppice.period_steps`
 
+type emptyArgs struct{ kind string }
+
+func (a emptyArgs) Kind() string { return a.kind }
+
+func step(key string, option tree.Option) *tree.Node {
+	return tree.New(emptyArgs{"task"}, tree.Key(key), option)
+}
+
 // loadSchedules creates nightly pipelines with their records. Each has a queue, and a run whose first step is far slower than usual.
+// Each but the first needs an earlier one.
 func loadSchedules(t *testing.T, k *storetest.Fixture, n int) {
 	t.Helper()
 	scheduler := schedule.ForStore(k.Store, nil)
 	names := make([]string, n)
 	for i := range names {
 		names[i] = fmt.Sprintf("nightly-%04d", i)
+		report := step("report", tree.After("load"))
+		if i > 0 {
+			report = report.With(tree.Needs(tree.Need{Schedule: names[i/4], Step: "load"}))
+		}
 		_, err := scheduler.Create(t.Context(), schedule.Definition{
 			Name: names[i], Cron: "0 4 * * *", Zone: []string{"UTC", "Europe/Berlin", "Asia/Tokyo"}[i%3],
 			Params: []schedule.Param{{Name: "day", Date: "-1d"}},
-			Document: fmt.Appendf(nil, `{"kind": "pipeline:%[1]s", "queue": "%[1]s", "children": [
-				{"kind": "task", "key": "extract", "queue": "%[1]s"},
-				{"kind": "task", "key": "clean", "after": ["extract"]}, {"kind": "task", "key": "load", "after": ["clean"]},
-				{"kind": "task", "key": "report", "after": ["load"]}, {"kind": "task", "key": "mail", "after": ["report"]}]}`, names[i]),
+			Job: tree.New(emptyArgs{"pipeline:" + names[i]}, tree.Queue(names[i])).Add(step("extract", tree.Queue(names[i])),
+				step("clean", tree.After("extract")), step("load", tree.After("clean")), report, step("mail", tree.After("report"))),
 		}, storetest.Actor())
 		require.NoError(t, err)
 	}
@@ -77,11 +89,13 @@ func TestSchedulesAtScale(t *testing.T) {
 	const one = "/schedules/nightly-0000"
 	b.timePages(t, []page{
 		{"Status", 0, once("/status")},
-		{"Schedules", 0, once("/schedules?limit=50")},
+		{"Pipelines", 0, []read{{"/calendar?days=14", 0}, {"/needs", 0}}},
+		{"Schedules", 0, []read{{"/schedules?limit=50", 0}, {"/calendar", 0}}},
 		{"Schedules, 1,000 at once", 0, once("/schedules?limit=1000")},
 		{"Schedules, with missing periods", 0, once("/schedules?limit=50&missing=true")},
 		{"Schedules, search", 0, once("/schedules?limit=50&search=0011")},
-		{"Schedule", 0, []read{{one + "?runs=1", 0}, {one + "/grid?limit=100", 0}, {one + "/periods?missing=true&limit=50", 0}}},
+		{"Schedule", 0, []read{{one + "?runs=1", 0}, {one + "/grid?limit=100", 0}, {one + "/periods?missing=true&limit=50", 0},
+			{"/calendar?days=35&schedule=nightly-0000", 0}}},
 		{"Backfill plan, missing periods", 0, once(one + `/backfill {"missing": true, "dry_run": true}`)},
 	})
 

@@ -2,6 +2,8 @@ package warehousebench
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -62,7 +65,8 @@ func TestStatusAMonthAfterAWrongDay(t *testing.T) {
 	}
 	s.beginNight(1 + since)
 	report := func(when string) {
-		t.Logf("%s: status %.2f s, schedule list %.2f s", when, s.medianSeconds("status"), s.medianSeconds("schedule", "list"))
+		t.Logf("%s: status %.2f s, schedule list %.2f s, the console's calendar %.2f s and needs %.2f s", when,
+			s.medianSeconds("status"), s.medianSeconds("schedule", "list"), s.medianResponse("/calendar"), s.medianResponse("/needs"))
 	}
 	report(fmt.Sprint(s.number(`SELECT count(*) FROM coppice.period_steps`), " steps on record"))
 
@@ -77,9 +81,32 @@ func TestStatusAMonthAfterAWrongDay(t *testing.T) {
 // medianSeconds times five runs of a command, including the start of its process.
 func (s *site) medianSeconds(args ...string) float64 {
 	s.t.Helper()
+	return medianOfFive(func() { s.run(args...) })
+}
+
+// medianResponse times five requests to the API.
+func (s *site) medianResponse(path string) float64 {
+	s.t.Helper()
+	handler, err := api.New(api.Config{
+		Store: s.store, Context: s.t.Context(),
+		Authenticator: api.AuthenticatorFunc(func(*http.Request) (api.Identity, error) {
+			return api.Identity{Actor: "bench", Role: api.RoleViewer}, nil
+		}),
+	})
+	require.NoError(s.t, err)
+	return medianOfFive(func() {
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, "/api/v1"+path, nil))
+		require.Equal(s.t, http.StatusOK, response.Code, response.Body)
+	})
+}
+
+func medianOfFive(do func()) (seconds float64) {
 	times := make([]time.Duration, 5)
 	for i := range times {
-		_, times[i] = s.run(args...)
+		began := time.Now()
+		do()
+		times[i] = time.Since(began)
 	}
 	slices.Sort(times)
 	return times[len(times)/2].Seconds()
