@@ -44,7 +44,7 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 	b.see("What is left: " + human.Plural(size.DeadLetters()-size.Imports.Dead, "dead letter"))
 
 	b.click("Retry all")
-	for _, warning := range []string{"stay held", "stay dead", "held by newer live jobs", "that have completed"} {
+	for _, warning := range []string{"stay held", "are refused", "held by newer live jobs", "that have completed"} {
 		b.see(warning)
 	}
 	b.assertNoInnerScroller()
