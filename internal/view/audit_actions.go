@@ -33,7 +33,7 @@ type transaction struct {
 func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 	bulks := map[transaction]store.BulkID{}
 	for _, r := range rows {
-		if id := bulkOf(r); id != 0 {
+		if id, _ := bulkOf(r); id != 0 {
 			bulks[transaction{r.At, r.Actor}] = id
 		}
 	}
@@ -45,8 +45,9 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 		if bulks[tx] != 0 {
 			key = bulks[tx]
 		}
-		if n := len(groups); byKey[key] == nil && n > 0 && bulks[tx] == 0 && groups[n-1].hasBatch(r) {
+		if n := len(groups); byKey[key] == nil && n > 0 && groups[n-1].followsFrom(r, bulks[tx]) {
 			byKey[key] = groups[n-1]
+			byKey[key].Bulk = bulks[tx]
 		}
 		if byKey[key] == nil {
 			byKey[key] = &auditGroup{AuditAction: AuditAction{Bulk: bulks[tx], Counts: map[string]int{}, Since: r.At}}
@@ -65,10 +66,14 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 	})
 }
 
-func bulkOf(r store.AuditRow) store.BulkID {
-	var detail struct{ Bulk store.BulkID }
+// bulkOf returns the bulk operation that a row names, and its kind if the row is its start.
+func bulkOf(r store.AuditRow) (id store.BulkID, kind string) {
+	var detail struct {
+		Bulk store.BulkID
+		Kind string
+	}
 	_ = json.Unmarshal(r.Detail, &detail) // many rows have no detail
-	return detail.Bulk
+	return detail.Bulk, detail.Kind
 }
 
 type auditGroup struct {
@@ -77,11 +82,15 @@ type auditGroup struct {
 	oldest int64 // the ID of its last row so far
 }
 
-// hasBatch reports whether a row is from an earlier transaction of the same action on jobs.
-func (g *auditGroup) hasBatch(r store.AuditRow) bool {
-	isSameIntent := g.lead.Actor == r.Actor && g.lead.Reason == r.Reason && g.Counts[r.Action] > 0
-	isOnJobs := g.Bulk == 0 && g.lead.RootID != 0 && r.RootID != 0
-	return isSameIntent && isOnJobs && g.Since.Sub(r.At) <= maxBatchGap
+// followsFrom reports whether a row, whose transaction may be of a bulk operation, is from an earlier part of the same action on jobs.
+// The rows of a bulk delete do not name their operation, so they are joined to its start in this way.
+func (g *auditGroup) followsFrom(r store.AuditRow, bulk store.BulkID) bool {
+	isSameAction := bulk == 0 && r.RootID != 0 && g.Counts[r.Action] > 0
+	if _, kind := bulkOf(r); r.Action == "bulk_start" {
+		isSameAction = g.Counts[kind] > 0
+	}
+	isSameIntent := g.lead.Actor == r.Actor && g.lead.Reason == r.Reason
+	return isSameAction && isSameIntent && g.Bulk == 0 && g.lead.RootID != 0 && g.Since.Sub(r.At) <= maxBatchGap
 }
 
 func (g *auditGroup) add(r store.AuditRow) {

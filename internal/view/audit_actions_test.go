@@ -48,6 +48,10 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 			hasOlder: true,
 			want:     []string{"bulk 4: bulk_start map[bulk_start:1 drop_keys:1 restore:1]", "row 2: pause map[pause:1]"},
 		},
+		"a bulk delete is joined to its start": {
+			rows: []store.AuditRow{onJob(9, "ann", "delete", ""), onJob(8, "ann", "delete", ""), onJob(7, "ann", "bulk_start", `{"bulk": 4, "kind": "delete"}`)},
+			want: []string{"bulk 4: bulk_start map[bulk_start:1 delete:2]"},
+		},
 		"a bulk operation continues until its start": {
 			rows: []store.AuditRow{onJob(60, "ann", "restore", `{"bulk": 4}`), onQueue(30)}, hasOlder: true,
 			want: []string{"bulk 4: restore map[restore:1] and more", "row 1: pause map[pause:1] and more"},

@@ -17,10 +17,13 @@ export interface Measure {
 
 const maxMeasures = 200;
 
+/** Such fields are numbers, but measure nothing. */
+const identifier = /^id$|[_.]id$|[a-z]I[dD]$/;
+
 function measuresOf(grid: Grid): Measure[] {
   const found = new Map<string, Measure>();
   for (const { step, numbers = {} } of grid.runs.flatMap((run) => run.cells)) {
-    for (const field of Object.keys(numbers)) {
+    for (const field of Object.keys(numbers).filter((name) => !identifier.test(name))) {
       const name = [grid.steps[step], field].filter(Boolean).join(": ");
       found.set(name, { step, field, name });
     }
