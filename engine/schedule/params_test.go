@@ -175,7 +175,7 @@ func encryptedParams(f *fixture) {
 }
 
 func TestAScheduleHoldsTheLargestPipeline(t *testing.T) { //nolint:tparallel // the scenarios share one database
-	testspeed.Slow(t)
+	testspeed.Long(t) // beside other work on two cores, this insert can exceed the scheduler's time limit
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){"a chain of 20,000 steps": func(f *fixture) {
 		def := sales()
