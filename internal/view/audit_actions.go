@@ -83,14 +83,17 @@ type auditGroup struct {
 }
 
 // followsFrom reports whether a row, whose transaction may be of a bulk operation, is from an earlier part of the same action on jobs.
-// The rows of a bulk delete do not name their operation, so they are joined to its start in this way.
+// The rows of a bulk delete or rerun do not name their operation, so they are joined to its start in this way.
 func (g *auditGroup) followsFrom(r store.AuditRow, bulk store.BulkID) bool {
-	isSameAction := bulk == 0 && r.RootID != 0 && g.Counts[r.Action] > 0
-	if _, kind := bulkOf(r); r.Action == "bulk_start" {
-		isSameAction = g.Counts[kind] > 0
-	}
 	isSameIntent := g.lead.Actor == r.Actor && g.lead.Reason == r.Reason
-	return isSameAction && isSameIntent && g.Bulk == 0 && g.lead.RootID != 0 && g.Since.Sub(r.At) <= maxBatchGap
+	if isOnJobs := g.Bulk == 0 && g.lead.RootID != 0; !isOnJobs || !isSameIntent {
+		return false
+	}
+	if _, kind := bulkOf(r); r.Action == "bulk_start" {
+		return g.Counts[kind] > 0
+	}
+	isSameAction := bulk == 0 && r.RootID != 0 && g.Counts[r.Action] > 0
+	return isSameAction && g.Since.Sub(r.At) <= maxBatchGap
 }
 
 func (g *auditGroup) add(r store.AuditRow) {

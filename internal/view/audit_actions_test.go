@@ -49,7 +49,7 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 			want:     []string{"bulk 4: bulk_start map[bulk_start:1 drop_keys:1 restore:1]", "row 2: pause map[pause:1]"},
 		},
 		"a bulk delete is joined to its start": {
-			rows: []store.AuditRow{onJob(9, "ann", "delete", ""), onJob(8, "ann", "delete", ""), onJob(7, "ann", "bulk_start", `{"bulk": 4, "kind": "delete"}`)},
+			rows: []store.AuditRow{onJob(9, "ann", "delete", ""), onJob(8, "ann", "delete", ""), onJob(1, "ann", "bulk_start", `{"bulk": 4, "kind": "delete"}`)},
 			want: []string{"bulk 4: bulk_start map[bulk_start:1 delete:2]"},
 		},
 		"a bulk operation continues until its start": {

@@ -1,4 +1,5 @@
 import { Ban } from "lucide";
+import type { ComponentChildren } from "preact";
 import { get, send, type Schema } from "../data/api";
 import { count, duration, parseList, plural } from "../data/format";
 import { parsePeriods, periodName, periodParam } from "../data/periods";
@@ -12,6 +13,7 @@ import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Bar, State } from "../ui/state";
 import { Names, Time } from "../ui/values";
 import { Notes, useDownstream } from "./downstream";
+import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, type Step } from "./step-input";
 
 type Schedule = Schema["Schedule"];
@@ -35,7 +37,7 @@ function Contents({ backfill: { periods, param, skip } }: { backfill: Backfill }
   );
 }
 
-function partsOf(plan: Backfill, unit: string, inTurn: boolean): PlanParts {
+function partsOf(plan: Backfill, unit: string, inTurn: boolean, remedy: ComponentChildren): PlanParts {
   const { ticks, pace, withheld, already_run: done } = plan;
   const notes = [
     ticks > 1 && (inTurn ? "Each run waits for the one before it to end." : "The oldest starts first."),
@@ -46,7 +48,7 @@ function partsOf(plan: Backfill, unit: string, inTurn: boolean): PlanParts {
   return {
     work: (
       <>
-        <Headline count={plural(ticks, unit)}>{notes.filter(Boolean).join(" ")}</Headline>
+        <Headline count={plural(ticks, unit)}>{["will run.", ...notes].filter(Boolean).join(" ")}</Headline>
         <Contents backfill={plan} />
       </>
     ),
@@ -54,6 +56,7 @@ function partsOf(plan: Backfill, unit: string, inTurn: boolean): PlanParts {
       <>
         <Notes notes={plan.notes} />
         <Findings warnings={[plan.warning]} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+        {remedy}
       </>
     ),
   };
@@ -92,8 +95,10 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
     pace: form.pace.trim() || undefined,
   };
   const selected = request.from || request.missing || request.periods;
-  const preview = usePreview(request, async (signal) =>
-    selected ? send("post", "/schedules/{name}/backfill", { ...request, dry_run: true }, { params: { name }, signal }) : null,
+  const once = useRepeatOnce();
+  const plain = { ...request, repeat: once.repeat };
+  const preview = usePreview(plain, async (signal) =>
+    selected ? send("post", "/schedules/{name}/backfill", { ...plain, dry_run: true }, { params: { name }, signal }) : null,
   );
   const plan = preview.current ? preview.data : null;
   const downstream = useDownstream(
@@ -108,7 +113,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
       ...(request.missing && { periods: plan?.periods }),
       max_ticks: plan?.ticks,
     };
-    const { ticks } = await send("post", "/schedules/{name}/backfill", { ...request, ...shown, reason }, { params: { name } });
+    const { ticks } = await send("post", "/schedules/{name}/backfill", { ...plain, ...shown, reason }, { params: { name } });
     return { message: `Started a backfill of ${plural(ticks, unit)}.` };
   };
   const skipInput = (downstream.steps || steps.length > 0 || schedule.job === "(hidden)") && (
@@ -136,7 +141,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
       disabled={!plan?.ticks}
       run={run}
       preview={preview}
-      parts={preview.data && partsOf(preview.data, unit, overlap !== "allow")}
+      parts={preview.data && partsOf(preview.data, unit, overlap !== "allow", once.offer(preview.data.findings))}
       {...downstream.dialog}
       options={skip.length > 0 && skipInput}
       rareOptions={

@@ -11,6 +11,7 @@ import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Table, type Column } from "../ui/table";
 import { Names } from "../ui/values";
 import { RepairGraph } from "./pipeline-graph";
+import { stepsDone, useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput } from "./step-input";
 
 type Plan = Schema["Downstream"];
@@ -24,7 +25,11 @@ export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_
 }
 
 /** The reasons for running a step that the reader may not expect. */
-const surprises: Record<string, string> = { input: " (for its result)", unfinished: " (unfinished)" };
+const surprises: Record<string, string> = {
+  input: " (for its result)",
+  unfinished: " (unfinished)",
+  once_only: " (once-only, not repeated)",
+};
 
 function stepsOf({ steps }: Run): string {
   return steps.map(({ name, why }) => (name || "The whole run") + (surprises[why] ?? "")).join(", ");
@@ -73,8 +78,21 @@ function cancelledBy(runs: Run[]) {
 /** With more rows than this, the table of steps follows the findings. */
 const maxRowsFirst = 8;
 
+/** Returns the runs of a plan, in which the once-only steps that will find their work done have that as their reason. */
+function runsOf({ runs, findings }: Plan): Run[] {
+  const done = new Set(stepsDone(findings).map(({ schedule, period = "", step = "" }) => JSON.stringify([schedule, period, step])));
+  return runs.map((run) => ({
+    ...run,
+    steps: run.steps.map((step) =>
+      done.has(JSON.stringify([run.schedule, run.period, step.name])) ? { ...step, why: "once_only" } : step,
+    ),
+  }));
+}
+
 function partsOf(plan: Plan): PlanParts {
-  const rows = groupBy(plan.runs, rowKey);
+  const runs = runsOf(plan);
+  const done = runs.flatMap((run) => run.steps).filter(({ why }) => why === "once_only").length;
+  const rows = groupBy(runs, rowKey);
   const table = rows.length > 0 && (
     <div class="card">
       <Table name="Steps that run" columns={columns} rows={rows} keyOf={([run]) => rowKey(run)} />
@@ -89,7 +107,8 @@ function partsOf(plan: Plan): PlanParts {
     work: table ? (
       <>
         <Headline count={plural(plan.steps, "step")}>
-          {`in ${plural(plan.runs.length, "run")} of ${plural(plan.pipelines, "pipeline")}, each after the steps that it needs.`}
+          {`in ${plural(plan.runs.length, "run")} of ${plural(plan.pipelines, "pipeline")}, each after the steps that it needs.` +
+            (done > 0 ? ` ${plural(done, "is", "are")} once-only, and will be skipped.` : "")}
         </Headline>
         <RepairGraph nodes={nodes} />
         {isLong ? <p class="muted">All steps are listed below.</p> : table}
@@ -128,6 +147,7 @@ interface Options {
   dry_run?: boolean;
   reason?: string;
   repeat_once_only: boolean;
+  repeat?: string[];
   plan_digest?: string;
 }
 
@@ -141,7 +161,8 @@ export function useDownstream<R extends object>(
   atFirst = false,
 ) {
   const [{ chosen, repeat_once_only }, bind] = useForm({ chosen: atFirst, repeat_once_only: false });
-  const body = chosen && request && { ...request, repeat_once_only };
+  const once = useRepeatOnce({ withPipeline: true });
+  const body = chosen && request && { ...request, repeat_once_only, repeat: once.repeat };
   const [revision, setRevision] = useState(0);
   const preview = usePreview([body, revision], async (signal) => (body ? post({ ...body, dry_run: true }, signal) : null));
   const plan = preview.data;
@@ -183,6 +204,7 @@ export function useDownstream<R extends object>(
         findings: (
           <>
             {parts.findings}
+            {once.offer(plan?.findings)}
             {(repeat_once_only || plan?.left_out.some(({ because }) => because === "once_only")) && (
               <Check
                 label="Repeat once-only effects"

@@ -73,6 +73,7 @@ interface ActionsProps {
 function Actions({ schedule, rows, all, kind }: ActionsProps) {
   const periods = all ? undefined : [...new Set(rows.map((row) => row.period))];
   const failed = rows.filter((row) => row.state === "failed" && row.job);
+  const allFailed = failed.length === rows.length; // a backfill then runs nothing, unless it starts them again
   const retry = () => {
     const text = `The dead letters of ${schedule.name} for ${failed.map((row) => periodName(row.period)).join(", ")}`;
     openDialog(<RetryDialog selection={byFilter({ tree: failed.map((row) => String(row.job)) }, text)} />);
@@ -80,15 +81,15 @@ function Actions({ schedule, rows, all, kind }: ActionsProps) {
   return (
     <>
       {failed.length > 0 && (
-        <Button kind={kind} icon={RotateCcw} onClick={retry}>
+        <Button kind={all && allFailed ? "primary" : kind} icon={RotateCcw} onClick={retry}>
           {all || rows.length > 1 ? `Retry ${plural(failed.length, "failed run")}` : "Retry"}
         </Button>
       )}
       {canBackfill(schedule) && (
         <Button
-          kind={all ? "primary" : kind}
+          kind={all && !allFailed ? "primary" : kind}
           icon={History}
-          onClick={() => openDialog(<BackfillDialog missing schedule={schedule} periods={periods} />)}
+          onClick={() => openDialog(<BackfillDialog missing rerun={allFailed} schedule={schedule} periods={periods} />)}
         >
           {all ? "Make up all" : "Make up"}
         </Button>

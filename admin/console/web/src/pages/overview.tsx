@@ -12,7 +12,7 @@ import {
   Unlink,
 } from "lucide";
 import type { Schema } from "../data/api";
-import { capitalize, count, duration, label, plural } from "../data/format";
+import { capitalize, count, duration, label, plural, sum } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
@@ -105,9 +105,9 @@ export function Findings({ status }: { status: Status }) {
         ("names" in entry ? <GroupFinding key={i} group={entry} /> : <ProblemFinding key={i} problem={entry} />),
     );
   // What a problem above describes is not counted again.
-  const letters = dead_letters - (status.explained?.dead_letters ?? 0);
   const stalled = stalled_trees.count - (status.explained?.stalled_trees ?? 0);
   const explained = status.explained?.causes ?? [];
+  const letters = dead_letters - sum(causes.map((cause) => (explained.includes(cause.id) ? cause.count : 0)));
   // A line about queues without a worker already says that none is running.
   const noWorker = workers.live === 0 && !status.problems.some(({ type }) => type === "no_worker");
   const pausedBy = new Map(Object.entries(status.paused_by ?? {}));

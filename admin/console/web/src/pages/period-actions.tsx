@@ -29,7 +29,7 @@ export function PeriodActions({ row: { name, kind, spans }, first, last, hasDepe
   const range = first === last ? first : `${first}..${last}`;
   const retry = () =>
     openDialog(<RetryDialog selection={byFilter({ tree: failed }, `The dead letters of ${name} for ${periodName(range)}`)} />);
-  const rerun = own.length > 0 && own.every(({ mark }) => hasRun(mark));
+  const rerun = own.length > 0 && own.every(({ mark }) => hasRun(mark) || mark === "failed");
   const isSettled =
     own.length > 0 && own.every(({ mark, job }) => ["late", "waiting", "running"].includes(mark) || (mark === "failed" && job));
   const which = first === last ? "this day" : "these days";

@@ -7,6 +7,7 @@ import { href } from "../data/route";
 import { Button } from "../ui/button";
 import { Card, Notice } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
+import { Remedies } from "../ui/plan";
 import { State } from "../ui/state";
 import { PeriodActions } from "./period-actions";
 import { isBlocked, type PipelineNode } from "./pipeline-graph";
@@ -43,7 +44,7 @@ export function PipelineChips({ title, nodes, linkTo }: ChipsProps) {
   );
 }
 
-/** The errors of a failed run. */
+/** The errors of a run that has failed, or has completed without some steps. */
 function Errors({ tree }: { tree: number }) {
   const causes = useQuery("/dead-letters/causes", { tree, quick: true }, { every: 10 }).data?.causes ?? [];
   return causes.slice(0, 3).map((cause) => (
@@ -77,8 +78,11 @@ export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
       .below(name, (other) => passes(byName.get(other)?.mark))
       .map((other) => byName.get(other)!)
       .sort((a, b) => urgency(a.mark) - urgency(b.mark));
-  const blocked = spans.every((span) => hasRun(span.mark)) ? [] : below(isBlocked);
+  const blocked = spans.length > 0 && spans.every((span) => hasRun(span.mark)) ? [] : below(isBlocked);
   const fed = spans.length > 0 ? below((other) => other === "outdated" || (hasRun(mark) && hasRun(other))) : [];
+  // Its own work is current, and an outdated pipeline needs nothing else. So that was built on an earlier run of this one.
+  const isOnlyInputOf = (other: string) => byName.get(other)?.mark === "outdated" && links.needs(other).length === 1;
+  const isOrigin = mark === "completed" && row.kind !== "tick" && links.neededBy(name).some(isOnlyInputOf);
   const notable = spans.filter((span) => span.mark !== "completed");
   return (
     <Card
@@ -88,12 +92,13 @@ export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
           <State state={byName.get(name)!.mark} text={byName.get(name)!.text} />
           {row.paused && <State state="paused" />}
           <Button href={scheduleLink(name)}>Show all runs</Button>
+          {isOrigin && <Remedies of={[{ action: "backfill", schedule: name, periods: [day], downstream: true }]} />}
           <PeriodActions row={row} first={day} last={day} hasDependents={links.neededBy(name).length > 0} />
         </>
       }
     >
       {row.kind !== "date" && notable.length > 0 && <p class="muted wrap">{notable.slice(0, 6).map(describe).join("; ")}</p>}
-      {mark === "failed" && job && <Errors tree={job} />}
+      {(mark === "failed" || mark === "incomplete") && job && <Errors tree={job} />}
       {asksWhy && (
         <Loaded query={why} lines={2}>
           {({ steps }) => <RunNeedNotices steps={steps?.map((step) => ({ ...step, blocks: undefined }))} />}
@@ -102,7 +107,7 @@ export function PipelinePanel({ row, day, nodes, links, linkTo }: Props) {
       <PipelineChips title={`It blocks ${plural(blocked.length, "pipeline")}`} nodes={blocked} linkTo={linkTo} />
       <PipelineChips title={`It has fed ${plural(fed.length, "pipeline")}`} nodes={fed} linkTo={linkTo} />
       <PipelineChips title="It needs" nodes={links.needs(name).map((other) => byName.get(other)!)} linkTo={linkTo} />
-      {links.neighbors(name).length === 0 && <p class="muted">It needs no other pipeline, and none needs it.</p>}
+      {links.neighbors(name).length === 0 && <p class="muted">No need links it to the other pipelines of this page.</p>}
     </Card>
   );
 }

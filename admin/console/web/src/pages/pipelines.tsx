@@ -115,7 +115,8 @@ function Night({ calendar, needs, day }: { calendar: Calendar; needs: Record<str
 }
 
 function isDate(text: string | null): text is string {
-  return /^\d{4}-\d\d-\d\d$/.test(text ?? "") && !Number.isNaN(Date.parse(text ?? ""));
+  const time = text && /^[12]\d{3}-\d\d-\d\d$/.test(text) ? Date.parse(text) : NaN;
+  return !Number.isNaN(time) && new Date(time).toISOString().slice(0, 10) === text; // February 31 is read as a day of March
 }
 
 function ChosenDay({ calendar, needs }: { calendar: Calendar; needs: Record<string, string[] | null> }) {
@@ -136,7 +137,7 @@ function ChosenDay({ calendar, needs }: { calendar: Calendar; needs: Record<stri
 export function PipelinesPage() {
   const { query } = useRoute();
   const [day, last] = [query.get("day"), query.get("last")];
-  const recent = useQuery("/calendar", { days, last }, { every: 3, poll: true });
+  const recent = useQuery("/calendar", { days, last: isDate(last) ? last : null }, { every: 3, poll: true });
   // A link may name a day that lies before those.
   const isElsewhere = isDate(day) && !!recent.data && (day < recent.data.first || day > recent.data.last);
   const around = useQuery("/calendar", isElsewhere ? { days, last: addDays(day, days / 2) } : null, { every: 3, poll: true });

@@ -1,4 +1,5 @@
 import { Repeat } from "lucide";
+import type { ComponentChildren } from "preact";
 import { get, send, type Schema } from "../data/api";
 import { parseList, plural } from "../data/format";
 import { periodName } from "../data/periods";
@@ -14,6 +15,7 @@ import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
 import { Replaced, useDownstream } from "./downstream";
+import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, useSteps } from "./step-input";
 
 type Job = Schema["Job"];
@@ -27,7 +29,7 @@ export function runName({ run = "", period = "" }: Schema["Rerun"]): string {
   return run.includes(period) ? run : `${run} ${periodName(period)}`.trim();
 }
 
-function partsOf(plan: Schema["Rerun"]): PlanParts {
+function partsOf(plan: Schema["Rerun"], remedy: ComponentChildren): PlanParts {
   return {
     work: (
       <>
@@ -45,6 +47,7 @@ function partsOf(plan: Schema["Rerun"]): PlanParts {
       <>
         <Replaced plan={plan} />
         <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+        {remedy}
       </>
     ),
   };
@@ -54,7 +57,8 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
   const [form, bind] = useForm({ allow_undone: false, undo_reused: false, replace: root.place === "live", skip: "" });
-  const request = { ...form, from, skip: parseList(form.skip) };
+  const once = useRepeatOnce();
+  const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat };
   const steps = useSteps(job.tree);
   const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
   const hasUndo = "coppice.on_failure_undoes" in ((root.meta ?? {}) as Record<string, string>);
@@ -78,7 +82,7 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
       disabled={!preview.current}
       run={run}
       preview={preview}
-      parts={preview.data && partsOf(preview.data)}
+      parts={preview.data && partsOf(preview.data, once.offer(preview.data.findings))}
       {...downstream.dialog}
       options={
         states?.some(({ state }) => state === "undo_failed") && (

@@ -1,7 +1,7 @@
 import { CalendarClock, CircleCheck, Plus, SearchX } from "lucide";
 import type { Schema } from "../data/api";
 import { daysFrom, stateName, worst, type Span } from "../data/calendar";
-import { count } from "../data/format";
+import { count, plural } from "../data/format";
 import { useQuery } from "../data/query";
 import { hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
@@ -38,7 +38,7 @@ export function ScheduleState({ schedule, spans = [] }: { schedule: Schedule; sp
       {behind && <State state={behind.mark} text={stateName(behind)} />}
       {periods("failed", failed)}
       {missing > failed && periods("missing", missing)}
-      {!!outdated && <State state="outdated" text={`${count(outdated)} outdated`} />}
+      {!!outdated && <State state="outdated" text={plural(outdated, "outdated step")} />}
     </span>
   );
 }
