@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"net/url"
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
@@ -108,7 +109,7 @@ func (p *Pipelines) runStep(ctx context.Context, job *engine.Job[step]) (map[str
 	case "fetch":
 		if p.isPast.Load() && day == p.FailedDay {
 			job.Logger().WarnContext(ctx, "the provider of the rates does not answer")
-			return nil, errors.New(`Get "https://rates.example/v1/daily": context deadline exceeded`)
+			return nil, &url.Error{Op: "Get", URL: "https://rates.example/v1/daily", Err: errors.New("context deadline exceeded")}
 		}
 		return map[string]int{"currencies": 31}, nil
 	case "total":

@@ -94,8 +94,12 @@ func TestSchedulesAtScale(t *testing.T) {
 		{"Schedules, 1,000 at once", 0, once("/schedules?limit=1000")},
 		{"Schedules, with missing periods", 0, once("/schedules?limit=50&missing=true")},
 		{"Schedules, search", 0, once("/schedules?limit=50&search=0011")},
-		{"Schedule", 0, []read{{one + "?runs=1", 0}, {one + "/grid?limit=100", 0}, {one + "/periods?missing=true&limit=50", 0},
-			{"/calendar?days=35&schedule=nightly-0000", 0}}},
+		{"Schedule", 0, []read{
+			{one + "?runs=1", 0},
+			{one + "/grid?limit=100", 0},
+			{one + "/periods?missing=true&limit=50", 0},
+			{"/calendar?days=35&schedule=nightly-0000", 0},
+		}},
 		{"Backfill plan, missing periods", 0, once(one + `/backfill {"missing": true, "dry_run": true}`)},
 	})
 
