@@ -26,6 +26,31 @@ func TestErrorsOfAFileMaskItsSecrets(t *testing.T) {
 	}
 }
 
+func TestFailedReloadMasksItsSecretsInFanOutsRowsAndCheckpoints(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	w := startReloading(t, newFixture(t))
+	w.deploy("a", `kinds: {child: {script: 'true'}}
+steps:
+  fan:
+    script: |
+      test -z "$COPPICE_RESULTS_FILE" || exit 0
+      echo "{\"kind\": \"child\", \"args\": {\"word\": \"$WORD\"}}" > "$COPPICE_FAN_OUT_FILE"
+  save:
+    script: |
+      echo "{\"checkpoint\": \"$WORD\"}" >> "$COPPICE_PROGRESS_FILE"
+      exit 1
+  write: {script: 'printf "word\n%s\n" "$WORD" > rows.csv'}
+  read: {after: write, each: rows.csv, script: 'true'}
+`)
+	w.put("b", "secrets: [WORD]\nsteps: {")
+	assert.Contains(t, w.reload(), "reload failed")
+	w.trigger("a")
+	w.awaitColumn("[redacted]", `SELECT args ->> 'word' FROM {s}.history WHERE kind = 'child'`)
+	w.awaitColumn("[redacted]", `SELECT args ->> 'word' FROM {s}.history WHERE kind = 'a:read' AND parent_id <> root_id`)
+	w.awaitColumn(`"[redacted]"`, `SELECT checkpoint::text FROM {s}.dead_jobs WHERE kind = 'a:save'`)
+}
+
 func TestFailedReloadMasksItsSecretsButFailsNoStep(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -38,7 +63,7 @@ func TestFailedReloadMasksItsSecretsButFailsNoStep(t *testing.T) {
 	assert.Contains(t, w.read("log"), "got [redacted]")
 	assert.Equal(t, `"[redacted]"`, w.column(`SELECT result::text FROM {s}.history WHERE kind = 'a:s'`))
 	shown := w.run("tree", "show", w.column(`SELECT root_id FROM {s}.history WHERE kind = 'a:s'`))
-	assert.Contains(t, shown.ok()+shown.err, "the result of a:s contained the secret WORD of a refused file")
+	assert.Contains(t, shown.ok()+shown.err, "the output of a:s contained the secret WORD of a refused file")
 
 	w.put("b", "steps: {s: {script: 'true'}}\ntimeout: "+w.read("p/word"))
 	assert.Contains(t, w.reload(), `invalid duration "[redacted]"`)

@@ -26,15 +26,10 @@ func WithChildEdits(ctx context.Context, edits ...treedoc.Edit) context.Context 
 	return context.WithValue(ctx, childEditsKey{}, edits)
 }
 
-// ChildEdits returns what was passed to [WithChildEdits], for [Children].
-func ChildEdits(ctx context.Context) []treedoc.Edit {
-	edits, _ := ctx.Value(childEditsKey{}).([]treedoc.Edit)
-	return edits
-}
-
 // Children reads the documents of a fan-out: JSON Lines, documents that span lines as jq prints them, or arrays of them. It
 // counts all jobs before it builds any, because a job needs far more memory than its text.
-func Children(text io.ReadSeeker, edits ...treedoc.Edit) (children []*tree.Node, err error) {
+func Children(ctx context.Context, text io.ReadSeeker) (children []*tree.Node, err error) {
+	edits, _ := ctx.Value(childEditsKey{}).([]treedoc.Edit)
 	jobs := 0
 	err = eachDocument(text, func(document []byte) error {
 		jobs++
@@ -50,7 +45,7 @@ func Children(text io.ReadSeeker, edits ...treedoc.Edit) (children []*tree.Node,
 		return nil, err
 	}
 	err = eachDocument(text, func(document []byte) error {
-		child, err := treedoc.Child(document, edits...)
+		child, err := treedoc.Child(Redact(ctx, document), edits...)
 		if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
 			err = &treedoc.Error{Path: invalid.Path, Problem: invalid.Problem} // a position would be relative to this document
 		}

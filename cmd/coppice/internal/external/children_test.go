@@ -19,7 +19,7 @@ func TestTooManyChildrenAreRefusedBeforeAnyIsBuilt(t *testing.T) {
 		strings.Repeat("{}\n", tree.MaxNodes+1),
 		strings.Repeat(`{"args": 1, "children": [`+strings.Repeat("{},", tree.MaxNodes/2)+`{"children": null}]}`, 2),
 	} {
-		_, err := Children(strings.NewReader(text))
+		_, err := Children(t.Context(), strings.NewReader(text))
 		assert.ErrorContains(t, err, "more than 1,000,000 children")
 	}
 }
@@ -27,7 +27,7 @@ func TestTooManyChildrenAreRefusedBeforeAnyIsBuilt(t *testing.T) {
 func TestChildrenInArgsAreNotJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	children, err := Children(strings.NewReader(strings.Repeat(
+	children, err := Children(t.Context(), strings.NewReader(strings.Repeat(
 		`{"kind": "k", "args": {"children": [`+strings.Repeat("{},", tree.MaxNodes/4)+`{}]}}`, 4)))
 	require.NoError(t, err)
 	assert.Len(t, children, 4)

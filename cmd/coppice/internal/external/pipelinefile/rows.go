@@ -94,7 +94,8 @@ func (f *File) addRows(ctx context.Context, parent *external.Job, s *workconfig.
 	}
 	children := make([]*tree.Node, len(rows))
 	for i, row := range rows {
-		if children[i], err = (&treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: row.Args, Once: s.Job.Once}).Node(); err != nil {
+		args := external.Redact(ctx, row.Args)
+		if children[i], err = (&treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: args, Once: s.Job.Once}).Node(); err != nil {
 			return confidential(parent, err)
 		}
 	}

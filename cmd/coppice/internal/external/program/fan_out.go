@@ -21,7 +21,7 @@ func (a *attempt) fanOut(ctx context.Context) error {
 		if err = a.secrets.CheckReader(text); err != nil {
 			return err
 		}
-		children, err = external.Children(text, external.ChildEdits(ctx)...)
+		children, err = external.Children(ctx, text)
 		return err
 	})
 	switch {

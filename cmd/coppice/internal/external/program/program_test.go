@@ -55,7 +55,7 @@ func TestChildrenAreReadFromLinesOrArrays(t *testing.T) {
 	for text, want := range map[string]int{
 		"": 0, "[]": 0, job + "\r\n\r\n" + job: 2, "{\n\"kind\": \"k\"\n}\n" + job: 2, "[" + job + ",\n" + job + "]\n" + job: 3,
 	} {
-		children, err := external.Children(strings.NewReader(text))
+		children, err := external.Children(t.Context(), strings.NewReader(text))
 		assert.NoError(t, err, text)
 		assert.Len(t, children, want, text)
 	}
@@ -63,7 +63,7 @@ func TestChildrenAreReadFromLinesOrArrays(t *testing.T) {
 		job + "\n\n{\"kind\": ": "line 3: invalid JSON", "[" + job: "line 1: invalid JSON", job + "\n7": "line 2: expected an object",
 		job + ",": "line 1: invalid JSON", `{"kind": "k", "priority": 99999}`: "line 1: priority", "{'kind': 'k'}": "line 1: invalid JSON",
 	} {
-		_, err := external.Children(strings.NewReader(text))
+		_, err := external.Children(t.Context(), strings.NewReader(text))
 		assert.ErrorContains(t, err, want, text)
 	}
 }
@@ -71,7 +71,7 @@ func TestChildrenAreReadFromLinesOrArrays(t *testing.T) {
 func FuzzFilesOfAProgram(f *testing.F) {
 	f.Add(`[{"kind": "k", "children": []}]` + "\n1/2\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := external.Children(strings.NewReader(text)); err != nil {
+		if _, err := external.Children(t.Context(), strings.NewReader(text)); err != nil {
 			require.Regexp(t, `^line \d+: `, err.Error())
 		}
 		if p, _ := latestProgress(text, true); p.Fraction != nil {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -61,6 +62,7 @@ func (a *attempt) reportProgress(ctx context.Context, done <-chan struct{}) {
 			latest.Checkpoint = nil
 			err = fmt.Errorf("the checkpoint: %w", found)
 		}
+		latest.Checkpoint = external.Redact(ctx, latest.Checkpoint)
 		if err = errors.Join(err, a.saveProgress(writing, &saved, latest)); err != nil && !warned && ctx.Err() == nil {
 			warned = true
 			a.warn(ctx, "coppice: could not record a line of COPPICE_PROGRESS_FILE", slog.String("error", err.Error()))

@@ -3,7 +3,7 @@ package secret
 import "cmp"
 
 // A deployment adds a secret, and the reload refuses its files for a typo. The new programs may be on disk all the same, and print the
-// secret. A refused file must fail no job, so [Masker.Check] does not know that secret. A result is masked instead, until a reload succeeds.
+// secret. A refused file must fail no job, so [Masker.Check] does not know that secret. What a job stores is masked instead, until a reload succeeds.
 
 // Refuser says whose reload has refused a file.
 type Refuser int

@@ -220,7 +220,7 @@ func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
 		_, err := input.JSON(string(body)) // for the position of the mistake
 		return nil, fmt.Errorf("the response: %w", err)
 	}
-	children, err := external.Children(bytes.NewReader(body), external.ChildEdits(ctx)...)
+	children, err := external.Children(ctx, bytes.NewReader(body))
 	if invalid, ok := errors.AsType[*external.ChildError](err); ok {
 		err = fmt.Errorf("children[%d]: %w", invalid.Index, invalid.Err) // a response is usually one line
 	}
