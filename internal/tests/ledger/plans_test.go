@@ -82,7 +82,11 @@ func (s *scenario) suppliedResult(c commandLine) *execution {
 	if version == 0 || j == nil || !j.isUnfinished() {
 		return nil
 	}
-	return s.newExecution(j, version, s.storedResults(j.Root))
+	e := s.newExecution(j, version, s.storedResults(j.Root))
+	if j.isUndecided() { // the operator confirms work that an earlier job did, so it is no newer than this job
+		e.since = min(e.since, j.seenAt)
+	}
+	return e
 }
 
 // completeByHand enters a result that the operator has supplied. That of a row is no output yet.
