@@ -59,7 +59,8 @@ func hasNeedSettings(v value) (has bool) {
 	settings := []string{"step", "steps", "pipeline", "schedule", "from", "to", "timeout", previousNeed}
 	_ = v.entries(func(name, entry value) error { // whoever reads the object reports its errors
 		isLatest := name.node.Value == "latest" && entry.node.Tag == "!!bool" // a pipeline may have that name
-		has = has || isLatest || slices.Contains(settings, name.node.Value) || strings.Contains(entry.node.Value, ":")
+		isSetting := isLatest || slices.Contains(settings, name.node.Value)
+		has = has || isSetting || strings.Contains(entry.node.Value, ":")
 		return nil
 	})
 	return has

@@ -47,8 +47,10 @@ func (l *pipelineLoader) onlyTests(t *template) bool {
 func isSilent(words []string) bool {
 	hasOption := func(letter string) bool {
 		return slices.ContainsFunc(words[1:], func(word string) bool {
-			isShort := strings.HasPrefix(word, "-") && !strings.HasPrefix(word, "--")
-			return word == "--quiet" || word == "--silent" || (isShort && strings.Contains(word, letter))
+			if strings.HasPrefix(word, "--") {
+				return word == "--quiet" || word == "--silent"
+			}
+			return strings.HasPrefix(word, "-") && strings.Contains(word, letter)
 		})
 	}
 	switch filepath.Base(words[0]) {
