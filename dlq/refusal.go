@@ -52,7 +52,7 @@ const (
 	RefusedUndoFailed RefusedBecause = deadletter.RefusedUndoFailed
 	// RefusedRerun means that a later run, the tree in Ancestor, supersedes the entry. Only a retry by id restores it.
 	// A failure job is also superseded when its own tree has been retried or completed.
-	// It cannot be completed while that run is live or has dead letters.
+	// It cannot be completed while that run is live or has dead letters. Once-only work can, until another job has completed it.
 	RefusedRerun RefusedBecause = deadletter.RefusedRerun
 	// RefusedGivenUp means that an operator has given up the period of the entry's run. Only a retry by id restores it.
 	RefusedGivenUp RefusedBecause = deadletter.RefusedGivenUp

@@ -110,7 +110,7 @@ func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
 	note("partly_done", b.PartlyDone,
 		"left out, because the run did some work and cannot be continued; a rerun repeats that work, so skip any step that must not run twice", rerun)
 	note("withheld", b.WithheldPeriods, "left out, because an operator dismissed or completed a job, or an undo did not complete; "+
-		"a trigger with the same params runs all steps regardless", giveUp(b.WithheldPeriods))
+		`"coppice tree rerun" repeats a run that has no dismissed job, and a trigger with the same params runs all steps that are not once-only`, giveUp(b.WithheldPeriods))
 	note("given_up", b.GivenUp, "left out as given up; to run such a period after all, name it alone instead of in a range, "+
 		"and ask for a rerun if it has dead letters", "")
 	note("out_of_bounds", b.OutOfBounds, "left out, because the tick is outside the schedule's start and end", giveUp(b.OutOfBounds))

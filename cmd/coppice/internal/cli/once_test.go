@@ -245,6 +245,7 @@ func TestOnceWarnsWhereItForgets(t *testing.T) {
 	assert.Contains(t, d.serveFile().err, "q seems to replace p, which has the once-only step transfer")
 
 	assert.NotContains(t, d.start("--dry-run").err, "new work")
+	assert.NotContains(t, d.start("--dry-run").err, "several ticks")
 	d.edit("params: {day: {date: 0d}}\n", "")
 	assert.Contains(t, d.start("--dry-run").err, "each tick, trigger or insert is new work")
 }
@@ -319,6 +320,65 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
 		})
 	}
+}
+
+func TestOnceWarnsOfTicksThatShareADate(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(backfillPayday)
+	d.ran("book-pay load pay")
+	d.edit("0 0 1 1 *", "0 0,12 1 1 *")
+	assert.Contains(t, d.serveFile().err, "several ticks have the same day")
+	got := d.runWords(backfillPayday + " --dry-run")
+	assert.Contains(t, got.out+got.err, "p:pay for 2025-01-01 is once-only, but runs in a further tick")
+}
+
+func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {
+	t.Parallel()
+	const complete = `dlq complete --yes --why paid --result "bank" `
+	for name, first := range map[string]int{"the old one": 0, "the new one": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newPayroll(t, payrollPipeline)
+			d.write("crash", "pay\n")
+			d.runAndServe(triggerPayday)
+			d.runAndServe(backfillPayday)
+			d.ran("load load pay")
+			letters := d.undecided()
+			require.Len(t, letters, 2)
+			assert.NotContains(t, d.run("status").out, "dlq retry --dry-run --tree", "that retry would be refused")
+
+			d.runAndServe(complete + letters[first])
+			if first == 0 {
+				assert.Regexp(t, `job `+letters[0]+` has completed its once-only work.*\n(.*\n)?.* dlq retry `+letters[1], d.run("status").out)
+				d.runAndServe("dlq retry --yes " + letters[1])
+			} else {
+				again := d.runWords(complete + letters[0])
+				assert.Equal(t, 1, again.code)
+				assert.Contains(t, again.out+again.err, "superseded")
+			}
+			d.ran("book-bank")
+
+			assert.NotContains(t, d.runAndServe(d.rerunPayday()+" --downstream --no-wait"), "run again")
+			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
+		})
+	}
+}
+
+func TestTheRerunOfAnUndecidedOrphanIsSkippedIfAnotherJobHasPaid(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	d.write("crash", "")
+	orphan := d.undecided()[0]
+	d.do("tree cancel 1 --yes")
+	d.runAndServe(triggerPayday + " --yes")
+	d.runAndServe("dlq retry --yes " + d.undecided()[1])
+	d.ran("book-pay load load pay pay")
+
+	d.runAndServe(strings.ReplaceAll("tree rerun 1 --from id:ID --repeat id:ID --yes", "ID", orphan))
+	d.ran("book-pay")
 }
 
 func TestAnUndecidedOrphanIsToldHowToRun(t *testing.T) {

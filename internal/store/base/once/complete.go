@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // deadJobsSQL reads the once-only jobs among the dead letters $1, using dead_jobs_pkey, without locks.
@@ -22,12 +23,8 @@ const completeSQL = insertWorkSQL + `done_by, done_in, done_at) SELECT ` + workV
 // CompleteByHand records that an operator has done the work of some locked dead letters, of which any may be once-only. Call it before
 // they are moved. Errors: [payload.ErrDecrypt].
 func CompleteByHand(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) error {
-	var jobs []*job
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(deadJobsSQL), []any{ids}, scanJobs(&jobs)); err != nil || len(jobs) == 0 {
-		return err
-	}
-	unreadable, err := identify(ctx, db, tx, jobs)
-	if err != nil {
+	jobs, unreadable, err := readDead(ctx, db, tx, ids)
+	if err != nil || len(jobs) == 0 {
 		return err
 	}
 	seen := map[work]bool{}
@@ -42,4 +39,38 @@ func CompleteByHand(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) e
 		seen[j.work] = true
 	}
 	return db.ExecTx(ctx, tx, completeSQL, insertArgs(distinct)...)
+}
+
+// Completion is the job that has done some work.
+type Completion struct{ Job, Tree tree.ID }
+
+// Answered returns those of some undecided dead letters whose work another job has completed meanwhile. They need no decision, since
+// their retry would be skipped. It leaves out the jobs whose work is known by args that cannot be decrypted, and takes no locks.
+func Answered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (map[tree.ID]Completion, error) {
+	jobs, unreadable, err := readDead(ctx, db, tx, ids)
+	jobs = pgdb.Without(jobs, func(j *job) bool { return unreadable[j] })
+	if err != nil || len(jobs) == 0 {
+		return nil, err
+	}
+	for _, read := range []func(context.Context, *pgdb.DB, pgdb.Tx, []*job) error{readRecords, readPastSteps, readRows} {
+		if err := read(ctx, db, tx, jobs); err != nil {
+			return nil, err
+		}
+	}
+	answered := map[tree.ID]Completion{}
+	for _, j := range jobs {
+		if a := j.decide(); a.Verdict == Skip {
+			answered[j.ID] = Completion{a.cause.job, a.cause.tree}
+		}
+	}
+	return answered, nil
+}
+
+// readDead returns the once-only jobs among some dead letters, with their work as from [identify].
+func readDead(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (jobs []*job, unreadable map[*job]bool, err error) {
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(deadJobsSQL), []any{ids}, scanJobs(&jobs)); err != nil || len(jobs) == 0 {
+		return nil, nil, err
+	}
+	unreadable, err = identify(ctx, db, tx, jobs)
+	return jobs, unreadable, err
 }

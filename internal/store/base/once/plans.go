@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -95,6 +96,21 @@ const storedSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (SELECT 
 const repeatSQL = `UPDATE {s}.jobs SET once_repeat_at = clock_timestamp() WHERE id = ANY (ARRAY(
 	SELECT id FROM {s}.jobs WHERE id = $1::bigint AND kind = ANY ($2::text[])
 	UNION ALL SELECT id FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND coalesce(child_key, kind) = ANY ($2::text[])) || $3::bigint[])`
+
+// decideCopiesSQL gives each new job $2 what a retry by id would have left in its original $1, if that is an undecided dead letter. It uses
+// the primary keys.
+const decideCopiesSQL = `UPDATE {s}.jobs j SET once_decided_at = clock_timestamp(), once_repeat_at = d.once_repeat_at
+	FROM unnest($1::bigint[], $2::bigint[]) AS u(original, copy) CROSS JOIN LATERAL (SELECT once_repeat_at FROM {s}.dead_jobs
+		WHERE id = u.original AND starts_with(effect, '` + reserved.OnceEffect + `') OFFSET 0) d WHERE j.id = ANY (ARRAY[u.copy])`
+
+// DecideCopies follows [Repeat] for the jobs that an operator has named by id. To name an undecided dead letter is to say that this job did
+// not do its work, as a retry by id does. That says nothing of other jobs, so the copy is still skipped if one of them has paid meanwhile.
+func DecideCopies(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, originals, copies []tree.ID) error {
+	if len(originals) == 0 {
+		return nil
+	}
+	return db.ExecTx(ctx, tx, decideCopiesSQL, pgdb.Bigints(originals), pgdb.Bigints(copies))
+}
 
 // Repeat lets the named jobs of a tree that tx has inserted, and the jobs below them, do their work although it has happened. A name is a
 // key, or the kind of a job without one. Further jobs may be given by their ids.

@@ -145,6 +145,9 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addUnhandled(ctx, db, f.missing); err != nil {
 		return err
 	}
+	if err := addAnswers(ctx, db, undecided); err != nil {
+		return err
+	}
 	if err := f.needs.addCauses(ctx, db, queues); err != nil {
 		return err
 	}

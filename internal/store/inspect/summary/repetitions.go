@@ -20,6 +20,7 @@ import (
 //  1. A problem that counts the blocked steps stands for its cause's missing periods, and for those waiting steps.
 //  2. A blocked schedule is one problem with its missing periods, and with the failure of the run that is in its way.
 //  3. A problem whose remedy is the retry of some runs stands for their dead letters and stalled trees, and shows their error.
+//  4. An undecided job stands for the missing period of its run, because the retry of that run would leave the job dead.
 
 // Details is what the command and the console need to show a problem, besides its public fields.
 type Details struct {
@@ -129,6 +130,20 @@ func joinBlocked(problems []Problem, groups Groups) {
 	}
 }
 
+// joinUndecided applies the fourth rule.
+func joinUndecided(problems []Problem, groups Groups) {
+	for _, lead := range problems {
+		if lead.Type != Undecided || !lead.isShown(groups) {
+			continue
+		}
+		for k, p := range problems {
+			if p.Type == MissingPeriods && p.isShown(groups) && slices.Equal(p.details.trees, []tree.ID{lead.Tree}) {
+				problems[k].details.Repeats = true
+			}
+		}
+	}
+}
+
 func (p *Problem) standFor(other *Problem) {
 	p.details.Also = append(p.details.Also, other.Text)
 	other.details.Repeats = true
@@ -156,6 +171,7 @@ var failedRunsSQL = `SELECT u.root, (SELECT true FROM {s}.jobs WHERE root_id = u
 func (s *Status) findRepetitions(ctx context.Context, db *pgdb.DB, queues []string) error {
 	markRepeats(s.Problems)
 	groups, _ := GroupProblems(s)
+	joinUndecided(s.Problems, groups)
 	joinBlocked(s.Problems, groups)
 	groups, _ = GroupProblems(s) // a group may have become too small
 	var shown []*Details

@@ -1,12 +1,14 @@
 package summary
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -24,6 +26,8 @@ type undecidedLetters struct {
 	Job, Tree tree.ID
 	Kind      string
 	IsOrphan  bool // it has no children, and its parent has ended or its tree was cancelled, so a plain retry is refused
+
+	doneBy tree.ID // a job that has completed its work since; 0: none
 }
 
 // undecidedSQL reads the first $2 entries of dead_jobs_effect, without locks. It leaves out the trees that a later run has replaced,
@@ -45,7 +49,40 @@ func readUndecided(db *pgdb.DB, queues []string, limit int, into *[]undecidedLet
 	return pgdb.Step{SQL: db.SQL(undecidedSQL()), Args: []any{queues, int32(limit)}, Rows: pgdb.ScanRows(into, pgx.RowToStructByPos[undecidedLetters])}
 }
 
+// addAnswers finds the letters that are no longer in doubt.
+func addAnswers(ctx context.Context, db *pgdb.DB, letters []undecidedLetters) error {
+	if len(letters) == 0 {
+		return nil
+	}
+	return db.Read(ctx, func(tx pgx.Tx) error {
+		answered, err := once.Answered(ctx, db, pgdb.PgxTx(tx), pgdb.Column(letters, func(u undecidedLetters) int64 { return int64(u.Job) }))
+		for i, u := range letters {
+			letters[i].doneBy = answered[u.Job].Job
+		}
+		return err
+	})
+}
+
 func (u undecidedLetters) problem() Problem {
+	p := Problem{Type: Undecided, NeedsAttention: true, Queue: u.Queue, Job: u.Job, Tree: u.Tree, Count: Count{N: u.Count}}
+	if u.doneBy == 0 {
+		p.Text = u.question()
+		p.Command = []string{"dlq", "show", u.Job.String()}
+		return p
+	}
+	p.Text = fmt.Sprintf("job %d (%s) waits for a decision, but job %d has completed its once-only work", u.Job, human.OneLine(u.Kind, 60), u.doneBy)
+	p.Command = []string{"dlq", "delete", u.Job.String()}
+	if !u.IsOrphan {
+		p.Text += ", so a retry ends it as skipped"
+		p.Command = []string{"dlq", "retry", u.Job.String()}
+	}
+	if u.Count > 1 {
+		p.Text += fmt.Sprintf("; queue %s has %s", u.Queue, human.Plural(u.Count-1, "more undecided job"))
+	}
+	return p
+}
+
+func (u undecidedLetters) question() string {
 	text := fmt.Sprintf("the once-only work of job %d (%s) may have happened", u.Job, human.OneLine(u.Kind, 60))
 	if u.Count > 1 {
 		text += fmt.Sprintf(", and so may that of %s in queue %s", human.Plural(u.Count-1, "more job"), u.Queue)
@@ -54,8 +91,5 @@ func (u undecidedLetters) problem() Problem {
 	if u.IsOrphan {
 		repeat = `run it with "` + deadletter.RepeatCommand(u.Tree, u.Job) + `"`
 	}
-	return Problem{
-		Type: Undecided, NeedsAttention: true, Queue: u.Queue, Job: u.Job, Tree: u.Tree, Count: Count{N: u.Count},
-		Text: text + "; find out, and then complete the job or " + repeat, Command: []string{"dlq", "show", u.Job.String()},
-	}
+	return text + "; find out, and then complete the job or " + repeat
 }

@@ -81,7 +81,11 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		if outliving, err = findOutliving(ctx, b); err != nil {
 			return err
 		}
-		decideComplete(b, plaintext, reruns, outliving)
+		answered, err := answeredElsewhere(ctx, b)
+		if err != nil {
+			return err
+		}
+		decideComplete(b, plaintext, reruns, answered, outliving)
 		assessed, err := gate.Resume(ctx, db, b.tx, gate.Complete, b.scheduledEntries()...)
 		b.Outlook = assessed
 		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
@@ -145,7 +149,19 @@ func unfinishedReruns(ctx context.Context, b *batch) (map[int64]int64, error) {
 	return latest, err
 }
 
-func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, outliving map[int64]bool) {
+// answeredElsewhere returns the undecided dead letters of superseded trees whose work another job has completed. A payment is interrupted,
+// its run is replaced, and the operator decides in the new run. To complete the old dead letter too would count as a second payment, and
+// outdate all that was built on the first.
+func answeredElsewhere(ctx context.Context, b *batch) (map[tree.ID]once.Completion, error) {
+	isReplaced := func(e entry) bool { return !e.parentState.Live() && b.trees[e.root].Find(endstate.Superseded) != nil }
+	asked := pgdb.Without(b.entries, func(e entry) bool { return !e.undecided || !isReplaced(e) })
+	if len(asked) == 0 {
+		return map[tree.ID]once.Completion{}, nil
+	}
+	return once.Answered(ctx, b.db, b.tx, pgdb.Column(asked, func(e entry) int64 { return e.id }))
+}
+
+func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, answered map[tree.ID]once.Completion, outliving map[int64]bool) {
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
 		switch {
 		case e.pending > 0:
@@ -158,6 +174,9 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, outliving 
 			return deadletter.RefusedUnread, e.parent
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
+		case answered[tree.ID(e.id)].Job != 0:
+			return deadletter.RefusedRerun, int64(b.trees[e.root].Find(endstate.Superseded).Tree)
+		case e.undecided: // a later run learns of its completion when it comes to that work
 		case reruns[e.root] != 0 && !e.parentState.Live(): // a live parent means that the operator has chosen to run both
 			return deadletter.RefusedRerun, reruns[e.root]
 		}

@@ -44,14 +44,14 @@ func (d *draft) checkDecisions(ctx context.Context, others *otherRuns) error {
 // goesBehind reports whether the rerun would do work that an operator has settled in a later run, of which the old tree shows nothing.
 func (d *draft) goesBehind(made standing.Decision) bool {
 	isInLaterRun := made.Tree > d.jobs[0].ID && !made.Copied
-	return isInLaterRun && made.Withholds() && !d.isCheckedAtStart(made)
+	return isInLaterRun && made.Withholds() && !isCheckedAtStart(d.jobs[0], made)
 }
 
 // isCheckedAtStart reports whether a decision is the completion of a step that is once-only in this tree too. The check at the step's
 // start finds that work done, whichever tree it is in.
-func (d *draft) isCheckedAtStart(made standing.Decision) bool {
+func isCheckedAtStart(root *job, made standing.Decision) bool {
 	isItsOnceOnlyStep := func(j *job) bool { return j.isOnce && j.stepName() == made.Step }
-	return made.Kind == standing.CompletionByHand && slices.ContainsFunc(d.jobs[0].children, isItsOnceOnlyStep)
+	return made.Kind == standing.CompletionByHand && slices.ContainsFunc(root.children, isItsOnceOnlyStep)
 }
 
 // addDecided looks for decided work that runs again although the old tree no longer shows it. It refuses such work if it was dismissed,
@@ -62,7 +62,7 @@ func (o *otherRuns) addDecided(jobs []*job, decisions []standing.Decision, hasPe
 		if j := first(unskipped, func(j *job) bool { return made.Dismisses(j.Key, j.Kind) }); j != nil {
 			return Refuse(deadletter.RefusedDismissed, "an operator dismissed work of the step %q in tree %d; skip that step again", j.Key, made.Tree)
 		}
-		if !made.Withholds() || !hasPeriod {
+		if !made.Withholds() || !hasPeriod || isCheckedAtStart(jobs[0], made) {
 			continue
 		}
 		switch j := mayRepeatUnseen(jobs, made); {

@@ -43,6 +43,7 @@ func (d *draft) describe(elsewhere []*job) {
 	effects := func(j *job) string { return tree.Clip(j.steps, 100) + " in " + j.String() }
 	onceOnly := those(jobs, func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
+	byHand = pgdb.Without(byHand, d.staysOnce)
 	out.OnceOnly = len(onceOnly) + len(elsewhere) + len(byHand)
 	later := out.Warnings // those about once-only work come first
 	out.Warnings = slices.Concat(

@@ -1,8 +1,10 @@
 package rerun
 
 import (
+	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,11 +27,19 @@ func (d *draft) isToRepeat(j *job) bool {
 	return j != nil && (slices.ContainsFunc(d.Repeat, j.isNamed) || d.isToRepeat(j.parent))
 }
 
-// repeatedCopies returns the new jobs for those that the option Repeat names.
-func (d *draft) repeatedCopies() []tree.ID {
+// recordRepeats applies the option Repeat to the new tree.
+func (d *draft) recordRepeats(ctx context.Context) error {
+	copyOf := func(j *job) tree.ID { return j.next.id }
 	named := those(d.jobs, func(j *job) bool { return j.runs() && slices.ContainsFunc(d.Repeat, j.isNamed) })
-	return pgdb.Column(named, func(j *job) tree.ID { return j.next.id })
+	if err := once.Repeat(ctx, d.db, d.tx, d.out.Tree, d.Repeat, pgdb.Column(named, copyOf)...); err != nil {
+		return err
+	}
+	byID := those(named, func(j *job) bool { return !slices.Contains(d.Repeat, j.stepName()) })
+	return once.DecideCopies(ctx, d.db, d.tx, pgdb.Column(byID, func(j *job) tree.ID { return j.ID }), pgdb.Column(byID, copyOf))
 }
+
+// staysOnce reports whether the check at the job's start keeps it from repeating completed work, also that of an operator.
+func (d *draft) staysOnce(j *job) bool { return j.isOnce && !d.isToRepeat(j) }
 
 // warnOfOnce says what the once-only jobs of a tree outside schedules will do. The gate does that for the steps of a schedule.
 func (d *draft) warnOfOnce() {
@@ -38,7 +48,7 @@ func (d *draft) warnOfOnce() {
 	}
 	checked := those(d.jobs, func(j *job) bool {
 		mayRun := j.repeatsWork() || j.next.action == omit
-		return j.isOnce && mayRun && !d.isToRepeat(j)
+		return mayRun && d.staysOnce(j)
 	})
 	const text = "once-only jobs do not repeat work that has happened, or may have; the option repeat overrides that"
 	d.out.warn(tree.FindingOnceOnly, warningAbout(checked, text, (*job).String)...)

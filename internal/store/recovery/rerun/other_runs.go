@@ -51,7 +51,8 @@ func readOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, st
 	uncounted := map[Job]int{} // the jobs that run again, and for which the old tree gives no warning
 	for _, j := range jobs {
 		n := uncounted[Job{Kind: j.Kind, Key: j.Key}]
-		if j.steps == "" && !j.runsOnRequest() && j.repeatsWork() {
+		hasWarning := j.steps != "" || j.runsOnRequest()
+		if j.repeatsWork() && !hasWarning && !j.isOnce { // a once-only job checks the other runs when it starts
 			n++
 		}
 		uncounted[Job{Kind: j.Kind, Key: j.Key}] = n

@@ -35,7 +35,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
@@ -289,7 +288,7 @@ func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []t
 	if err := skipstep.ApplyTo(ctx, d.db, d.tx, out.Tree, skipped, by); err != nil {
 		return err
 	}
-	if err := once.Repeat(ctx, d.db, d.tx, out.Tree, d.Repeat, d.repeatedCopies()...); err != nil {
+	if err := d.recordRepeats(ctx); err != nil {
 		return err
 	}
 	if err := d.endOld(ctx, by); err != nil {

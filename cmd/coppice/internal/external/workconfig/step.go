@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -161,9 +160,8 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	if s.Job.Once && s.HasFinalizer && s.Each == nil {
 		return v.errorf(`"once" cannot protect the children that a program adds; list them with "each" instead`)
 	}
-	if _, hasPeriod := params.Period(l.Params); s.Job.Once && !hasPeriod {
-		l.warnf(s.at, `the pipeline has no date or time param, so "once" covers only the retries and reruns of one run; `+
-			"each tick, trigger or insert is new work")
+	if s.Job.Once {
+		l.warnOfOnce(s)
 	}
 	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
 	r.check(&command)
