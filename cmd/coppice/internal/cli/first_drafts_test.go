@@ -4,6 +4,7 @@ package cli
 
 import (
 	"os"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -72,6 +73,22 @@ func TestADateSelectsAllItsHoursHoweverItIsWritten(t *testing.T) {
 		got := d.run("schedule", "backfill", "p", "--period", period, "--dry-run")
 		assert.Contains(t, got.ok()+got.err, want, period)
 	}
+}
+
+func TestTheFirstRunOfALatestNeedIsAdvisedToBackfillIt(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "name: p\nschedule: '@yearly'\nsteps: {s: {script: 'true', needs: {step: sync:load, latest: true}}}")
+	d.write("sync.yaml", "name: sync\nschedule: '@yearly'\nsteps: {load: {script: 'true'}}")
+	serve := func() { d.serveFile("--config", d.path("sync.yaml")) }
+	serve()
+	d.do("schedule trigger p")
+	serve()
+	advice := regexp.MustCompile(`(?m)^ +coppice (schedule .*)$`).FindStringSubmatch(d.run("status").out)
+	require.NotNil(t, advice)
+	require.Contains(t, advice[1], "schedule backfill sync")
+	d.do(advice[1] + " --yes")
+	serve()
+	assert.Equal(t, "completed", d.column(`SELECT state FROM {s}.history WHERE kind = 'p:s'`))
 }
 
 func TestRunsThatPileUpBehindALaterPeriodAreAProblem(t *testing.T) {

@@ -144,8 +144,9 @@ const joinUpstream = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p
 const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CASE WHEN e.step = '' THEN up.root_id END, us.job_id, 0), coalesce(up.root_id, 0)`
 
 // neverRan is true if the period of edge e would have a record had it run: it is within the default retention of records, $3, and later than
-// all that schedule c has forgotten or ran before it kept records.
-const neverRan = `(e.kind <> 'tick' AND e.tick > now() - $3::interval AND e.starts_at > coalesce(c.expired_through, '-infinity')
+// all that schedule c has forgotten or ran before it kept records. A schedule does not remember which plain ticks it has forgotten, so only
+// those from before its creation count. If a backfill has run one of them after all, the advised backfill does not repeat it.
+const neverRan = `((e.kind <> 'tick' OR e.tick < c.created_at) AND e.tick > now() - $3::interval AND e.starts_at > coalesce(c.expired_through, '-infinity')
 	AND extract(epoch FROM e.tick) * 1e6 > ALL (coalesce(c.covered_before, '{}'))) IS TRUE`
 
 // outlasts is true if edge e is not due in schedule c, and the tick that waits for it has been followed by another. A need with offsets has
