@@ -105,7 +105,7 @@ shows the progress.
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
-	app.UsualFlags(cmd, "missing", "period", "from", "to", "downstream", "dry-run")
+	app.UsualFlags(cmd, "missing", "period", "rerun", "downstream", "dry-run")
 	return cmd
 }
 
