@@ -92,6 +92,9 @@ func (s *scenario) expirePermits() {
 	for _, j := range s.jobsWhere((*job).isDead) {
 		s.runRecord(j.unit.run).failedAt = s.clock
 		j.retry = nil
+		if j.isRow() && j.isUndecided() {
+			s.record(j.unit).askedAt = s.clock
+		}
 	}
 	if s.anyJob((*job).isLive) || slices.Contains(slices.Collect(maps.Values(s.paused)), true) {
 		return

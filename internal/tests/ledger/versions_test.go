@@ -85,6 +85,7 @@ type record struct {
 	executions []*execution
 	touchedAt  moment // the last start, completion or undo
 	undoneAt   moment
+	askedAt    moment // when a row of it was last seen to be undecided, so that the step had begun without a program
 	firstSkip  moment // when a job of it was first seen to be skipped
 	permits    []*permit
 	warned     bool   // a plan that named it had a warning or a finding
@@ -292,5 +293,5 @@ func (s *scenario) isUnsettled(u unit) bool {
 	if r.output != nil {
 		completedAt = r.output.completedAt
 	}
-	return r.touchedAt > completedAt || s.anyJob(func(j *job) bool { return j.unit == u && j.isUnfinished() })
+	return max(r.touchedAt, r.askedAt) > completedAt || s.anyJob(func(j *job) bool { return j.unit == u && j.isUnfinished() })
 }

@@ -188,6 +188,19 @@ func TestOnceCoversTheRunsFromBeforeItWasAdded(t *testing.T) {
 	d.ran("book-pay load")
 }
 
+func TestAPlanSaysThatRowsFromBeforeOnceWillAsk(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, strings.Replace(payRowsPipeline, "once: true, ", "", 1))
+	d.write("people", "ann\nbob\n")
+	d.runAndServe(triggerPayday)
+	d.ran("ann bob book")
+	d.write("p.yaml", payRowsPipeline)
+	d.serveFile()
+	assert.Contains(t, d.runAndServe(backfillPayday), "so each of its rows will ask")
+	d.ran("")
+	assert.Len(t, d.undecided(), 2)
+}
+
 func TestTheAdviceForAnOutdatedOnceOnlyStepIsToAcceptIt(t *testing.T) {
 	t.Parallel()
 	d := newPayroll(t, payrollPipeline)

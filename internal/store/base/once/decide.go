@@ -72,7 +72,10 @@ type event struct {
 	kind      eventKind
 	job, tree tree.ID
 	at        time.Time
-	noResult  bool // of a completion: it is known to have had none
+
+	// These are about a completion.
+	noResult    bool // it is known to have had none
+	unknownRows bool // the step had rows, but was not once-only yet, so they are not on record
 }
 
 // question is a job that is about to start, with all that is known about its work.
@@ -145,6 +148,9 @@ func (e event) isDoubt() bool {
 func (e event) String() string {
 	switch e.kind {
 	case completed:
+		if e.unknownRows {
+			return fmt.Sprintf("job %d has completed it before the step was once-only, so each of its rows will ask", e.job)
+		}
 		return fmt.Sprintf("job %d has completed it", e.job)
 	case interrupted:
 		return fmt.Sprintf("job %d was interrupted in it", e.job)

@@ -99,6 +99,7 @@ type pastStep struct {
 	hasBegun  bool
 	wasOnce   bool
 	hasResult bool
+	hasRows   bool
 	at        time.Time
 }
 
@@ -107,15 +108,16 @@ type pastStep struct {
 // reruns_original and the primary keys, without locks.
 const pastStepsSQL = `SELECT r.root_id, ` + runColumns + `, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
 		CASE WHEN r.undone THEN r.ended_at END, s.job_id, s.state, coalesce(s.ran_in, r.root_id), s.reused, s.has_begun, s.once, s.has_result IS NOT FALSE,
-		coalesce(s.ended_at, s.started_at, r.started_at)
+		s.has_rows, coalesce(s.ended_at, s.started_at, r.started_at)
 	FROM (SELECT root_id FROM {s}.period_runs WHERE schedule = $1::text AND starts_at = $2::timestamptz
 		UNION SELECT root_id FROM {s}.period_runs WHERE $7::boolean AND schedule = $1::text AND starts_at IS NULL AND named_value = $3::text
 		UNION SELECT root_id FROM {s}.reruns WHERE original_id = $6::bigint) u
 	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root_id AND root_id <> $5::bigint OFFSET 0) r
 	CROSS JOIN LATERAL (
-		SELECT job_id, state, ran_in, reused, started_at IS NOT NULL OR state = 'stalled' AS has_begun, once, has_result, started_at, ended_at
+		SELECT job_id, state, ran_in, reused, started_at IS NOT NULL OR state = 'stalled' AS has_begun, once, has_result,
+			(children > 0) IS TRUE AS has_rows, started_at, ended_at
 		FROM {s}.period_steps WHERE root_id = r.root_id AND name = $4::text
-		UNION ALL SELECT r.root_id, r.state, NULL, false, false, true, NULL, NULL, r.ended_at
+		UNION ALL SELECT r.root_id, r.state, NULL, false, false, true, NULL, false, NULL, r.ended_at
 		WHERE $4::text = '' AND (r.state <> 'completed' OR (SELECT skipped FROM {s}.history WHERE id = r.root_id LIMIT 1) IS NOT TRUE) OFFSET 0) s`
 
 // readPastSteps adds the events in the records of periods to the jobs. The rows of a step share one statement.
@@ -133,7 +135,8 @@ func readPastSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) er
 		if _, known := read[key]; !known && j.run.Schedule != "" {
 			var s pastStep
 			targets := append(append([]any{(*int64)(&s.Root)}, runTargets(&s.Run)...),
-				(*int64)(&s.original), &s.undoneAt, (*int64)(&s.job), (*string)(&s.state), (*int64)(&s.ranIn), &s.isCopy, &s.hasBegun, &s.wasOnce, &s.hasResult, &s.at)
+				(*int64)(&s.original), &s.undoneAt, (*int64)(&s.job), (*string)(&s.state), (*int64)(&s.ranIn), &s.isCopy, &s.hasBegun, &s.wasOnce,
+				&s.hasResult, &s.hasRows, &s.at)
 			r := j.run
 			args := []any{r.Schedule, r.Start, r.Value, j.step, int64(j.root), int64(r.original), r.identity.Period == r.Value}
 			read[key] = nil
@@ -162,7 +165,7 @@ func (j *job) pastEvents(steps []pastStep) (found []event) {
 		if s.undoneAt != nil {
 			found = append(found, event{kind: undoStarted, tree: s.Root, at: *s.undoneAt})
 		}
-		e := event{job: s.job, tree: s.ranIn, at: s.at, noResult: !s.hasResult}
+		e := event{job: s.job, tree: s.ranIn, at: s.at, noResult: !s.hasResult, unknownRows: s.hasRows && !s.wasOnce}
 		if s.isCopy { // it has the times of its original, which is the job to name
 			e.at = e.at.Add(-time.Microsecond)
 		}

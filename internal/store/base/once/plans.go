@@ -52,6 +52,11 @@ func Foresee(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p Prospect) (answers 
 		}
 	}
 	answers = pgdb.Column(jobs, (*job).decide)
+	for i, a := range answers {
+		if a.Verdict == Skip && a.cause.unknownRows { // the rows come before the finalizer, and none of them is known to have been done
+			answers[i].Verdict = Ask
+		}
+	}
 	if !p.InPlace {
 		if err := readRowsOfSteps(ctx, db, tx, jobs, answers); err != nil {
 			return nil, err
