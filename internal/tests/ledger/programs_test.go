@@ -104,6 +104,12 @@ func (s *scenario) addUpRows(sum *execution, j *job) {
 	sum.reads = maps.Clone(oldest.reads)
 	sum.readAt = oldest.readAt
 	sum.since = min(sum.since, oldest.since)
+	r := s.record(j.unit)
+	for _, row := range r.executions { // a tree that continues a cancelled one keeps its list of rows, even if it runs all of them again
+		if row.isRow && (r.output == nil || row.version > r.output.completedAt) {
+			sum.since = min(sum.since, row.since)
+		}
+	}
 }
 
 // work ends one program after another, until only those behind a gate are left.
