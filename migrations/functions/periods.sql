@@ -50,17 +50,19 @@ $$ DECLARE
 BEGIN
   SELECT * INTO j FROM (
     SELECT 'pending' AS state, false AS by_operator, NULL::timestamptz AS started_at, NULL::timestamptz AS ended_at,
-      pending + completed + dead + cancelled + removed AS children, dead, NULL::bigint AS copy_of, false AS has_result FROM jobs WHERE id = job
-    UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL, false
+      pending + completed + dead + cancelled + removed AS children, dead, NULL::bigint AS copy_of, false AS has_result,
+      false AS skipped_as_once FROM jobs WHERE id = job
+    UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL, false, false
     FROM dead_jobs WHERE id = job
     UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN state = 'cancelled' AND starts_with(error, 'dismissed: ') THEN 'dismissed' ELSE state END,
       state = 'completed' AND actor IS NOT NULL AND (skipped OR kind <> 'coppice.signal'), started_at, finished_at,
       pending + completed + dead + cancelled + removed, dead,
-      substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint, result IS NOT NULL
+      substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint, result IS NOT NULL,
+      (skipped AND once_ms = 0) IS TRUE -- it may have become once-only after its run started
     FROM history WHERE id = job
     UNION ALL SELECT _outcome_without_history(run.root_id, job, change.left_as), change.by_operator IS TRUE, change.started_at,
       CASE WHEN change.left_as IS NOT NULL THEN statement_timestamp() END, coalesce(change.children, 0), coalesce(change.dead, 0), NULL,
-      (SELECT value IS NOT NULL FROM results WHERE parent_id = run.root_id AND child_id = job)
+      (SELECT value IS NOT NULL FROM results WHERE parent_id = run.root_id AND child_id = job), false
     WHERE change.left_as IS DISTINCT FROM 'dead' -- deleting a dead letter does not change how the step ended
   ) found_in LIMIT 1;
   IF j.state IS NULL THEN
@@ -84,7 +86,7 @@ BEGIN
   END IF;
   UPDATE period_steps SET state = j.state, by_operator = j.by_operator, reused = j.copy_of IS NOT NULL, children = j.children,
     failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at),
-    has_result = j.has_result, dependencies = coalesce(dependencies, source.dependencies),
+    has_result = j.has_result, once = once OR j.skipped_as_once, dependencies = coalesce(dependencies, source.dependencies),
     conditions = coalesce(conditions, source.conditions), ran_in = CASE WHEN j.copy_of IS NOT NULL THEN source.ran_in
       WHEN j.state = 'completed' OR (j.started_at IS NOT NULL AND j.state <> 'skipped') THEN run.root_id ELSE ran_in END
   WHERE root_id = run.root_id AND job_id = job;
