@@ -31,10 +31,9 @@ const (
 	wasStored = `coalesce(
 		(SELECT d.id = ANY (e.ids) FROM {s}.job_bulk_entries e WHERE e.bulk_id = ? AND e.list = d.id / ` + idsPerList + `),
 		NOT EXISTS (SELECT FROM {s}.job_bulk_entries WHERE bulk_id = ?))`
-	// allStoredSQL reports whether the bulk operation $1 stored all of the jobs $2. It reads each list once (job_bulk_entries_pkey).
-	allStoredSQL = `SELECT NOT EXISTS (SELECT unnest($2::bigint[]) EXCEPT
-		SELECT unnest((SELECT ids FROM {s}.job_bulk_entries WHERE bulk_id = $1::bigint AND list = wanted))
-		FROM (SELECT DISTINCT unnest($2::bigint[]) / ` + idsPerList + ` AS wanted) lists)`
+	// storedListsSQL reads the lists of the bulk operation $1 that would have the jobs $2, each once (job_bulk_entries_pkey).
+	storedListsSQL = `SELECT (SELECT ids FROM {s}.job_bulk_entries WHERE bulk_id = $1::bigint AND list = wanted)
+		FROM (SELECT DISTINCT unnest($2::bigint[]) / ` + idsPerList + ` AS wanted) lists`
 )
 
 // Matches lists the ids of all dead letters that match f, in ascending order and from one snapshot. The list is never nil. It reads like
@@ -86,10 +85,18 @@ func readEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f *DeadFilter, p 
 	if err := read(&unchecked); err != nil || f.storedByBulk == 0 {
 		return list, err
 	}
-	var allStored bool
-	err = pgdb.QueryTx(ctx, tx, db.SQL(allStoredSQL), []any{int64(f.storedByBulk), pgdb.Bigints(EntryIDs(list))}, pgdb.ScanTxRow(&allStored))
-	if err == nil && !allStored {
-		err = read(f)
+	ids := pgdb.Bigints(EntryIDs(list))
+	var stored, part []int64
+	collect := pgdb.ScanEach([]any{&part}, func() { stored = append(stored, part...) })
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(storedListsSQL), []any{int64(f.storedByBulk), ids}, collect); err != nil {
+		return nil, err
+	}
+	slices.Sort(stored) // the server takes several times as long to compare the two sets
+	for _, id := range ids {
+		if _, found := slices.BinarySearch(stored, id); !found {
+			err = read(f)
+			break
+		}
 	}
 	return list, err
 }
