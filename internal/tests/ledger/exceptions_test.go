@@ -78,7 +78,7 @@ func (s *scenario) mayNotRun(u unit) bool {
 	r := s.record(u)
 	whole := s.runRecord(u.run)
 	switch {
-	case max(r.skippedAt, whole.abandonedAt, whole.cancelledAt, s.step(u.kind()).addedAt, s.step(u.kind()).onceAt) > r.promisedAt: // later decisions and files
+	case max(r.skippedAt, whole.abandonedAt, whole.cancelledAt, s.step(u.kind()).addedAt, s.step(u.kind()).lastOnceAt) > r.promisedAt: // later decisions and files
 		return true
 	case whole.failedAt > r.promisedAt: // a dead letter has reported the reason
 		return true

@@ -44,6 +44,7 @@ type step struct {
 	latest                        bool // its needs of other pipelines have that option
 	addedAt                       moment
 	onceAt                        moment // since when it is once-only; 0: it is not
+	lastOnceAt                    moment // when it last became so
 }
 
 func (st *step) dependencies() []string {
@@ -141,6 +142,7 @@ func (s *scenario) switchOnce(kind string) {
 		st.onceAt = 0
 	default:
 		st.onceAt = s.next()
+		st.lastOnceAt = st.onceAt
 	}
 }
 
