@@ -103,9 +103,8 @@ func TestCostOfRestAndOfANight(t *testing.T) {
 	s.enableStatistics()
 	s.startWorkers(slotFlags()...)
 
-	// The rest comes first, because the vacuums that follow a night would count as its cost. So would those of a new database, which
-	// autovacuum does in its first two rounds.
-	time.Sleep(sized(105*time.Second, 0))
+	// The rest comes first, because the vacuums that follow a night would count as its cost.
+	time.Sleep(sized(105*time.Second, 0)) // so would those of a new database, which take autovacuum two rounds
 	rest := s.measureRest()
 	minutes := rest.took.Minutes()
 	t.Logf("a minute of rest, for both workers together: %.0f statements, %.0f kB of WAL and %.2f s of CPU time\n%s",
