@@ -86,7 +86,7 @@ func TestTheFirstRunOfALatestNeedIsAdvisedToBackfillIt(t *testing.T) {
 	advice := regexp.MustCompile(`(?m)^ +coppice (schedule .*)$`).FindStringSubmatch(d.run("status").out)
 	require.NotNil(t, advice)
 	require.Contains(t, advice[1], "schedule backfill sync")
-	d.do(advice[1] + " --yes")
+	d.do("%s --yes", advice[1])
 	serve()
 	assert.Equal(t, "completed", d.column(`SELECT state FROM {s}.history WHERE kind = 'p:s'`))
 }
