@@ -44,10 +44,14 @@ func (s *server) scheduleActionRoutes() {
 func pauseSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	changed := s.PausedAt.IsZero() || s.Note != by.Reason
+	var warnings []string
+	if err == nil {
+		warnings, err = schedules.PauseWarnings(ctx, c.db, in.Name)
+	}
 	if err == nil && !in.Body.DryRun {
 		s, err = c.scheduler().Pause(ctx, in.Name, by)
 	}
-	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s)}, err
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s), Warnings: warnings}, err
 }
 
 func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {

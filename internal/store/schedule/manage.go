@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -214,6 +216,19 @@ func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
 		return err
 	}
 	return modify(ctx, db, "pause", name, func(s *locked) error { return s.pause(ctx, by) })
+}
+
+// queuedTickSQL finds the tick that [locked.pause] would skip. It uses schedule_runs_pkey, without locks.
+const queuedTickSQL = `SELECT scheduled_at FROM {s}.schedule_runs
+	WHERE schedule = $1::text AND state = 'queued' AND cause = 'tick' AND on_overlap IS DISTINCT FROM 'wait'`
+
+// PauseWarnings names the tick that a pause would skip although it came before the pause. Like the ticks of the pause, it does not count
+// as missing, so nothing else would tell the operator.
+func PauseWarnings(ctx context.Context, db *pgdb.DB, name string) ([]string, error) {
+	ticks, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[time.Time], queuedTickSQL, name)
+	return pgdb.Column(ticks, func(tick time.Time) string {
+		return "the pause skips the queued tick of " + tick.UTC().Format(time.RFC3339) + ", which will not count as missing; to run it, backfill it"
+	}), err
 }
 
 func (s *locked) pause(ctx context.Context, by jobsql.By) error {

@@ -4,8 +4,10 @@ package ledger
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file has every exception to the properties. Some are part of them: the operator's own decisions and pauses, false conditions,
@@ -22,6 +24,18 @@ func (s *scenario) mayBeAbsent(u unit) bool {
 		// schedules.md: "A schedule without a date or time param has no missing periods, because any run is assumed to do the work
 		// of earlier ones."
 		return s.pipeline(u.pipeline).calendar == ticks
+	}
+}
+
+var skippedTick = regexp.MustCompile(`the pause skips the queued tick of (\S+),`)
+
+// noteSkippedTick counts a tick among those of a pause if the command has warned that it is skipped. schedules.md: "A pause skips the
+// tick that waits under `queue` or `cancel`".
+func (s *scenario) noteSkippedTick(name string, r reply) {
+	if match := skippedTick.FindStringSubmatch(r.stderr); match != nil {
+		tick, err := time.Parse(time.RFC3339, match[1])
+		s.check(err)
+		s.runRecord(run{name, s.pipeline(name).periodOf(tick), usualMode}).ticked = false
 	}
 }
 
@@ -52,10 +66,11 @@ func (s *scenario) mayLack(e *execution, input unit) bool {
 	}
 }
 
-// isOnceAndExpired reports whether a once-only step has completed, and its result is no longer stored.
+// isOnceAndExpired reports whether a once-only step has completed, and its result is no longer stored. The file need not say "once"
+// any more. once.md: "Retries and reruns of the trees that had it still are" checked.
 func (s *scenario) isOnceAndExpired(u unit) bool {
 	output := s.record(u).output
-	return s.step(u.kind()).onceAt > 0 && output != nil && output.job.Place == gone
+	return s.step(u.kind()).lastOnceAt > 0 && output != nil && output.job.Place == gone
 }
 
 // mayBeStale excuses an output that is older than its inputs. A skip or an acceptance covers the work that had been asked for by

@@ -112,6 +112,7 @@ func (s *scenario) noteDecision(c commandLine, r reply) {
 	switch c.name() {
 	case "queue pause", "queue resume", "schedule pause", "schedule resume":
 		s.paused[pause{c[0], c[2]}] = c[1] == "pause"
+		s.noteSkippedTick(c[2], r)
 	case "tree hold", "job hold":
 		s.held[j.Root] = true
 	case "tree cancel", "job cancel":

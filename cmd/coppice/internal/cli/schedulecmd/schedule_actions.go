@@ -24,15 +24,23 @@ func schedulePause(a *app.App) *cobra.Command {
 		Long: `Skip a schedule's ticks until it is resumed.
 
 Runs in progress continue, a backfill in progress waits, and deployments do not lift the pause.
+A tick that is queued behind a run is skipped too, unless the overlap policy is wait.
 --why is shown with the schedule as its note.`,
 		Example: `  coppice schedule pause nightly --why "the warehouse is being migrated"`,
 		Args:    app.Operands("NAME"),
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
+			warnings, err := schedules.PauseWarnings(cmd.Context(), pgdb.Of(target.store), target.Name)
+			if err != nil {
+				return err
+			}
 			s, err := target.scheduler.Pause(cmd.Context(), target.Name, a.Flags.By)
 			if err != nil {
 				return err
 			}
-			result := view.ScheduleChange{Changed: target.PausedAt.IsZero() || s.Note != target.Note, Schedule: view.NewSchedule(s)}
+			for _, warning := range warnings {
+				fmt.Fprintln(a.Err, "warning:", warning)
+			}
+			result := view.ScheduleChange{Changed: target.PausedAt.IsZero() || s.Note != target.Note, Schedule: view.NewSchedule(s), Warnings: warnings}
 			done := "paused"
 			if !target.PausedAt.IsZero() {
 				done = "was already paused" + app.TextIf(result.Changed, "; its note was replaced")
