@@ -34,7 +34,8 @@ type activity struct {
 }
 
 // awaitsTwin is true for a once-only job j that has gone back to its queue, because a program that waits for the test has the same work.
-const awaitsTwin = `(once_ms IS NOT NULL AND run_at > now() + interval '100 milliseconds'
+// It reads once_ms through JSON, because the schema of release 0.5.0 lacks that column.
+const awaitsTwin = `(to_jsonb(j) ->> 'once_ms' IS NOT NULL AND run_at > now() + interval '100 milliseconds'
 	AND EXISTS (SELECT FROM coppice.jobs o WHERE o.id = ANY ($1::bigint[]) AND o.kind = j.kind AND o.effect IS NOT NULL))`
 
 // activitySQL takes the jobs whose programs wait for the test, and the kinds that have left their files. It scans small tables, and
