@@ -1,4 +1,4 @@
--- Coppice schema version 143, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 145, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3252,7 +3252,7 @@ BEGIN
   IF TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
     RETURN NULL;
   ELSIF OLD.once_ms IS NOT NULL THEN
-    PERFORM _end_once_work(OLD.id, OLD.root_id, OLD.effect);
+    setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
   IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
     RETURN NULL;
@@ -4441,7 +4441,7 @@ BEGIN
     -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work. So does a
     -- once-only step that was released, and then found its work done.
     FOR skipped IN
-      SELECT s.job_id AS id, earlier.* FROM (
+      SELECT s.job_id AS id, earlier.job_id FROM (
         SELECT job_id, name, released_at FROM need_steps n WHERE root_id = run.root_id AND (started OR job_id = ANY (changed))
           AND (SELECT state = 'skipped' AND (n.released_at IS NULL OR (once AND NOT started)) FROM period_steps
             WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
@@ -4451,13 +4451,19 @@ BEGIN
           AND (s.released_at IS NULL OR (SELECT state IN ('completed', 'skipped') FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id))
         ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
     LOOP
-      UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
-      DELETE FROM need_edges WHERE job_id = skipped.id;
-      INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', skipped.id)) copy
-      WHERE e.job_id = skipped.job_id;
+      PERFORM _take_over_edges(skipped.id, skipped.job_id);
       took_over := true;
     END LOOP;
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
+    -- Only the current run is judged, so each of its steps must have the edges of the work that stands. That work may be newer than
+    -- the run: an operator has completed a dead letter of another run, or a retry has made an older run current again.
+    IF previous <> run.root_id AND NOT started THEN
+      INSERT INTO need_checks (root_id, doubtful) SELECT p.root_id, true FROM periods p, standing_steps(schema_name, ARRAY[p.root_id], NULL) s
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND CASE
+        WHEN (s.step).state NOT IN ('completed', 'skipped') OR (s.done).root_id = p.root_id THEN false
+        WHEN (s.done).job_id = ANY (changed) OR (p.root_id = run.root_id AND (s.done).ended_at > (s.step).ended_at)
+          THEN _take_over_edges((s.step).job_id, (s.done).job_id) END;
+    END IF;
   END IF;
   IF run.state IN ('dead', 'cancelled') THEN
     is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
@@ -5307,12 +5313,13 @@ LANGUAGE plpgsql AS
 $$$$ BEGIN
   IF starts_with(effect, 'coppice.once') IS NOT TRUE THEN
     UPDATE once_work SET begun_by = NULL, begun_at = NULL WHERE begun_by = job AND interrupted_at IS NULL;
-  ELSIF EXISTS (SELECT FROM dead_jobs WHERE id = job) THEN
+    RETURN;
+  END IF;
+  UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
+    due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
+  WHERE begun_by = job AND interrupted_at IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = job);
+  IF NOT FOUND THEN -- it has become a dead letter
     UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
-    WHERE begun_by = job AND interrupted_at IS NULL;
-  ELSE
-    UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
-      due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
     WHERE begun_by = job AND interrupted_at IS NULL;
   END IF;
 END $$$$;
@@ -5354,4 +5361,20 @@ CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skippe
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_changed_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_read_at timestamptz, ADD COLUMN refused_secret_names text[];
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules SET (fillfactor = 40);
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 143; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._take_over_edges(target bigint, work bigint) RETURNS boolean
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  source need_steps := (SELECT s FROM need_steps s WHERE job_id = work);
+BEGIN
+  UPDATE need_steps SET released_at = source.released_at, resolved = true, resolved_for = source.resolved_for
+  WHERE job_id = target AND source.released_at IS NOT NULL;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  DELETE FROM need_edges WHERE job_id = target;
+  INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', target)) copy WHERE e.job_id = work;
+  RETURN true;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._take_over_edges FROM PUBLIC;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 145; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules SET (autovacuum_analyze_scale_factor = 100);

@@ -17,7 +17,7 @@ BEGIN
   IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
     RETURN NULL;
   ELSIF OLD.once_ms IS NOT NULL THEN
-    PERFORM _end_once_work(OLD.id, OLD.root_id, OLD.effect);
+    setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
   IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
     RETURN NULL;

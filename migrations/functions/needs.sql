@@ -277,6 +277,22 @@ BEGIN
   RETURN FOUND;
 END $$;
 
+-- Gives a step that has ended the edges of the job whose work stands for it, and reports whether both have needs. It uses the primary keys.
+CREATE FUNCTION coppice._take_over_edges(target bigint, work bigint) RETURNS boolean
+LANGUAGE plpgsql AS
+$$ DECLARE
+  source need_steps := (SELECT s FROM need_steps s WHERE job_id = work);
+BEGIN
+  UPDATE need_steps SET released_at = source.released_at, resolved = true, resolved_for = source.resolved_for
+  WHERE job_id = target AND source.released_at IS NOT NULL;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  DELETE FROM need_edges WHERE job_id = target;
+  INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', target)) copy WHERE e.job_id = work;
+  RETURN true;
+END $$;
+
 -- Applies a transaction's changes of a run to its own steps with needs, and to the steps that need it. previous was the current tree of
 -- its period, which is locked. It uses the primary keys, need_steps_run and need_edges_upstream.
 CREATE FUNCTION coppice._follow_needs(run coppice.period_runs, was text, previous bigint, changes coppice.period_changes[]) RETURNS void
@@ -312,7 +328,7 @@ BEGIN
     -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work. So does a
     -- once-only step that was released, and then found its work done.
     FOR skipped IN
-      SELECT s.job_id AS id, earlier.* FROM (
+      SELECT s.job_id AS id, earlier.job_id FROM (
         SELECT job_id, name, released_at FROM need_steps n WHERE root_id = run.root_id AND (started OR job_id = ANY (changed))
           AND (SELECT state = 'skipped' AND (n.released_at IS NULL OR (once AND NOT started)) FROM period_steps
             WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
@@ -322,13 +338,19 @@ BEGIN
           AND (s.released_at IS NULL OR (SELECT state IN ('completed', 'skipped') FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id))
         ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
     LOOP
-      UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
-      DELETE FROM need_edges WHERE job_id = skipped.id;
-      INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', skipped.id)) copy
-      WHERE e.job_id = skipped.job_id;
+      PERFORM _take_over_edges(skipped.id, skipped.job_id);
       took_over := true;
     END LOOP;
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
+    -- Only the current run is judged, so each of its steps must have the edges of the work that stands. That work may be newer than
+    -- the run: an operator has completed a dead letter of another run, or a retry has made an older run current again.
+    IF previous <> run.root_id AND NOT started THEN
+      INSERT INTO need_checks (root_id, doubtful) SELECT p.root_id, true FROM periods p, standing_steps(schema_name, ARRAY[p.root_id], NULL) s
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND CASE
+        WHEN (s.step).state NOT IN ('completed', 'skipped') OR (s.done).root_id = p.root_id THEN false
+        WHEN (s.done).job_id = ANY (changed) OR (p.root_id = run.root_id AND (s.done).ended_at > (s.step).ended_at)
+          THEN _take_over_edges((s.step).job_id, (s.done).job_id) END;
+    END IF;
   END IF;
   IF run.state IN ('dead', 'cancelled') THEN
     is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;

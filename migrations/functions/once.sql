@@ -12,12 +12,13 @@ LANGUAGE plpgsql AS
 $$ BEGIN
   IF starts_with(effect, 'coppice.once') IS NOT TRUE THEN
     UPDATE once_work SET begun_by = NULL, begun_at = NULL WHERE begun_by = job AND interrupted_at IS NULL;
-  ELSIF EXISTS (SELECT FROM dead_jobs WHERE id = job) THEN
+    RETURN;
+  END IF;
+  UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
+    due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
+  WHERE begun_by = job AND interrupted_at IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = job);
+  IF NOT FOUND THEN -- it has become a dead letter
     UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
-    WHERE begun_by = job AND interrupted_at IS NULL;
-  ELSE
-    UPDATE once_work SET done_by = job, done_in = root, done_at = clock_timestamp(), begun_by = NULL, begun_at = NULL,
-      due_at = CASE WHEN once_ms > 0 THEN clock_timestamp() + once_ms * interval '1 millisecond' ELSE due_at END
     WHERE begun_by = job AND interrupted_at IS NULL;
   END IF;
 END $$;
