@@ -36,13 +36,14 @@ type Way int
 
 // The ways.
 const (
-	RepairUpstream Way = iota // repeat all that was built on the changed work
-	RepairRun                 // select the outdated run itself, because a repair from upstream would leave it out
-	ResumeRepair              // a paused operation is going to repeat it
-	AcceptSkip                // it was skipped in the run that would have brought it up to date
-	AcceptOnce                // it is once-only, so no repair repeats it
-	AcceptGivenUp             // its period was given up, but other periods were built on it
-	AcceptStep                // the step that it inherits from is out of reach
+	RepairUpstream  Way = iota // repeat all that was built on the changed work
+	RepairRun                  // select the outdated run itself, because a repair from upstream would leave it out
+	ResumeRepair               // a paused operation is going to repeat it
+	AcceptSkip                 // it was skipped in the run that would have brought it up to date
+	AcceptOnce                 // it is once-only, so no repair repeats it
+	AcceptDismissed            // its condition was dismissed, so no repair runs it
+	AcceptGivenUp              // its period was given up, but other periods were built on it
+	AcceptStep                 // the step that it inherits from is out of reach
 )
 
 // Run is what the advice needs to know of a run with outdated steps.
@@ -126,6 +127,8 @@ func originOf(source *OutdatedStep, run Run, upstream string, known map[string]b
 		found.Way = AcceptGivenUp
 	case slices.Contains(run.Once, source.Step) && source.State == Completed:
 		found.Way = AcceptOnce
+	case slices.ContainsFunc(source.conditions, func(name string) bool { return slices.Contains(run.DismissedSteps, name) }):
+		found.Way = AcceptDismissed
 	case source.StaysSkipped():
 		found.Way = AcceptSkip
 		found.detail = strconv.FormatBool(source.State == Doubtful)
@@ -162,7 +165,7 @@ func (o *Outdated) adviceOn(p *Problem, run Run) Advice {
 		if len(p.Inputs) > 1 && o.acceptsOnly(p, periods) {
 			return Advice{Remedy: tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream, Periods: firstArguments(periods)}}
 		}
-	case AcceptGivenUp:
+	case AcceptDismissed, AcceptGivenUp:
 	}
 	return acceptStep(p.Source.Job)
 }

@@ -116,6 +116,10 @@ func TestEachOriginGetsOneCommand(t *testing.T) {
 		"a dismissal": {
 			has(Obstacles{Cancelled: true, HasDismissed: true, DismissedSteps: []string{"mail"}}), "3: " + repairReport + " --skip mail --dry-run",
 		},
+		"a dismissed condition": {func(c *adviceCase) {
+			c.report.Obstacles = Obstacles{Cancelled: true, HasDismissed: true, DismissedSteps: []string{"fresh"}}
+			c.sum.conditions = []string{"fresh"}
+		}, "3: " + acceptSum},
 		"an undone run with other params": {func(c *adviceCase) {
 			c.report.Undone = true
 			c.sum.Start = nil

@@ -96,6 +96,8 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 		f.Fact = fmt.Sprintf("bulk operation %d is paused, which leaves %s outdated", o.runs[source.Tree].paused, steps)
 	case standing.AcceptStep:
 		f.Fact = "work in other queues or in a removed schedule is outdated, and with it " + steps + "; have that work repaired, or accept each step"
+	case standing.AcceptDismissed:
+		f.Fact += fmt.Sprintf("; the condition of %s was dismissed, so no repair runs it", source)
 	case standing.AcceptGivenUp:
 		f.Fact += fmt.Sprintf(" through %s; that period was given up, so no repair reaches them", source)
 	case standing.AcceptOnce:
