@@ -364,7 +364,7 @@ func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {
 			d.runAndServe(complete + letters[first])
 			if first == 0 {
 				assert.Regexp(t, `job `+letters[0]+` has completed its once-only work.*\n(.*\n)?.* dlq retry `+letters[1], d.run("status").out)
-				d.runAndServe("dlq retry --yes " + letters[1])
+				assert.NotContains(t, d.runAndServe("dlq retry --yes "+letters[1]), "may have happened")
 			} else {
 				again := d.runWords(complete + letters[0])
 				assert.Equal(t, 1, again.code)
@@ -376,6 +376,48 @@ func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {
 			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
 		})
 	}
+}
+
+func TestTheSecondDeadLetterOfAFinishedPeriodIsDeletedAndNotRetried(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	d.runAndServe(triggerPayday + " --yes --overlap allow")
+	letters := d.undecided()
+	require.Len(t, letters, 2)
+	d.runAndServe(`dlq complete --yes --why paid --result "bank" ` + letters[0])
+	d.ran("book-bank load load pay")
+
+	status := d.run("status").out
+	assert.NotContains(t, status, "dlq retry", "that would book the payment again")
+	assert.Contains(t, status, "dlq delete "+letters[1])
+	d.runAndServe("dlq delete --yes " + letters[1])
+	d.ran("")
+	assert.Regexp(t, `dead letters +none`, d.run("status").out)
+}
+
+func TestAnUndecidedJobDoesNotHideOtherMissingPeriods(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(backfillPayday)
+	assert.NotContains(t, d.run("status").out, "missing period")
+
+	d.runAndServe("dlq dismiss --yes --why unknown " + d.undecided()[0])
+	d.runAndServe("schedule backfill p --period 2024-01-01 --yes")
+	assert.Regexp(t, `(?s)may have happened.*2 missing periods|2 missing periods.*may have happened`, d.run("status").out)
+}
+
+func TestAPlanAfterTheSkipOfAnUndecidedStepSaysOnlyThatItWillAsk(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(backfillPayday)
+	d.runAndServe(backfillPayday + " --skip pay")
+	plan := d.runWords(backfillPayday + " --dry-run")
+	assert.Contains(t, plan.out+plan.err, "will wait as a dead letter for your decision")
+	assert.NotContains(t, plan.out+plan.err, "without the result")
 }
 
 func TestTheRerunOfAnUndecidedOrphanIsSkippedIfAnotherJobHasPaid(t *testing.T) {

@@ -202,7 +202,8 @@ func (c *runCase) absentInputs() (found []tree.Finding) {
 	}
 	report("skipped", func(input string) bool {
 		was := own.step(input)
-		wasSkipped := was.State == period.Skipped && was.ByOperator
+		isChecked := slices.ContainsFunc(c.notRun, func(a onceAnswer) bool { return a.step == input }) // and has a finding of its own
+		wasSkipped := was.State == period.Skipped && was.ByOperator && !isChecked
 		return c.actions[input] == Skip || (c.actions[input] == Reuse && wasSkipped)
 	})
 	report("expired", func(input string) bool { return c.actions[input] == Expired })

@@ -137,7 +137,7 @@ func (c *runCase) stepsNotRun() []tree.Finding {
 		if a.Verdict == once.Ask {
 			code = tree.FindingUndecided
 			text = "%s is once-only and may have happened, so it will wait as a dead letter for your decision: %s"
-			override = "; to decide now, use the option skip if the work stands, or repeat if it does not"
+			override = "; the option repeat runs it, and the option skip leaves it out of this run without deciding"
 		}
 		if slices.Contains([]Path{Rerun, Downstream, Backfill}, c.Path) {
 			text += override

@@ -20,7 +20,7 @@ import (
 //  1. A problem that counts the blocked steps stands for its cause's missing periods, and for those waiting steps.
 //  2. A blocked schedule is one problem with its missing periods, and with the failure of the run that is in its way.
 //  3. A problem whose remedy is the retry of some runs stands for their dead letters and stalled trees, and shows their error.
-//  4. An undecided job stands for the missing period of its run, because the retry of that run would leave the job dead.
+//  4. An undecided job stands for the missing period of its run, if its schedule has no other. A retry of the run would leave the job dead.
 
 // Details is what the command and the console need to show a problem, besides its public fields.
 type Details struct {
@@ -137,7 +137,8 @@ func joinUndecided(problems []Problem, groups Groups) {
 			continue
 		}
 		for k, p := range problems {
-			if p.Type == MissingPeriods && p.isShown(groups) && slices.Equal(p.details.trees, []tree.ID{lead.Tree}) {
+			isOnlyThatRun := p.Count.N == 1 && slices.Equal(p.details.trees, []tree.ID{lead.Tree})
+			if p.Type == MissingPeriods && p.isShown(groups) && isOnlyThatRun {
 				problems[k].details.Repeats = true
 			}
 		}

@@ -26,6 +26,8 @@ type undecidedLetters struct {
 	Job, Tree tree.ID
 	Kind      string
 	IsOrphan  bool // it has no children, and its parent has ended or its tree was cancelled, so a plain retry is refused
+	// IsSuperseded is set if an older run of its period has taken its tree's place. That run has done, or will do, the steps after the job.
+	IsSuperseded bool
 
 	doneBy tree.ID // a job that has completed its work since; 0: none
 }
@@ -37,10 +39,11 @@ func undecidedSQL() string {
 	return `SELECT DISTINCT ON (queue) queue, count(*) OVER (PARTITION BY queue), id, root_id, kind,
 		(SELECT true FROM {s}.history h WHERE h.id = d.parent_id
 			UNION ALL SELECT true FROM {s}.history h WHERE h.id = d.root_id AND h.state = 'cancelled' LIMIT 1) IS TRUE
-		AND NOT ` + jobsql.OutlivesRun + ` AND ` + deadletter.UndecidedLeaf + `
+		AND NOT ` + jobsql.OutlivesRun + ` AND ` + deadletter.UndecidedLeaf + `, p.superseded_by IS NOT NULL
 	FROM (SELECT id, root_id, parent_id, queue, kind, effect, meta, pending, completed, dead, cancelled, removed
 		FROM {s}.dead_jobs WHERE effect IS NOT NULL ORDER BY root_id DESC LIMIT $2::integer) d
-	WHERE ` + inQueues + ` AND ` + deadletter.Undecided + ` AND greatest(d.root_id, (SELECT p.superseded_by FROM ` + endstate.PeriodOf("d.root_id") + ` p),
+	LEFT JOIN LATERAL ` + endstate.PeriodOf("d.root_id") + ` p ON true
+	WHERE ` + inQueues + ` AND ` + deadletter.Undecided + ` AND greatest(d.root_id, p.superseded_by,
 		(SELECT max(root_id) FROM {s}.reruns WHERE original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = d.root_id))) = d.root_id
 	ORDER BY queue, dead > 0, id`
 }
@@ -72,7 +75,7 @@ func (u undecidedLetters) problem() Problem {
 	}
 	p.Text = fmt.Sprintf("job %d (%s) waits for a decision, but job %d has completed its once-only work", u.Job, human.OneLine(u.Kind, 60), u.doneBy)
 	p.Command = []string{"dlq", "delete", u.Job.String()}
-	if !u.IsOrphan {
+	if !u.IsOrphan && !u.IsSuperseded {
 		p.Text += ", so a retry ends it as skipped"
 		p.Command = []string{"dlq", "retry", u.Job.String()}
 	}

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -34,7 +36,7 @@ var planSQL = sync.OnceValue(func() statement {
 			UNION ALL SELECT true FROM {s}.jobs WHERE group_key = p.group_key AND ` + jobsql.BlockedLeaf + ` AND id + 0 > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) p
+	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.ctid = b.tid OFFSET 0) p
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest(@skipped::bigint[]))
 )
@@ -106,7 +108,7 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	}
 	steps := []func(context.Context) error{b.addLifts, b.addSkipped, b.addParentsOfSkipped, b.addOtherParams}
 	if len(b.rs.chosen) > 0 {
-		steps = append(steps, b.addRestored, b.addLeft, b.addUnselected, b.addKeys, b.addValues, b.addStalledKeys,
+		steps = append(steps, b.addRestored, b.dropAnswered, b.addLeft, b.addUnselected, b.addKeys, b.addValues, b.addStalledKeys,
 			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addStranded, b.addRejections)
 	}
 	for _, step := range append(steps, b.addFailureJobs) {
@@ -229,6 +231,19 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 	}
 	p.plan.TreesHeld, p.plan.Groups = p.plan.TreesHeld+len(held), len(p.groups)
 	return cmp.Or(err, p.addLaterRounds(laterRounds))
+}
+
+// dropAnswered takes back the warning about an undecided job whose work another job has completed since. Its retry repeats nothing,
+// because the job will be skipped.
+func (p *batchPlanner) dropAnswered(ctx context.Context) error {
+	undecided := pgdb.Without(p.plan.HalfDone, func(s InterruptedStep) bool { return s.Step != reserved.OnceEffect })
+	if len(undecided) == 0 {
+		return nil
+	}
+	answered, err := once.Answered(ctx, p.db, p.tx, pgdb.Column(undecided, func(s InterruptedStep) int64 { return int64(s.ID) }))
+	p.plan.HalfDone = slices.DeleteFunc(p.plan.HalfDone, func(s InterruptedStep) bool { return answered[s.ID].Job != 0 })
+	p.plan.InFlight -= len(answered)
+	return err
 }
 
 // addWaitingRuns notes the scheduled runs among the restored trees that would wait for their turn.

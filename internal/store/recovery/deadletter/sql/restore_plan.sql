@@ -33,7 +33,7 @@ WITH RECURSIVE picked AS (
 			UNION ALL SELECT true FROM "coppice".jobs WHERE group_key = p.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AND id + 0 > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
-	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) p
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.ctid = b.tid OFFSET 0) p
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($12::bigint[]))
 )
