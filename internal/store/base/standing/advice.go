@@ -125,7 +125,7 @@ func originOf(source *OutdatedStep, run Run, upstream string, known map[string]b
 		found.detail = strconv.FormatInt(run.PausedBulk, 10)
 	case source.GivenUp:
 		found.Way = AcceptGivenUp
-	case slices.Contains(run.Once, source.Step) && source.State == Completed:
+	case slices.Contains(run.Once, source.Step) && source.hasHappened():
 		found.Way = AcceptOnce
 	case slices.ContainsFunc(source.conditions, func(name string) bool { return slices.Contains(run.DismissedSteps, name) }):
 		found.Way = AcceptDismissed
@@ -346,6 +346,13 @@ func (s *OutdatedStep) StaysSkipped() bool {
 		return true
 	}
 	return !slices.ContainsFunc(s.changedInputs, func(name string) bool { return slices.Contains(s.conditions, name) })
+}
+
+// hasHappened reports whether the check of a once-only step finds its work done. After a repeat that failed, it still finds the earlier
+// completion, and skips the step. Nobody asked for that skip, so it must not pass as a mere note.
+func (s *OutdatedStep) hasHappened() bool {
+	wasPassedOver := s.StaysSkipped() && !s.ByOperator
+	return s.State == Completed || (s.State == Doubtful && wasPassedOver)
 }
 
 // RepairsWithinRun is true for a row p of period_steps whose inputs in its own run have changed, unless it [OutdatedStep.StaysSkipped].

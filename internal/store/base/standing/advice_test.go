@@ -104,6 +104,13 @@ func TestEachOriginGetsOneCommand(t *testing.T) {
 			skipByOperator(c.changed[1].User)
 		}, "4: schedule waive orders --period 1,2 --outdated --why REASON"},
 		"a skip beside a repeated sibling": {skipInOwnRun, "3 noted: " + acceptSum},
+		"a once-only step that is passed over after a failed repeat": {func(c *adviceCase) {
+			c.report.Once = []string{"sum"}
+			c.sum.State = Doubtful
+			c.sum.Recorded = period.Skipped
+			c.changed[0].Edge = nil
+			delete(c.uses, c.sum)
+		}, "1: " + acceptSum},
 		"doubtful work that another run has used": {func(c *adviceCase) {
 			skipInOwnRun(c)
 			c.sum.State = Doubtful
