@@ -1,4 +1,4 @@
--- Coppice schema version 150, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 151, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4190,6 +4190,12 @@ BEGIN
     IF e.step = '' OR (SELECT count(*) FROM period_steps WHERE root_id = root) >= 1000 THEN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
+      -- An operator can complete a dead step after the run has ended, which changes the period's work without opening the run again.
+      IF met AND EXISTS (SELECT FROM period_runs r
+          WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind) AND r.operator_completed) THEN
+        ended := greatest(ended, (SELECT max(changed_at) FROM standing_steps(schema_name, ARRAY[root], NULL)
+          WHERE (done).by_operator AND standing = 'completed' AND changed_in IS NOT NULL));
+      END IF;
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
       -- A run may have changed nothing: it was cancelled, or its once-only steps found their work done and its root does none. Without
       -- steps, the record does not tell whether it began.
@@ -4491,6 +4497,9 @@ BEGIN
         SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed))));
   ELSE
     names := ARRAY(SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed));
+    IF EXISTS (SELECT FROM unnest(changes) c WHERE c.by_operator) THEN -- the only change to the whole run that leaves its state as it was
+      names := names || ''::text;
+    END IF;
     edges := ARRAY(SELECT e FROM need_edges e
       WHERE upstream = run.schedule AND starts_at = run.starts_at AND step = ANY (names) AND position = run.position);
   END IF;
@@ -5390,4 +5399,4 @@ BEGIN
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._take_over_edges FROM PUBLIC;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules SET (autovacuum_analyze_scale_factor = 100);
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 150; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 151; oldest program version 1';

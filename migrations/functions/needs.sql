@@ -255,6 +255,9 @@ BEGIN
         SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed))));
   ELSE
     names := ARRAY(SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed));
+    IF EXISTS (SELECT FROM unnest(changes) c WHERE c.by_operator) THEN -- the only change to the whole run that leaves its state as it was
+      names := names || ''::text;
+    END IF;
     edges := ARRAY(SELECT e FROM need_edges e
       WHERE upstream = run.schedule AND starts_at = run.starts_at AND step = ANY (names) AND position = run.position);
   END IF;

@@ -132,6 +132,12 @@ BEGIN
     IF e.step = '' OR (SELECT count(*) FROM period_steps WHERE root_id = root) >= 1000 THEN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
+      -- An operator can complete a dead step after the run has ended, which changes the period's work without opening the run again.
+      IF met AND EXISTS (SELECT FROM period_runs r
+          WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind) AND r.operator_completed) THEN
+        ended := greatest(ended, (SELECT max(changed_at) FROM standing_steps(schema_name, ARRAY[root], NULL)
+          WHERE (done).by_operator AND standing = 'completed' AND changed_in IS NOT NULL));
+      END IF;
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
       -- A run may have changed nothing: it was cancelled, or its once-only steps found their work done and its root does none. Without
       -- steps, the record does not tell whether it began.
