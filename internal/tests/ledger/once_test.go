@@ -122,7 +122,7 @@ func (s *scenario) decide() bool {
 		case len(s.deedsLike(j)) > 0:
 			c = commandLine{"dlq", "complete", fmt.Sprint(j.ID), fmt.Sprint("--result=", s.next()), "--why=it-happened"}
 		}
-		if s.operate(c).code != 0 {
+		if !s.acceptsDecision(c) {
 			refused[j] = true
 		} else {
 			decisions++
@@ -131,4 +131,16 @@ func (s *scenario) decide() bool {
 	}
 	s.fail(adviceEnds, "dead letters are still undecided after %d decisions", maxAdvice)
 	return true
+}
+
+// acceptsDecision runs the command of a decision, and forces it if it is a retry that has reached the limit of retries.
+func (s *scenario) acceptsDecision(c commandLine) bool {
+	if s.operate(c).code == 0 {
+		return true
+	}
+	if c.name() != "dlq retry" {
+		return false
+	}
+	preview := s.call(c.with("--dry-run")...)
+	return slices.ContainsFunc(afterTheLimit(c, preview.stdout+preview.stderr), func(forced commandLine) bool { return s.operate(forced).code == 0 })
 }
