@@ -50,6 +50,7 @@ type job struct {
 	unit      unit // a row has that of its step, and a root has no step
 	seenAt    moment
 	waitingAt moment  // when it was last seen waiting for its first start
+	orphanAt  moment  // when it was last seen dead in a tree that had completed
 	startedAt moment  // of its first program or row
 	permit    *permit // of a step: what has let it start
 	retry     *permit // a retry has named it since it last started
@@ -97,6 +98,9 @@ func (s *scenario) readJobs() {
 			j.waitingAt = now
 		}
 		j.columns = c
+		if root := s.jobs[c.Root]; j.isDead() && root != nil && root.State == "completed" {
+			j.orphanAt = now
+		}
 	}
 }
 

@@ -71,10 +71,10 @@ func (e *execution) describeReads() (text string) {
 	return text
 }
 
-// askedAt is when the work was first asked for.
+// askedAt is when the work was first asked for. That request ends when its tree completes, so work on an orphan is asked for anew.
 func (e *execution) askedAt() moment {
-	if e.permit == nil {
-		return e.job.seenAt
+	if e.permit == nil || e.job.orphanAt > 0 {
+		return max(e.job.seenAt, e.job.orphanAt)
 	}
 	return min(e.job.seenAt, e.permit.at)
 }

@@ -16,14 +16,20 @@ const (
 	lockPeriodSQL = `SELECT p.root_id IS DISTINCT FROM $1::bigint FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) =
 		(SELECT schedule, starts_at, position, kind FROM {s}.period_runs WHERE root_id = $1::bigint) FOR UPDATE`
 
-	// acceptEdgesSQL counts the current runs of the needed periods as used, so that a repeat in progress does not mark the edges again.
+	// unlessCompleted is run r, or NULL if it has completed. An acceptance covers the rest of the run that it names, so that a repeat
+	// in progress does not outdate the step again. Whatever changes a completed run is a later repeat, which it must not cover.
+	unlessCompleted = `CASE WHEN r.state <> 'completed' THEN r.root_id END`
+
+	// acceptEdgesSQL counts the present work of the needed periods as used.
 	acceptEdgesSQL = `UPDATE {s}.need_edges e SET waived_at = now(), waived_by = $3::text, waived_why = $4::text, outdated_at = NULL, outdated_by = NULL,
-			(used_root, used_at) = (SELECT root, clock_timestamp() FROM {s}.need_state({name}, e))
+			(used_root, used_at) = (SELECT (SELECT ` + unlessCompleted + ` FROM {s}.period_runs r WHERE root_id = n.root), clock_timestamp()
+				FROM {s}.need_state({name}, e) n)
 		WHERE job_id = ANY ($1::bigint[]) AND ((job_id, number) IN (SELECT * FROM unnest($1::bigint[], $2::integer[]))) IS TRUE`
 
 	// acceptSiblingsSQL does the same for the inputs $3 in the step's own run. An input that was accepted before and has changed again
 	// is not accepted along with them.
-	acceptSiblingsSQL = `UPDATE {s}.period_steps s SET accepted_at = now(), accepted_run = root_id,
+	acceptSiblingsSQL = `UPDATE {s}.period_steps s SET accepted_at = now(),
+			accepted_run = (SELECT ` + unlessCompleted + ` FROM {s}.period_runs r WHERE root_id = $1::bigint),
 			accepted_inputs = ARRAY(SELECT unnest(accepted_inputs) EXCEPT SELECT unnest(outdated_by) UNION SELECT unnest($3::text[])),
 			outdated_by = (SELECT array_agg(input) FROM unnest(outdated_by) AS input WHERE input <> ALL ($3::text[])),
 			outdated_at = CASE WHEN NOT outdated_by <@ $3::text[] THEN outdated_at END
