@@ -173,6 +173,30 @@ func TestDismissingAnOptionalStepOutdatesNothing(t *testing.T) {
 	require.Empty(t, d.outdatedSteps())
 }
 
+func TestAnAcceptanceDoesNotCoverALaterRetryOfAnInputInTheSameTree(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, yearlyPeriodsHeader+"  extra: {optional: true, command: [sh, do, extra]}\n  last: {after: extra, command: [sh, do, last]}\n")
+	d.serveFile()
+	d.runWords("schedule trigger p --param day=2025-01-01").ok()
+	d.serveFile().ok()
+	d.ran("extra last")
+
+	d.write("broken", "extra")
+	d.runWords("tree rerun --from extra --skip last --yes " + d.column("SELECT root_id FROM {s}.periods")).ok()
+	d.serveFile()
+	d.ran("extra")
+	require.NotEmpty(t, d.outdatedSteps())
+	d.runWords("schedule waive p --outdated --why unchanged --yes").ok()
+	require.Empty(t, d.outdatedSteps())
+
+	d.write("broken", "")
+	d.runWords("dlq retry --all --reopen --yes").ok()
+	d.serveFile().ok()
+	d.ran("extra")
+	require.NotEmpty(t, d.outdatedSteps(), "last has not read the result of the retry")
+}
+
 func TestThePlanOfACancellationSaysWhetherItReleasesSteps(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
