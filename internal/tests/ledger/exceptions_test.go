@@ -86,11 +86,15 @@ func (s *scenario) hasLostItsCondition(u unit) bool {
 // mayBeStale excuses an output that is older than its inputs. A skip or an acceptance covers the work that had been asked for by
 // then, and no later change.
 func (s *scenario) mayBeStale(u unit, reason staleness) bool {
-	r := s.record(u)
+	r, askedAt := s.record(u), reason.cause.askedAt()
 	switch {
-	case max(r.skippedAt, r.acceptedAt) > reason.askedAt, s.runRecord(u.run).abandonedAt > r.output.version: // decisions
+	case max(r.skippedAt, r.acceptedAt) > askedAt, s.runRecord(u.run).abandonedAt > r.output.version: // decisions
 		return true
-	case s.pipeline(u.pipeline).calendar == ticks && s.runRecord(u.run).cancelledAt > reason.askedAt:
+	case reason.cause.job.unit.run == u.run && r.skippedAt > reason.cause.firstAskedAt():
+		// The input may finish only after its tree has completed. standing.md: if you skip a step whose "Input in the same run is
+		// repeated", the status has "A note".
+		return true
+	case s.pipeline(u.pipeline).calendar == ticks && s.runRecord(u.run).cancelledAt > askedAt:
 		// schedules.md, of such a schedule: "a cancellation by an operator or a handler are decisions, so they do not count."
 		return true
 	default:

@@ -176,7 +176,7 @@ func (s *scenario) checkOtherParams(status string, e *execution, input unit) {
 		return
 	}
 	noted := strings.Contains(status, "possibly outdated") && strings.Contains(status, input.pipeline)
-	if !noted && !s.mayBeStale(e.job.unit, staleness{askedAt: other.askedAt()}) {
+	if !noted && !s.mayBeStale(e.job.unit, staleness{cause: other}) {
 		s.fail(otherParamsNoted, "%v ran before %v", e, other)
 	}
 }

@@ -71,10 +71,19 @@ func (e *execution) describeReads() (text string) {
 	return text
 }
 
-// askedAt is when the work was first asked for. That request ends when its tree completes, so work on an orphan is asked for anew.
+// askedAt is when the work was requested. A request ends when its tree completes. If the job is still dead then, a later retry or
+// completion of it counts as a new request.
 func (e *execution) askedAt() moment {
-	if e.permit == nil || e.job.orphanAt > 0 {
+	if e.job.orphanAt > 0 {
 		return max(e.job.seenAt, e.job.orphanAt)
+	}
+	return e.firstAskedAt()
+}
+
+// firstAskedAt is when the work was first requested.
+func (e *execution) firstAskedAt() moment {
+	if e.permit == nil {
+		return e.job.seenAt
 	}
 	return min(e.job.seenAt, e.permit.at)
 }
@@ -219,8 +228,8 @@ func (s *scenario) undo(root *job) {
 
 // staleness says why an output is older than its inputs.
 type staleness struct {
-	askedAt moment // of the work that has made it so
-	why     string
+	cause *execution // the work that has made it so
+	why   string
 }
 
 // stale returns the reasons for which a unit's output is certainly older than its inputs, and that nothing excuses.
@@ -241,14 +250,14 @@ func (s *scenario) stale(u unit) (reasons []staleness) {
 		switch current := s.record(input).output; {
 		case current == read:
 			for _, inherited := range s.stale(input) {
-				reasons = append(reasons, staleness{inherited.askedAt, fmt.Sprintf("%v read %v; %s", e, read, inherited.why)})
+				reasons = append(reasons, staleness{inherited.cause, fmt.Sprintf("%v read %v; %s", e, read, inherited.why)})
 			}
 		case current == nil:
-			reasons = append(reasons, staleness{read.askedAt(), fmt.Sprintf("%v read %v, which was undone", e, read)})
+			reasons = append(reasons, staleness{read, fmt.Sprintf("%v read %v, which was undone", e, read)})
 		case read != nil:
-			reasons = append(reasons, staleness{current.askedAt(), fmt.Sprintf("%v read %v, which is now v%d", e, read, current.version)})
+			reasons = append(reasons, staleness{current, fmt.Sprintf("%v read %v, which is now v%d", e, read, current.version)})
 		case current.completedAt > e.readAt:
-			reasons = append(reasons, staleness{current.askedAt(), fmt.Sprintf("%v ran before %v", e, current)})
+			reasons = append(reasons, staleness{current, fmt.Sprintf("%v ran before %v", e, current)})
 		}
 	}
 	return filter(reasons, func(reason staleness) bool { return !s.mayBeStale(u, reason) })
