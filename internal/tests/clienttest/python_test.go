@@ -46,6 +46,10 @@ func TestThePythonClientInstallsFromGitAndFromAWheel(t *testing.T) {
 	repository, wheels := t.TempDir(), t.TempDir()
 	source := filepath.Join(repository, "clients/python")
 	require.NoError(t, os.CopyFS(source, os.DirFS(inRepository(t, "clients/python"))))
+	// With the project's rules, git clean removes what earlier tests have left among the modules, such as __pycache__.
+	ignored, err := os.ReadFile(inRepository(t, ".gitignore"))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(repository, ".gitignore"), ignored, 0o600))
 	for _, args := range [][]string{{"init"}, {"add", "."}, {"commit", "-m", "Add the client"}, {"clean", "-fdx"}} {
 		git(t, repository, args...)
 	}
