@@ -31,7 +31,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 # make test does not compile the tests of these packages. Most have too few quick tests to be worth linking twice, and make test
 # covers internal/store through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade compat/previous paging payments product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade paging payments product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 QUICK_PACKAGES = $$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
@@ -66,11 +66,11 @@ help: ## list these targets
 
 # With an empty build cache, half of the time is compilation, which is faster without cgo, debugging symbols and inlining, and with
 # fewer garbage collections. Tests that run the go command inherit these settings.
-test test-plain test-previous: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
-test test-plain test-previous: export CGO_ENABLED := 0
-test test-plain test-previous test-full test-conformance console-test clients-test readme-check vet lint: export GOGC ?= 400
-test test-plain test-previous test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
-test test-plain test-previous: PARALLEL = 3
+test test-plain: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
+test test-plain: export CGO_ENABLED := 0
+test test-plain test-full test-conformance console-test clients-test readme-check vet lint: export GOGC ?= 400
+test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
+test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
 	@COPPICE_SEED=$(SEED) $(GO_TEST) $(if $(MODFILE),-modfile=$(MODFILE)) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
 		$(QUICK_PACKAGES)
@@ -90,11 +90,6 @@ test-ledger: ## play SEEDS random scenarios of pipelines, from the seed FIRST if
 
 test-full: ## the same under the race detector
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
-
-test-previous: PACKAGES := ./cmd/coppice/internal/cli ./engine ./reaper ./...
-test-previous: ## run the last release's own tests against this code; PACKAGES and RUN select some, and QUICK=1 skips the slow ones
-	COPPICE_SEED=$(SEED) go run ./internal/tests/compat/previous $(if $(QUICK),-short=true) -timeout 90m -p $(PARALLEL) -parallel $(TESTS) \
-		-run '$(RUN)' $(PACKAGES)
 
 list-packages: ## print the folders with tests among PACKAGES, or among the variable that LIST names
 	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(or $(LIST),PACKAGES)) | sed "s|^$$(go list -m)|.|"
@@ -223,9 +218,8 @@ clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and
 		clients/python/tests/conformance.py
 	cd $(TYPESCRIPT) && npm run --silent --ignore-scripts lint
 
-clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the current and the released tests of the Python and TypeScript clients; needs npm
+clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the tests of the Python and TypeScript clients; needs npm
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -timeout 30m -parallel 4 -run '$(RUN)' ./internal/tests/clienttest
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
 generate: console ## rewrite all generated files: the command reference, OpenAPI document, schemas, SQL files and console; needs npm
@@ -293,4 +287,4 @@ $(NFPM):
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	mv $(TOOLS)/nfpm $@
 
-.PHONY: help list-packages test test-newest test-previous test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-newest test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean

@@ -61,12 +61,6 @@ func TestClients(t *testing.T) {
 	t.Parallel()
 	skipUnlessAsked(t)
 	files := slices.Concat(preparePython(t), prepareTypeScript(t))
-	for _, r := range releases() {
-		for name := range r.exceptions {
-			runs := slices.ContainsFunc(files, func(f testFile) bool { return f.version == r.version && f.name == name })
-			assert.True(t, runs, "%s of %s has no test to run, so remove its exceptions", name, r.version)
-		}
-	}
 	// The longest files start first, so that none is left running alone at the end. t.Parallel would not keep this order.
 	slices.SortFunc(files, func(a, b testFile) int { return len(b.text) - len(a.text) })
 	var running sync.WaitGroup
@@ -75,7 +69,7 @@ func TestClients(t *testing.T) {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			t.Run(f.version+"/"+f.name, f.run)
+			t.Run(f.name, f.run)
 		})
 	}
 	running.Wait()

@@ -13,29 +13,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func python() language {
-	return language{
-		folder: "clients/python/tests", extension: ".py", filler: "    pass",
-		testFile: regexp.MustCompile(`^test_`),
-		test:     regexp.MustCompile(`(?m)^( {4}@.*\n)* {4}(async )?def test_.*:\n(\n* {8}.*\n)+`),
-		imports:  regexp.MustCompile(`(?m)^ *(?:from|import) (\w+)`),
-		summary:  regexp.MustCompile(`(?m)^Ran [1-9]`),
-		failure:  regexp.MustCompile(`(?m)^={70}\n(?:FAIL|ERROR): (\w+)`),
-		command: func(t *testing.T, workspace, version, file string) *exec.Cmd {
-			t.Helper()
-			cmd := exec.CommandContext(t.Context(), os.Getenv(pythonEnv), "-m", "unittest", "discover", "-v", "-s", version, "-p", file)
-			cmd.Dir, cmd.Env = workspace, []string{"PYTHONPATH=" + workspace, "PYTHONDONTWRITEBYTECODE="}
-			return cmd
-		},
-	}
-}
-
 // preparePython copies the client beside its tests, where Python may keep the compiled modules for the next process.
 func preparePython(t *testing.T) []testFile {
 	t.Helper()
+	const folder = "clients/python/tests"
 	workspace := t.TempDir()
 	require.NoError(t, os.CopyFS(workspace, os.DirFS(inRepository(t, "clients/python/src"))))
-	return python().prepare(t, workspace)
+	require.NoError(t, os.CopyFS(filepath.Join(workspace, "tests"), os.DirFS(inRepository(t, folder))))
+	return language{
+		folder: folder, extension: ".py",
+		testFile: regexp.MustCompile(`^test_`),
+		imports:  regexp.MustCompile(`(?m)^ *(?:from|import) (\w+)`),
+		summary:  regexp.MustCompile(`(?m)^Ran [1-9]`),
+		command: func(t *testing.T, file string) *exec.Cmd {
+			t.Helper()
+			cmd := exec.CommandContext(t.Context(), os.Getenv(pythonEnv), "-m", "unittest", "discover", "-v", "-s", "tests", "-p", file)
+			cmd.Dir, cmd.Env = workspace, []string{"PYTHONPATH=" + workspace, "PYTHONDONTWRITEBYTECODE="}
+			return cmd
+		},
+	}.files(t)
 }
 
 func TestThePythonClientInstallsFromGitAndFromAWheel(t *testing.T) {

@@ -13,25 +13,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func typeScript() language {
+// prepareTypeScript returns the tests that make has compiled.
+func prepareTypeScript(t *testing.T) []testFile {
+	t.Helper()
 	return language{
 		folder: "clients/typescript/test", extension: ".ts",
 		testFile: regexp.MustCompile(`\.test\.ts$`),
-		test:     regexp.MustCompile(`(?m)^(test\(|for \(.*\n([ \]].*\n)* +test\().*\n(\n* .*\n)*\}(\);)?\n`),
 		imports:  regexp.MustCompile(`"\./([\w.-]+)\.js"`),
 		summary:  regexp.MustCompile(`(?m)^# tests [1-9]`),
-		failure:  regexp.MustCompile(`(?m)^not ok \d+ - (.*)`),
-		command: func(t *testing.T, workspace, version, file string) *exec.Cmd {
+		command: func(t *testing.T, file string) *exec.Cmd {
 			t.Helper()
-			folder := filepath.Join(workspace, version)
-			if version == current {
-				folder = inRepository(t, "clients/typescript/test/build/test")
-			}
 			cmd := exec.CommandContext(t.Context(), "node", "--test", "--test-reporter=tap", strings.TrimSuffix(file, ".ts")+".js")
-			cmd.Dir = folder
+			cmd.Dir = inRepository(t, "clients/typescript/test/build/test")
 			return cmd
 		},
-	}
+	}.files(t)
 }
 
 // linkedPackage returns a new folder with the client's package.json, and links to the named parts of the client.
@@ -43,19 +39,6 @@ func linkedPackage(t *testing.T, names ...string) string {
 		require.NoError(t, os.Symlink(inRepository(t, "clients/typescript/"+name), filepath.Join(folder, name)))
 	}
 	return folder
-}
-
-// prepareTypeScript compiles the releases' tests, which also checks them against the current types. Make has compiled the
-// current ones. The conformance worker is left out, because it imports private modules.
-func prepareTypeScript(t *testing.T) []testFile {
-	t.Helper()
-	workspace := linkedPackage(t, "dist", "node_modules", "tsconfig.json")
-	files := typeScript().prepare(t, workspace)
-	const config = `{"extends": "./tsconfig.json", "compilerOptions": {"declaration": false, "rootDir": ".", "outDir": null},
-		"include": ["*.*.*/*.ts"], "exclude": ["*/conformance.ts"]}`
-	require.NoError(t, os.WriteFile(filepath.Join(workspace, "releases.json"), []byte(config), 0o600))
-	run(t, nil, workspace, "node_modules/.bin/tsc", "-p", "releases.json")
-	return files
 }
 
 func TestTheTypeScriptClientInstallsFromGitAndFromAPackage(t *testing.T) {

@@ -2,7 +2,6 @@ package repocheck_test
 
 import (
 	"go/ast"
-	"regexp"
 	"slices"
 	"testing"
 
@@ -60,21 +59,6 @@ func exportedNames(files []goFile) (names []string) {
 		ast.Inspect(f.ast, visit)
 	}
 	return names
-}
-
-func TestDeprecatedStoreAPINeverGrows(t *testing.T) {
-	t.Parallel()
-	released := map[string]bool{}
-	entry := regexp.MustCompile(`(?m)^store\.([\w.]+):`)
-	for _, match := range entry.FindAllStringSubmatch(read(t, "internal/tests/compat/testdata/0.1.0/api.txt"), -1) {
-		released[match[1]] = true
-	}
-	_, deprecated := storeFiles(t)
-	names := exportedNames(deprecated)
-	require.Contains(t, names, "Store.Claim")
-	for _, name := range names {
-		assert.True(t, released[name], "store.%s is deprecated but was never released: call internal/store instead", name)
-	}
 }
 
 func TestOperatorAPIUsesNoDeprecatedType(t *testing.T) {

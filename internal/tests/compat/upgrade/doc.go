@@ -1,5 +1,4 @@
-// Package upgrade tests that what a release stored opens under this code, and that a release's processes keep working
-// while the schema is migrated. See docs/reference/compatibility.md.
+// Package upgrade tests that what a release stored opens whole under this code, and that its unfinished work completes.
 //
 // The dumps in testdata are never edited:
 //
@@ -13,7 +12,5 @@
 //
 //	COPPICE_RECORD=0.6.0 go test -count 1 -run TestRecordDumps
 //
-// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, name the release in ../last.go, and give the one before it
-// its own cases in TestUpgrades. That runs the programs of the last release beside the current ones, and
-// with COPPICE_ALL set, those of every release.
+// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, set lastVersion in finish_test.go.
 package upgrade

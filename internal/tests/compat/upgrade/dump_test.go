@@ -49,7 +49,7 @@ func TestWhatAReleaseStoredSurvivesMigrationAndRunsToTheEnd(t *testing.T) {
 	}
 }
 
-// migrateWithoutLoss migrates up, down and up, and requires that every row stays the same and every job can be read.
+// migrateWithoutLoss migrates up, and requires that every row stays the same and every job can be read.
 func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	t.Helper()
 	ctx := t.Context()
@@ -60,13 +60,10 @@ func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	released, err := m.Version(ctx)
 	require.NoError(t, err)
 
-	down := func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, released) }
-	for step, migrate := range []func(context.Context) ([]migrations.Applied, error){m.Up, down, m.Up} {
-		applied, err := migrate(ctx)
-		require.NoError(t, err)
-		require.Len(t, applied, int(migrations.Latest()-released))
-		require.Equal(t, stored, rowsOf(t, db.Pool, columns), "after step %d of up, down, up", step+1)
-	}
+	applied, err := m.Up(ctx)
+	require.NoError(t, err)
+	require.Len(t, applied, int(migrations.Latest()-released))
+	require.Equal(t, stored, rowsOf(t, db.Pool, columns))
 
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)

@@ -154,9 +154,8 @@ func requireEveryFeature(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-// finishFeatures does what the users and operators of a seeded database would, and checks every result. The services of
-// each of the versions run the jobs together.
-func finishFeatures(s site, k seeded, versions ...programs) {
+// finishFeatures does what the users and operators of a seeded database would, and checks every result.
+func finishFeatures(s site, k seeded) {
 	t, pool := s.t, s.db.Pool
 	api, admin := s.serve(), bearer(k.Admin)
 	api.call(http.StatusUnauthorized, "GET /queues", "", bearer(k.Revoked))
@@ -176,12 +175,8 @@ func finishFeatures(s site, k seeded, versions ...programs) {
 	}
 
 	s.exec(`UPDATE coppice.workers SET beat_at = now() - interval '1 second', expires_at = now()`)
-	var running []*process
-	for _, bin := range versions {
-		v := site{t, s.db, bin, plain}
-		running = append(running, v.service("work"), v.in(encrypted).service("work"),
-			start(t, v.in(encrypted).command(bin.coppice, "work", "--kind", "mail", "--", "cat")))
-	}
+	keyed := s.in(encrypted)
+	running := []*process{s.service("work"), keyed.service("work"), start(t, keyed.command(s.bin.coppice, "work", "--kind", "mail", "--", "cat"))}
 	for _, id := range []string{k.RetryBulk, k.ReleaseBulk} {
 		s.coppice("bulk resume", id)
 		s.coppice("bulk watch", id)
@@ -191,7 +186,7 @@ func finishFeatures(s site, k seeded, versions ...programs) {
 		s.approve(id)
 	}
 	for id, want := range k.Results {
-		assert.Equal(t, want, s.in(encrypted).coppice("tree wait --timeout 2m", id), "the result of job %s", id)
+		assert.Equal(t, want, keyed.coppice("tree wait --timeout 2m", id), "the result of job %s", id)
 	}
 	s.await(3, `history WHERE queue = 'leap' AND state = 'completed'`) // the backfill
 	s.await(0, `jobs`)

@@ -13,15 +13,8 @@ import (
 	"github.com/coppicehq/coppice/internal/tests/compat"
 )
 
-// The commits of the releases before [compat.LastCommit].
-const (
-	firstRelease  = "d7cabd3"  // 0.1.0
-	secondRelease = "74cbaa4"  // 0.2.0
-	thirdRelease  = "efe0751b" // 0.3.0
-	fourthRelease = "2b108a08" // 0.4.0
-)
-
-const lastVersion = compat.LastVersion
+// applications returns the folders of the programs that run beside the coppice command.
+func applications() []string { return []string{"reports", "digest"} }
 
 // programs are the coppice command and the tests' applications, built from the version of the code in source.
 type programs struct{ source, coppice, pipeline, reports, digest string }
@@ -49,7 +42,7 @@ func build(t *testing.T, source string, more ...string) programs {
 	return programs{source, filepath.Join(bin, "coppice"), filepath.Join(bin, "cmd"), filepath.Join(bin, "reports"), filepath.Join(bin, "digest")}
 }
 
-// buildRelease is like build for a commit, which it takes from the repository's history.
+// buildRelease is like build for a commit, which it takes from the repository's history. Only a recording uses it.
 func buildRelease(t *testing.T, commit string, more ...string) programs {
 	t.Helper()
 	source := t.TempDir()

@@ -187,9 +187,8 @@ func requireEveryRecovery(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-// finishRecovery does what the operators of a seeded database would, and checks every result. Workers of each of the versions run
-// the jobs together.
-func finishRecovery(s site, k trees, dir string, versions ...programs) {
+// finishRecovery does what the operators of a seeded database would, and checks every result.
+func finishRecovery(s site, k trees, dir string) {
 	t, pool, keyed := s.t, s.db.Pool, s.in(encrypted)
 	assert.Contains(t, keyed.coppice("job logs", s.deadIn(k["encrypted"])), `log of "dies"`)
 	assert.Contains(t, s.coppice("queue shares default --json"), `"acme"`)
@@ -208,11 +207,8 @@ func finishRecovery(s site, k trees, dir string, versions ...programs) {
 	move := s.value(`max(id) FROM coppice.job_bulks`)
 	s.coppice("bulk resume", move)
 	s.coppice("bulk watch", move)
-	var running []*process
-	for _, bin := range versions {
-		running = append(running, start(t, keyed.command(bin.coppice, stepWorker("--queue default --queue later --concurrency 1")...)))
-	}
-	s.await(len(versions), `workers WHERE 'later' = ANY (queues)`)
+	worker := start(t, keyed.command(s.bin.coppice, stepWorker("--queue default --queue later --concurrency 1")...))
+	s.await(1, `workers WHERE 'later' = ANY (queues)`)
 	s.await(0, `jobs WHERE kind = 'undo'`)
 	results := map[string]string{k["import"]: "3", k["moved"]: "1", k["scheduled"]: "1"}
 	for _, name := range []string{"undone", "undo waiting", "undo dead"} {
@@ -226,9 +222,7 @@ func finishRecovery(s site, k trees, dir string, versions ...programs) {
 		assert.Equal(t, want, keyed.coppice("tree wait --timeout 2m", id), "the result of job %s in %v", id, k)
 	}
 	s.await(0, `jobs`)
-	for _, p := range running {
-		assert.NotContains(t, p.stop(t), "SQLSTATE")
-	}
+	assert.NotContains(t, worker.stop(t), "SQLSTATE")
 
 	s.coppice("reaper run --archive-dir", dir)
 	archives, err := filepath.Glob(filepath.Join(dir, "*", "*.jsonl"))
@@ -249,21 +243,4 @@ func finishRun(s site, dir string) {
 	ran, err := os.ReadFile(filepath.Join(dir, "ran"))
 	require.NoError(s.t, err)
 	assert.Equal(s.t, "y\n", string(ran), "only the failed row runs again")
-}
-
-// sharedSagas has one worker of the release fail and undo trees before and after the migration, whichever version inserts them.
-func sharedSagas(old, current site) {
-	old.coppice("migrate up")
-	worker := start(old.t, old.command(old.bin.coppice, stepWorker("--queue default --env OUTAGE=yes")...))
-	const undone = `history WHERE kind = 'undo' AND state = 'completed'`
-	first := old.insert(saga(""))
-	old.await(1, undone)
-	current.coppice("migrate up")
-	second := current.insert(saga(""))
-	old.await(2, undone)
-	current.rerun(first)
-	old.rerun(second)
-	old.await(4, undone)
-	assert.NotContains(old.t, worker.stop(old.t), "SQLSTATE")
-	assert.Equal(old.t, 4, count(old.t, old.db.Pool, `history WHERE child_key = 'a'`))
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/tests/compat"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
@@ -121,7 +120,7 @@ type server struct {
 func (s site) serve() server {
 	s.t.Helper()
 	cmd := s.command(s.bin.coppice, "serve", "--listen", "127.0.0.1:0")
-	url, wait := compat.StartServer(s.t, cmd)
+	url, wait := startServer(s.t, cmd)
 	return server{s.t, url, func() {
 		require.NoError(s.t, cmd.Process.Signal(syscall.SIGTERM))
 		require.NotContains(s.t, wait(), "SQLSTATE")

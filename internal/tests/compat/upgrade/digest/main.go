@@ -1,5 +1,4 @@
-// This command is a service with the options that 0.5.0 added to Go programs. The upgrade tests build it against releases too,
-// so it uses only the API of 0.5.0. It reads COPPICE_DATABASE_URL, and runs until SIGTERM.
+// This command is a service with dedup keys that outlive their jobs. It reads COPPICE_DATABASE_URL, and runs until SIGTERM.
 //
 //	outage QUEUE   starts a digest, which pauses after a page whose mails were all duplicates
 //	work QUEUE     lets it finish

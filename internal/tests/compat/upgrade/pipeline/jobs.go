@@ -1,5 +1,4 @@
-// Package pipeline is the application that the upgrade tests run. They build it against a release too, so it uses
-// only the API of 0.1.0.
+// Package pipeline is an application that the upgrade tests run. Its jobs add up numbers.
 package pipeline
 
 import (

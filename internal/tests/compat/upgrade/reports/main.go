@@ -1,5 +1,4 @@
-// This command is a service with a typed pipeline and a declared schedule. The upgrade tests build it against releases
-// too, so it uses only the API of 0.2.0. It reads COPPICE_DATABASE_URL and COPPICE_ENCRYPTION_KEYS.
+// This command is a service with a typed pipeline and a declared schedule. It reads COPPICE_DATABASE_URL and COPPICE_ENCRYPTION_KEYS.
 //
 //	work QUEUE          a worker, a scheduler and a reaper, until SIGTERM
 //	outage QUEUE        the same, but jobs show their faults
