@@ -223,7 +223,7 @@ clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the tests of the 
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
 generate: console ## rewrite all generated files: the command reference, OpenAPI document, schemas, SQL files and console; needs npm
-	UPDATE_DOCS=1 go test -count 1 -vet=off -p 1 -run '(Is|Are)Current$$|^TestGoldenSQL|^TestNoMigrationIsEverEdited' \
+	UPDATE_DOCS=1 go test -count 1 -vet=off -p 1 -run '(Is|Are)Current$$|^TestGoldenSQL' \
 		$$(git grep --untracked -lE '"UPDATE_DOCS"|^func TestGoldenSQL' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 release: $(PYTHON_TOOLS)/installed $(NFPM) ## build the last commit's binaries, Debian and client packages, and checksums into dist/; see docs/internals/releasing.md

@@ -483,28 +483,3 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".passes (
   CONSTRAINT passes_pkey PRIMARY KEY (id)
 );
 CREATE INDEX passes_name ON "${COPPICE_SCHEMA:-coppice}".passes (name, id);
-
--- +goose Down
--- The schema itself stays: it may hold tables of others, and goose's own version table.
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".passes;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".audit;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_children;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulks;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".workers;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".marks;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".limits;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".queues;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".job_errors;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".history_parts;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".history;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".results;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".dead_tallies;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".dead_changes;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_dead();
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_dead_moved();
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_dead_truncated();
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".args_contain(json, jsonb);
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP SEQUENCE "${COPPICE_SCHEMA:-coppice}".worker_ids;
-DROP SEQUENCE "${COPPICE_SCHEMA:-coppice}".job_ids;

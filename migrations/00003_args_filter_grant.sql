@@ -5,7 +5,3 @@
 -- +goose ENVSUB ON
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".args_contain(json, jsonb) TO PUBLIC;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 3; oldest program version 1';
-
--- +goose Down
--- The grant stays: it is PostgreSQL's default, which revoking it would take away.
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 2; oldest program version 1';

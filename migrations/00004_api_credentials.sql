@@ -34,7 +34,3 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".api_nonces (
   CONSTRAINT api_nonces_pkey PRIMARY KEY (hash)
 );
 CREATE INDEX api_nonces_expiry ON "${COPPICE_SCHEMA:-coppice}".api_nonces (expires_at);
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".api_nonces, "${COPPICE_SCHEMA:-coppice}".api_sessions, "${COPPICE_SCHEMA:-coppice}".api_tokens;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 3; oldest program version 1';

@@ -86,12 +86,3 @@ END $$$$;
 -- This comes last, because it blocks writers of dead_jobs until the commit.
 CREATE TRIGGER tally_bulk_deaths AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_bulk_deaths();
-
--- +goose Down
-DROP TRIGGER tally_bulk_deaths ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_bulk_deaths();
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_deaths;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".job_bulk_entries;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 4; oldest program version 1';

@@ -23,15 +23,3 @@ CREATE INDEX CONCURRENTLY history_default_dedup ON "${COPPICE_SCHEMA:-coppice}".
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 6; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- The indexes of the days stay until their partitions are dropped.
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".history_default_dedup;
--- +goose StatementEnd
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".dead_jobs_dedup;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 5; oldest program version 1';
--- +goose StatementEnd

@@ -12,8 +12,3 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".idempotency_keys (
 CREATE INDEX idempotency_keys_expiry ON "${COPPICE_SCHEMA:-coppice}".idempotency_keys (expires_at);
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 7; oldest program version 1';
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".idempotency_keys;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 6; oldest program version 1';

@@ -41,7 +41,3 @@ BEGIN
   END LOOP;
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".queue_stats;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 7; oldest program version 1';

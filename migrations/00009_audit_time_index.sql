@@ -12,11 +12,3 @@ CREATE INDEX CONCURRENTLY audit_at ON "${COPPICE_SCHEMA:-coppice}".audit (at, id
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 9; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".audit_at;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 8; oldest program version 1';
--- +goose StatementEnd

@@ -27,14 +27,3 @@ CREATE INDEX CONCURRENTLY audit_dropped_keys ON "${COPPICE_SCHEMA:-coppice}".aud
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 10; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".audit_dropped_keys;
--- +goose StatementEnd
--- +goose StatementBegin
-DROP FUNCTION IF EXISTS "${COPPICE_SCHEMA:-coppice}".dropped_keys(json);
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 9; oldest program version 1';
--- +goose StatementEnd

@@ -6,9 +6,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulks ADD COLUMN owner text;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks ADD COLUMN owner text;
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 11; oldest program version 1';
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulks DROP COLUMN owner;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks DROP COLUMN owner;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 10; oldest program version 1';

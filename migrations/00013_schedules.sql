@@ -82,9 +82,3 @@ END $$$$;
 -- +goose StatementEnd
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 13; oldest program version 1';
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".schedules;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 12; oldest program version 1';

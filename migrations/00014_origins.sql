@@ -28,7 +28,3 @@ BEGIN
   END LOOP;
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".origins;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 13; oldest program version 1';

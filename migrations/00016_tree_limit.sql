@@ -11,12 +11,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD COLUMN tree_limit integer, 
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".marks ADD COLUMN tree_ids bigint[];
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 16; oldest program version 1';
-
--- +goose Down
-UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET parked = false WHERE parked AND tree_parked;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs DROP COLUMN tree_limit, DROP COLUMN tree_level, DROP COLUMN tree_parked;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs DROP COLUMN tree_limit, DROP COLUMN tree_level, DROP COLUMN tree_parked;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history DROP COLUMN tree_limit, DROP COLUMN tree_level, DROP COLUMN tree_parked;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".marks DROP COLUMN tree_ids;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 15; oldest program version 1';

@@ -358,25 +358,3 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._strings FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._members FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._integer FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._number FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._number;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._integer;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._members;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._strings;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._string;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._expected;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._unshield;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._shield;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._args;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._escape_like_go;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._unmask;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._mask;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._choice;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._between;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._tags;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._name;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._trimmed_ascii;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._quote;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 17; oldest program version 1';

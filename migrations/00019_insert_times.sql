@@ -227,13 +227,3 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._millis FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._zone_offset FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._numeric_date FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._parse_time FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._parse_time;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._numeric_date;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._zone_offset;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._millis;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._duration;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._duration_with_units;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._duration_term;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 18; oldest program version 1';

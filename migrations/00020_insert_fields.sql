@@ -364,17 +364,3 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._meta FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._check_signal FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._job_fields FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._read_job FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._read_job;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._job_fields;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._check_signal;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._meta;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._encode_meta;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._wait_for;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._with_times;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._with_backoff;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._share;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._nested_fields;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._duration_text;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 19; oldest program version 1';

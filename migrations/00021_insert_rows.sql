@@ -231,13 +231,3 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_one FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._path FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_many FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._wake FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._wake;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_many;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._path;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_one;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._replace;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._holder;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_rows;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 20; oldest program version 1';

@@ -202,10 +202,3 @@ END $$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._split_document FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_document FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".insert_tree FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".insert_tree;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_document;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._split_document;
-DROP DOMAIN "${COPPICE_SCHEMA:-coppice}".notify_flag;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 21; oldest program version 1';

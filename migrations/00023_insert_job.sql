@@ -155,10 +155,3 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._interval_text FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_plain FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_single FROM PUBLIC;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".insert_job FROM PUBLIC;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".insert_job;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_single;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_plain;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._interval_text;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 22; oldest program version 1';

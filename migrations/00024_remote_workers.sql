@@ -11,9 +11,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN owner text, ADD COLU
   ADD COLUMN claim_ids bigint[], ADD COLUMN claim_seqs bigint[], ADD COLUMN claim_at timestamptz;
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 24; oldest program version 1';
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN owner, DROP COLUMN claim_cursor, DROP COLUMN claim_queue,
-  DROP COLUMN claim_ids, DROP COLUMN claim_seqs, DROP COLUMN claim_at;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 23; oldest program version 1';

@@ -25,18 +25,3 @@ $$ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
-
--- +goose Down
-SET LOCAL check_function_bodies = off;
-
--- +goose StatementBegin
-CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._holder(key text, OUT id bigint, OUT replaceable boolean)
-LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
--- +goose ENVSUB OFF
-$$ BEGIN
-  SELECT j.id, j.state IN ('ready', 'scheduled') AND j.round = 0 AND j.closing IS NULL INTO id, replaceable
-  FROM jobs j WHERE j.dedup_key = key COLLATE "C";
-END $$;
--- +goose ENVSUB ON
--- +goose StatementEnd
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 25; oldest program version 1';

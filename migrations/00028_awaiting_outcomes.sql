@@ -7,7 +7,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes
   ADD COLUMN awaiting    bigint NOT NULL DEFAULT 0,
   ADD COLUMN signals     text   NOT NULL DEFAULT '', -- names the first few
   ADD COLUMN awaiting_at timestamptz;                -- equals counted_at, unless an older program has counted since
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes DROP COLUMN awaiting, DROP COLUMN signals, DROP COLUMN awaiting_at;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 27; oldest program version 1';

@@ -67,10 +67,3 @@ CREATE TRIGGER keep_retained BEFORE DELETE ON "${COPPICE_SCHEMA:-coppice}".audit
 
 -- False for the passes of older reapers, whose retention is not known.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".passes ADD stores_retention boolean NOT NULL DEFAULT false;
-
--- +goose Down
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_retained() CASCADE;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".passes DROP stores_retention;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".schedule_waits;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".retentions;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 28; oldest program version 1';

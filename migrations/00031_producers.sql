@@ -57,12 +57,3 @@ CREATE TRIGGER producer_missing AFTER UPDATE OF closing_by ON "${COPPICE_SCHEMA:
 CREATE TRIGGER producer_removed AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
   WHEN (strpos(OLD.meta::text, 'coppice.producer":') > 0)
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".require_producer();
-
--- +goose Down
-DROP TRIGGER producer_died ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER producer_cancelled ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER producer_missing ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER producer_removed ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_producer;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".stall_without_producer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 30; oldest program version 1';

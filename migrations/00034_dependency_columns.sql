@@ -15,12 +15,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD COLUMN waits_for text COL
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD COLUMN waits_for text COLLATE "C";
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN outcome text COLLATE "C", ADD COLUMN used boolean;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 34; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN reads_inputs;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs DROP COLUMN waits_for;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs DROP COLUMN waits_for;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history DROP COLUMN waits_for;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results DROP COLUMN outcome, DROP COLUMN used;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 33; oldest program version 1';

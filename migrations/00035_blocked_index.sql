@@ -15,11 +15,3 @@ CREATE INDEX CONCURRENTLY jobs_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 35; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".jobs_blocked;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 34; oldest program version 1';
--- +goose StatementEnd

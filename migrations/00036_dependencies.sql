@@ -191,25 +191,3 @@ CREATE TRIGGER restored_dependent AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".d
   FOR EACH STATEMENT EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_dependencies();
 CREATE TRIGGER dependency_left AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".results REFERENCING NEW TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_dependencies();
-
--- +goose Down
-SET LOCAL lock_timeout = '200ms';
-DROP TRIGGER dependent_sealed ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER restored_dependent ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP TRIGGER dependency_left ON "${COPPICE_SCHEMA:-coppice}".results;
-SELECT set_config('coppice.blocked', count(*)::text, true) FROM (SELECT sealed, seal_by FROM "${COPPICE_SCHEMA:-coppice}".jobs
-  UNION ALL SELECT sealed, seal_by FROM "${COPPICE_SCHEMA:-coppice}".dead_jobs) j WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
--- +goose StatementBegin
-DO 'BEGIN
-  IF current_setting(''coppice.blocked'') <> ''0'' THEN
-    RAISE ''% live or dead jobs wait for dependencies, and would never start; finish, cancel or delete them first'',
-      current_setting(''coppice.blocked'');
-  END IF;
-END';
--- +goose StatementEnd
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_dependencies;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".child_outcome;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".unmet_dependents;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock_after;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 35; oldest program version 1';

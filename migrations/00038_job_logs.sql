@@ -42,8 +42,3 @@ END $$$$;
 
 -- all or none; NULL: the logs of failed attempts. It comes last, because it blocks claims until the commit.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues ADD COLUMN keep_logs text COLLATE "C";
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".job_logs;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues DROP COLUMN keep_logs;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 37; oldest program version 1';

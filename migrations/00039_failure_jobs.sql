@@ -247,30 +247,3 @@ CREATE TRIGGER failed_tree_restored AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}"
   FOR EACH STATEMENT EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('restored');
 CREATE TRIGGER failed_tree_detached AFTER UPDATE OF root_id ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
   WHEN (NEW.root_id = NEW.id AND OLD.root_id <> OLD.id) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('detached');
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 38; oldest program version 1';
-SET LOCAL check_function_bodies = off;
-SET LOCAL lock_timeout = '200ms';
-DROP TRIGGER failed_tree_left ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER failed_tree_sealed ON "${COPPICE_SCHEMA:-coppice}".jobs;
-DROP TRIGGER failed_tree_died ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP TRIGGER failed_tree_restored ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-DROP TRIGGER failed_tree_detached ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
-SELECT set_config('coppice.failure_jobs', count(*)::text, true) FROM (SELECT meta FROM "${COPPICE_SCHEMA:-coppice}".jobs
-  UNION ALL SELECT meta FROM "${COPPICE_SCHEMA:-coppice}".dead_jobs) j WHERE strpos(meta::text, '"coppice.on_failure":') > 0;
--- +goose StatementBegin
-DO 'BEGIN
-  IF current_setting(''coppice.failure_jobs'') <> ''0'' THEN
-    RAISE ''% live or dead trees have failure jobs, which would be ignored; finish, cancel or delete them first'',
-      current_setting(''coppice.failure_jobs'');
-  END IF;
-END';
--- +goose StatementEnd
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._on_failure;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._check_failure_job;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._fail_tree;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._stall_tree;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_undone;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".failures;

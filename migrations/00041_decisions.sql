@@ -46,10 +46,3 @@ END $$$$;
 CREATE OR REPLACE TRIGGER missing_dead_child AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT WHEN (current_setting('coppice.completing', true) IS DISTINCT FROM 'true')
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".cancel_without_child('dead');
-
--- +goose Down
--- Dismissed jobs remain in the history, as cancelled.
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs, "${COPPICE_SCHEMA:-coppice}".dismissed_results;
-CREATE OR REPLACE TRIGGER missing_dead_child AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs REFERENCING OLD TABLE AS changed
-  FOR EACH STATEMENT EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".cancel_without_child('dead');
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 40; oldest program version 1';

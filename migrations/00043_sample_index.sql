@@ -15,11 +15,3 @@ CREATE INDEX CONCURRENTLY dead_jobs_sample ON "${COPPICE_SCHEMA:-coppice}".dead_
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 43; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".dead_jobs_sample;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 42; oldest program version 1';
--- +goose StatementEnd

@@ -33,11 +33,3 @@ CREATE TRIGGER keep_settings BEFORE DELETE ON "${COPPICE_SCHEMA:-coppice}".queue
 CREATE TRIGGER require_archive BEFORE INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
   WHEN (NEW.action = 'purge' AND NEW.queue IS DISTINCT FROM current_setting('coppice.may_purge', true))
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive();
-
--- +goose Down
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".queues;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive() CASCADE;
--- What can no longer be archived is kept.
-UPDATE "${COPPICE_SCHEMA:-coppice}".queues SET dead_retention = NULL WHERE archive;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues DROP COLUMN archive;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 43; oldest program version 1';

@@ -14,12 +14,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN max_suspects integer;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD COLUMN max_suspects integer;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD COLUMN max_suspects integer;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 46; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers
-  DROP COLUMN reserved_id, DROP COLUMN reserved_seq, DROP COLUMN reserved_at, DROP COLUMN lost_jobs;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs DROP COLUMN max_suspects;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs DROP COLUMN max_suspects;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history DROP COLUMN max_suspects;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 45; oldest program version 1';

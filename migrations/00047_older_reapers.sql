@@ -27,20 +27,3 @@ END $$$$;
 CREATE TRIGGER set_archive_after BEFORE INSERT OR UPDATE OF archive, dead_retention ON "${COPPICE_SCHEMA:-coppice}".queues FOR EACH ROW
   WHEN (NEW.archive OR NEW.archive_after IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".set_archive_after();
 UPDATE "${COPPICE_SCHEMA:-coppice}".queues SET archive = true WHERE archive;
-
--- +goose Down
--- No program could continue these operations.
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".bulks, "${COPPICE_SCHEMA:-coppice}".job_bulks;
-UPDATE "${COPPICE_SCHEMA:-coppice}".bulks SET state = 'stopped', finished_at = now(), why = 'the schema was migrated down',
-  filter = coalesce(filter -> 'guarded', filter), options = coalesce(options -> 'guarded', options)
-WHERE withheld_tokens > 0 AND finished_at IS NULL;
-WITH stopped AS (
-  UPDATE "${COPPICE_SCHEMA:-coppice}".job_bulks SET state = 'stopped', finished_at = now(), why = 'the schema was migrated down'
-  WHERE withheld_tokens > 0 AND finished_at IS NULL RETURNING id
-) DELETE FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries WHERE bulk_id IN (SELECT id FROM stopped);
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulks DROP COLUMN withheld_tokens;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks DROP COLUMN withheld_tokens;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".set_archive_after() CASCADE;
-UPDATE "${COPPICE_SCHEMA:-coppice}".queues SET dead_retention = archive_after WHERE archive;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues DROP COLUMN archive_after;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 46; oldest program version 1';

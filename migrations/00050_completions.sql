@@ -175,8 +175,3 @@ CREATE CONSTRAINT TRIGGER write_completion_at_commit AFTER INSERT ON "${COPPICE_
 
 -- A handler may set session_replication_role. Replicated rows do not meet the trigger's condition.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".completions ENABLE ALWAYS TRIGGER write_completion;
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".completions;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".write_completion;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 49; oldest program version 1';

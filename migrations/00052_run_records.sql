@@ -53,9 +53,3 @@ END $$;
 
 CREATE TRIGGER undo_job_waits AFTER UPDATE OF job_id ON "${COPPICE_SCHEMA:-coppice}".failures FOR EACH ROW
   WHEN (NEW.undoes AND NEW.job_id IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".hold_undo_job();
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 51; oldest program version 1';
-DROP TRIGGER undo_job_waits ON "${COPPICE_SCHEMA:-coppice}".failures;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".hold_undo_job();
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".archived_jobs, "${COPPICE_SCHEMA:-coppice}".lifted_deadlines;

@@ -26,6 +26,3 @@ BEGIN
   PERFORM set_config('search_path', callers_path, true);
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 53; oldest program version 1';

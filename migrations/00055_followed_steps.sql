@@ -8,9 +8,3 @@ SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes ADD COLUMN followed bigint NOT NULL DEFAULT 0;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".limits ADD COLUMN rate_lowered_at timestamptz;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 55; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes DROP COLUMN followed;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".limits DROP COLUMN rate_lowered_at;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 54; oldest program version 1';

@@ -27,7 +27,3 @@ BEGIN
   END LOOP;
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 58; oldest program version 1';
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_finalizers;

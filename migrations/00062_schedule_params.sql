@@ -39,21 +39,3 @@ CREATE TRIGGER note_outdated_scheduler BEFORE UPDATE OF error_at ON "${COPPICE_S
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule();
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 62; oldest program version 1';
-
--- +goose Down
-DROP TRIGGER note_outdated_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedules;
-DROP TRIGGER guard_schedule ON "${COPPICE_SCHEMA:-coppice}".schedules;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule();
-
--- No run may start without its params. Clearing the version makes the next declaration store the settings again.
-DELETE FROM "${COPPICE_SCHEMA:-coppice}".schedule_runs WHERE state IN ('requested', 'queued')
-  AND (params IS NOT NULL OR schedule IN (SELECT name FROM "${COPPICE_SCHEMA:-coppice}".schedules WHERE params IS NOT NULL));
-UPDATE "${COPPICE_SCHEMA:-coppice}".schedules SET paused_at = coalesce(paused_at, now()), paused_by = 'coppice', backfill = NULL,
-  note = 'its params were removed when the schema was migrated down' WHERE params IS NOT NULL;
-UPDATE "${COPPICE_SCHEMA:-coppice}".schedules SET version = '' WHERE params IS NOT NULL OR continue_on_failure;
-
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules
-  DROP COLUMN params, DROP COLUMN continue_on_failure, DROP COLUMN outdated_program, DROP COLUMN outdated_at;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs DROP COLUMN params;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 61; oldest program version 1';

@@ -5,8 +5,3 @@
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD COLUMN skip_on_timeout boolean;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 66; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs DROP COLUMN skip_on_timeout;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 65; oldest program version 1';

@@ -9,12 +9,3 @@ SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_logs ADD COLUMN app_version text;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN app_version text;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 69; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '3s';
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".job_logs,
-  "${COPPICE_SCHEMA:-coppice}".workers IN SHARE UPDATE EXCLUSIVE MODE;
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_logs DROP COLUMN app_version;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN app_version;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 68; oldest program version 1';

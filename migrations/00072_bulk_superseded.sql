@@ -29,7 +29,3 @@ BEGIN
   END LOOP;
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_superseded;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 71; oldest program version 1';

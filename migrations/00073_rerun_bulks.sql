@@ -33,10 +33,3 @@ END $$$$;
 
 -- In the row of an original, the last bulk operation that repeated one of its runs. That row lasts as long as any run is stored.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns ADD COLUMN bulk_id bigint;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 72; oldest program version 1';
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".rerun_bulks;
-DELETE FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries WHERE bulk_id IN (SELECT id FROM "${COPPICE_SCHEMA:-coppice}".rerun_bulks);
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".rerun_bulks;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns DROP COLUMN bulk_id;

@@ -8,10 +8,3 @@ LOCK TABLE "${COPPICE_SCHEMA:-coppice}".job_errors IN SHARE UPDATE EXCLUSIVE MOD
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_errors ADD COLUMN logs_kept boolean;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 75; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '3s';
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".job_errors IN SHARE UPDATE EXCLUSIVE MODE;
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_errors DROP COLUMN logs_kept;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 74; oldest program version 1';

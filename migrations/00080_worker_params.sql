@@ -6,7 +6,3 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 
 -- The names of the params that the worker's files declare, by pipeline. NULL: none, or the worker is of an older release.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN params jsonb;
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN params;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 79; oldest program version 1';

@@ -24,9 +24,3 @@ END $$$$;
 
 CREATE TRIGGER refuse_leased_run BEFORE INSERT ON "${COPPICE_SCHEMA:-coppice}".workers FOR EACH ROW
   WHEN (NEW.knows_run_leases IS NULL AND NEW.name LIKE 'coppice.run-%') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run();
-
--- +goose Down
-DROP TRIGGER refuse_leased_run ON "${COPPICE_SCHEMA:-coppice}".workers;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run();
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN knows_run_leases;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 80; oldest program version 1';

@@ -27,7 +27,3 @@ BEGIN
   END LOOP;
 END $$$$;
 -- +goose StatementEnd
-
--- +goose Down
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".expected_logs;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 82; oldest program version 1';

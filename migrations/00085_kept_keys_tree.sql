@@ -12,11 +12,3 @@ CREATE INDEX CONCURRENTLY kept_keys_tree ON "${COPPICE_SCHEMA:-coppice}".kept_ke
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 85; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".kept_keys_tree;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 84; oldest program version 1';
--- +goose StatementEnd

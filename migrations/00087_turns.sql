@@ -81,25 +81,3 @@ CREATE TRIGGER start_deadlines AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".sche
   WHEN (OLD.deadline_jobs IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines();
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 87; oldest program version 1';
-
--- +goose Down
-DROP TRIGGER start_deadlines ON "${COPPICE_SCHEMA:-coppice}".schedule_waits;
-DROP TRIGGER suspend_deadlines ON "${COPPICE_SCHEMA:-coppice}".schedule_waits;
-DROP TRIGGER note_older_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
-DROP TRIGGER require_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines();
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".suspend_deadlines();
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_schema();
-
-UPDATE "${COPPICE_SCHEMA:-coppice}".jobs j SET deadline_at = now() + l.deadline FROM "${COPPICE_SCHEMA:-coppice}".lifted_deadlines l
-WHERE l.job_id = j.id AND j.id IN (SELECT unnest(deadline_jobs) FROM "${COPPICE_SCHEMA:-coppice}".schedule_waits);
-
--- Older programs would run these schedules wrongly. Clearing the version makes the next declaration store its settings again.
-DELETE FROM "${COPPICE_SCHEMA:-coppice}".schedule_runs WHERE on_overlap = 'wait';
-UPDATE "${COPPICE_SCHEMA:-coppice}".schedules SET paused_at = coalesce(paused_at, now()), paused_by = 'coppice', backfill = NULL, version = '',
-  on_overlap = replace(on_overlap, 'wait', 'queue'), note = 'it had settings or a backfill that need a newer schema' WHERE needs_schema > 0;
-
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_waits DROP COLUMN deadline_jobs;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP COLUMN needs_schema;
-
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 86; oldest program version 1';

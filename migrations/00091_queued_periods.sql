@@ -6,8 +6,3 @@
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
 
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 91; oldest program version 1';
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 90; oldest program version 1';
-
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs DROP COLUMN period_value, DROP COLUMN period_position;

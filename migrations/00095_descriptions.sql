@@ -6,7 +6,3 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 
 -- {"schedule": TEXT, "params": {NAME: TEXT}, "steps": {NAME: TEXT}}, without what is empty. NULL: there are none.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules ADD COLUMN descriptions jsonb;
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP COLUMN descriptions;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 94; oldest program version 1';

@@ -16,9 +16,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules
   ADD COLUMN file_digests text[],            -- of the pipeline's file, in the order in which they first appeared
   ADD COLUMN file_path text,                 -- where the last of them appeared
   ADD COLUMN lost_pause_of text COLLATE "C"; -- a paused pipeline that this one seems to have replaced, without being paused itself
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP COLUMN file_digests, DROP COLUMN file_path, DROP COLUMN lost_pause_of;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers
-  DROP COLUMN pipelines, DROP COLUMN file_digests, DROP COLUMN files_loaded_at, DROP COLUMN reload_errors, DROP COLUMN reload_failed_at;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 105; oldest program version 1';

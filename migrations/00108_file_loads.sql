@@ -13,8 +13,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules
   ADD COLUMN file_loaded_at timestamptz, -- equal for files that were loaded together
   ADD COLUMN served_until_idle boolean,
   ADD COLUMN secret_names text[];
-
--- +goose Down
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP COLUMN file_loaded_at, DROP COLUMN served_until_idle, DROP COLUMN secret_names;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN secret_names, DROP COLUMN serves_folder;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 107; oldest program version 1';

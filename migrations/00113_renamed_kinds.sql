@@ -50,10 +50,3 @@ LOCK TABLE "${COPPICE_SCHEMA:-coppice}".jobs IN SHARE UPDATE EXCLUSIVE MODE;
 SET LOCAL lock_timeout = '150ms';
 -- A hash of the dedup keys of the job's last fan-out, if it skipped all its children.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN skipped_hash bigint;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 112; oldest program version 1';
-SET LOCAL check_function_bodies = off;
-DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".renamed_kinds;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs DROP COLUMN skipped_hash;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".kind_aliases;

@@ -5,8 +5,3 @@
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues ADD COLUMN declared_retention jsonb;
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 118; oldest program version 1';
-
--- +goose Down
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues DROP COLUMN declared_retention;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 117; oldest program version 1';

@@ -13,11 +13,3 @@ CREATE INDEX CONCURRENTLY audit_purged_children ON "${COPPICE_SCHEMA:-coppice}".
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 119; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".audit_purged_children;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 118; oldest program version 1';
--- +goose StatementEnd

@@ -12,11 +12,3 @@ CREATE INDEX CONCURRENTLY bulk_finalizers_job ON "${COPPICE_SCHEMA:-coppice}".bu
 -- +goose StatementBegin
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 120; oldest program version 1';
 -- +goose StatementEnd
-
--- +goose Down
--- +goose StatementBegin
-DROP INDEX CONCURRENTLY IF EXISTS "${COPPICE_SCHEMA:-coppice}".bulk_finalizers_job;
--- +goose StatementEnd
--- +goose StatementBegin
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 119; oldest program version 1';
--- +goose StatementEnd

@@ -18,15 +18,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps
   ADD COLUMN accepted_run bigint,
   -- its repair was cut short
   ADD COLUMN unrepaired boolean NOT NULL DEFAULT false;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 122; oldest program version 1';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps
-  DROP COLUMN ran_in,
-  DROP COLUMN conditions,
-  DROP COLUMN outdated_by,
-  DROP COLUMN outdated_at,
-  DROP COLUMN accepted_inputs,
-  DROP COLUMN accepted_at,
-  DROP COLUMN accepted_run,
-  DROP COLUMN unrepaired;

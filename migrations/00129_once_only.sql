@@ -73,15 +73,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs
   ADD COLUMN dedup_ms bigint;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history
   ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 128; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-LOCK TABLE "${COPPICE_SCHEMA:-coppice}".jobs;
-CREATE OR REPLACE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
-  WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs DROP COLUMN once_ms, DROP COLUMN once_key, DROP COLUMN once_decided_at, DROP COLUMN once_repeat_at;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs
-  DROP COLUMN once_ms, DROP COLUMN once_key, DROP COLUMN once_decided_at, DROP COLUMN once_repeat_at, DROP COLUMN dedup_ms;
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history DROP COLUMN once_ms, DROP COLUMN once_key, DROP COLUMN once_decided_at, DROP COLUMN once_repeat_at;
-DROP TABLE "${COPPICE_SCHEMA:-coppice}".once_work;

@@ -6,9 +6,3 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs
   ADD COLUMN once_ms bigint, ADD COLUMN once_key text COLLATE "C", ADD COLUMN once_decided_at timestamptz, ADD COLUMN once_repeat_at timestamptz;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 129; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs
-  DROP COLUMN once_ms, DROP COLUMN once_key, DROP COLUMN once_decided_at, DROP COLUMN once_repeat_at;

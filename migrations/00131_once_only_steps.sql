@@ -7,8 +7,3 @@ SET LOCAL lock_timeout = '3s';
 LOCK TABLE "${COPPICE_SCHEMA:-coppice}".period_steps IN SHARE UPDATE EXCLUSIVE MODE;
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps ADD COLUMN once boolean NOT NULL DEFAULT false;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 130; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps DROP COLUMN once;

@@ -10,8 +10,3 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work
   -- the last such tree whose undo job was started, and when
   ADD COLUMN undo_in bigint, ADD COLUMN undo_at timestamptz;
 CREATE INDEX once_work_skipped ON "${COPPICE_SCHEMA:-coppice}".once_work (skipped_in) WHERE skipped_in IS NOT NULL;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 134; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".once_work DROP COLUMN skipped_in, DROP COLUMN undo_in, DROP COLUMN undo_at;

@@ -5,8 +5,3 @@
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 137; oldest program version 1';
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_changed_at timestamptz;
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 136; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN files_changed_at;

@@ -6,8 +6,3 @@
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 138; oldest program version 1';
 SET LOCAL lock_timeout = '150ms';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN files_read_at timestamptz, ADD COLUMN refused_secret_names text[];
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 137; oldest program version 1';
-SET LOCAL lock_timeout = '150ms';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP COLUMN files_read_at, DROP COLUMN refused_secret_names;

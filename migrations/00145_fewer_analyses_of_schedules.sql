@@ -5,7 +5,3 @@
 -- +goose ENVSUB ON
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 145; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules SET (autovacuum_analyze_scale_factor = 100);
-
--- +goose Down
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 144; oldest program version 1';
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules RESET (autovacuum_analyze_scale_factor);

@@ -48,7 +48,7 @@ func (m *Migrator) installBaseline(ctx context.Context, db *sql.DB, last int64) 
 	return done, nil
 }
 
-// runBaseline records every version up to the baseline's, because goose reverts only the versions that it finds.
+// runBaseline records every version up to the baseline's, because goose takes any other for a pending one.
 // It locks only the version table and what it creates, so it does not wait for the application's transactions.
 func (m *Migrator) runBaseline(ctx context.Context, db *sql.DB, version int64) error {
 	parsed, err := parse(baseline, m.schema)

@@ -34,11 +34,11 @@ func TestCheckErrorsIncludeTheRemedy(t *testing.T) {
 	require.NoError(t, m.Check(ctx))
 	require.NoError(t, migrations.Check(ctx, pool, schema))
 
-	_, err = m.DownTo(ctx, 0)
-	require.NoError(t, err)
+	require.NoError(t, second(m.DownTo(ctx, 0)))
+	require.NoError(t, second(m.UpTo(ctx, 1)))
 	var outdated *migrations.OutdatedError
 	require.ErrorAs(t, m.Check(ctx), &outdated)
-	assert.Equal(t, migrations.OutdatedError{Schema: schema, Have: 0, Want: want}, *outdated)
+	assert.Equal(t, migrations.OutdatedError{Schema: schema, Have: 1, Want: want}, *outdated)
 	assert.ErrorContains(t, outdated, "run `coppice migrate up`")
 
 	_, err = m.Up(ctx)
@@ -46,7 +46,7 @@ func TestCheckErrorsIncludeTheRemedy(t *testing.T) {
 	exec(t, pool, `INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
 	var newer *migrations.NewerError
 	for name, err := range map[string]error{
-		"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "Down": second(m.Down(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
+		"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
 	} {
 		require.ErrorAs(t, err, &newer, name)
 		assert.Equal(t, migrations.NewerError{Schema: schema, Have: 9999, Want: want}, *newer, name)
@@ -66,7 +66,7 @@ func TestVersionTableOfAnotherApplicationIsRejected(t *testing.T) {
 	for _, newest := range []int{1, 12} {
 		exec(t, pool, fmt.Sprintf(`INSERT INTO app.goose_db_version (version_id, is_applied) VALUES (%d, true)`, newest))
 		for name, err := range map[string]error{
-			"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "Down": second(m.Down(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
+			"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
 		} {
 			require.ErrorAs(t, err, new(*migrations.TakenError), name)
 		}
@@ -83,7 +83,7 @@ func TestTablesWithALostVersionTableAreNotRecreated(t *testing.T) {
 	for _, lose := range []string{`DELETE FROM coppice.goose_db_version WHERE version_id > 0`, `DROP TABLE coppice.goose_db_version`} {
 		exec(t, pool, lose)
 		for name, err := range map[string]error{
-			"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "Down": second(m.Down(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
+			"Check": m.Check(ctx), "Up": second(m.Up(ctx)), "DownTo": second(m.DownTo(ctx, 0)),
 		} {
 			require.ErrorAs(t, err, new(*migrations.LostError), name)
 			require.ErrorContains(t, err, "restore goose_db_version")

@@ -5,7 +5,7 @@
 //
 //   - From a program: [New] or [ForPool], then [Migrator.Up].
 //
-//   - From the command line: coppice migrate up, down, status.
+//   - From the command line: coppice migrate up.
 //
 //   - Among an application's own migrations: [WriteFiles] writes them for golang-migrate or goose.
 //
@@ -26,11 +26,16 @@
 // # A new database
 //
 // A [Migrator] fills an empty schema from the baseline, baseline/schema.sql, in one transaction and without concurrent index
-// builds. The catalog, rows and privileges are those that the migrations give, so it can be migrated up and down as usual.
+// builds. The catalog, rows and privileges are those that the migrations give.
+//
+// # Going back
+//
+// Migrations have no Down sections, so returning to an earlier version means restoring a backup. [Migrator.DownTo] uninstalls Coppice.
+// Do not run plain goose's down: it would only forget that a version was applied.
 //
 // # Concurrent migrations
 //
-// Up, UpTo, Down and DownTo hold a transaction-level advisory lock named after the schema. A second caller waits,
+// Up, UpTo and DownTo hold a transaction-level advisory lock named after the schema. A second caller waits,
 // finds nothing left to do, and succeeds. Because it is not a session lock, it works through PgBouncer in transaction
 // mode, and it is released if the program dies.
 //
@@ -53,11 +58,11 @@
 //
 // A program's version, here, is the schema version that it was built for: [Latest]. Every migration after the first
 // declares the oldest program version that can use it, and [Check] and [Migrator.Up] accept a newer schema whose
-// declaration includes the program. Only Down needs a program that knows the migration.
+// declaration includes the program.
 //
 // # Writing a migration
 //
-// A file is named NNNNN_words.sql and has an Up and a Down section. It writes the schema as
+// A file is named NNNNN_words.sql and has only an Up section. It writes the schema as
 // "${COPPICE_SCHEMA:-coppice}", double quotes included, under an ENVSUB ON annotation. Because goose expands
 // variables there, a dollar sign meant for the server is doubled: a function's body goes between $$$$ and $$$$. In a
 // string literal the placeholder must come first, as in nextval('"${COPPICE_SCHEMA:-coppice}".job_id'). A file
@@ -67,14 +72,14 @@
 //
 // The tests of this package enforce these rules for every file:
 //
-//   - It is never edited once it is on main. Its checksum goes into testdata/checksums.
+//   - It is never edited once it is released. Its checksum then goes into testdata/checksums.
 //
-//   - Up makes the declaration, and Down restores the one before it:
+//   - It makes the declaration:
 //
 //     COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version
 //     IS 'Coppice schema version 3; oldest program version 1';
 //
-//   - Up only adds. It drops, renames and retypes nothing, and neither rewrites nor
+//   - It only adds. It drops, renames and retypes nothing, and neither rewrites nor
 //     scans an existing table under a lock that blocks writers. It may drop a function
 //     that only triggers call, which has a leading underscore, after locking their tables.
 //
@@ -85,12 +90,10 @@
 //   - No function has the schema's name in its body, and every table has a replica
 //     identity.
 //
-//   - Down restores the schema of the version before it.
-//
 // # Changing a function
 //
 // The folder functions has the current definition of every function and trigger. Edit or add a function there, and run this
-// to write the next migration, with its Down section and checksum:
+// to write the next migration:
 //
 //	NEW_MIGRATION=some_words go test ./migrations -run TestFunctionReferenceIsCurrent
 //

@@ -29,14 +29,13 @@ type FileOptions struct {
 	From int64
 }
 
-// WriteFiles adds one migration to an application's own folder of migrations, and returns the paths of the new files. The
-// first one installs Coppice's tables in a new database, and upgrades them in one that has them. A later one only upgrades,
-// and nothing is written if the folder already reaches [Latest].
+// WriteFiles adds one migration to an application's own folder of migrations, and returns the paths of the new files. It
+// installs Coppice's tables in a new database, and upgrades them in one that has them. Nothing is written if the folder already reaches [Latest].
 // The migration is numbered after the folder's last, in the same style. No file is overwritten, and a missing folder is created.
 //
 // The migration skips the versions that a database already has, so it can run again after a failure, or after [Migrator.Up].
 // Unlike Up, an upgrade blocks writes to a table while it indexes it, so run Up first if the tables are large.
-// Reverting it undoes only what it did in that database. If it installed the tables there, that deletes all jobs.
+// Reverting it uninstalls Coppice if no job, schedule or record of once-only work is stored, and otherwise fails.
 //
 // Errors: a wrapped [ErrUnknownTool], [ErrSchemaName] or [ErrUnknownVersion]; the folder has another tool's files, or cannot
 // be read or written.
@@ -62,8 +61,7 @@ func WriteFiles(folder string, options FileOptions) ([]string, error) {
 		return nil, nil
 	}
 	options.From = max(options.From, 1) // the baseline takes the place of the first migration
-	name := fmt.Sprintf("%s_coppice_v%d", found.nextNumber(time.Now()), Latest())
-	files, err := toolMigration{FileOptions: options, name: name, installs: found.version == 0}.render()
+	files, err := toolMigration{FileOptions: options, number: found.nextNumber(time.Now())}.render()
 	if err != nil {
 		return nil, err
 	}
@@ -92,25 +90,23 @@ func (o toolMigration) render() ([]toolFile, error) {
 		return nil, err
 	}
 	header := fmt.Sprintf(fileHeader, o.Schema, Latest()) + "\n"
-	if o.installs {
-		header += "-- It installs the tables if they are missing.\n"
-	}
+	header += "-- It installs the tables if they are missing.\n"
 	header += fmt.Sprintf("-- It upgrades from version %d or later, in a transaction for each version, and can run again after a failure.\n", o.From)
-	header += "-- Reverting it undoes only what it did in that database.\n"
+	header += "-- Reverting it uninstalls Coppice if no job is stored, and otherwise fails.\n"
 	if o.Tool == toolGoose {
 		header += "-- +goose NO TRANSACTION\n"
-		return []toolFile{{o.name + ".sql", header + gooseSection("Up", up) + gooseSection("Down", down)}}, nil
+		return []toolFile{{o.name() + ".sql", header + gooseSection("Up", up...) + gooseSection("Down", down)}}, nil
 	}
 	// golang-migrate sends a file as one query, which is an implicit transaction. This pair commits it, and the next begins.
 	// A failure within an explicit transaction would leave the session unable to release the tool's advisory lock.
 	const commit = "\nBEGIN; COMMIT;\n\n"
 	return []toolFile{
-		{o.name + ".up.sql", header + strings.Join(up, commit) + "\n"},
-		{o.name + ".down.sql", header + strings.Join(down, commit) + "\n"},
+		{o.name() + ".up.sql", header + strings.Join(up, commit) + "\n"},
+		{o.name() + ".down.sql", header + down + "\n"},
 	}, nil
 }
 
-func gooseSection(name string, statements []string) string {
+func gooseSection(name string, statements ...string) string {
 	var b strings.Builder
 	b.WriteString("\n-- +goose " + name + "\n")
 	for _, statement := range statements {

@@ -2,8 +2,6 @@ package migrations
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,26 +13,9 @@ import (
 //
 // Indexes are not built concurrently. Such a build waits for every older statement, including that of a second replica
 // that is waiting for the tool's advisory lock.
-//
-// One file meets databases in different states, and its revert must undo only what it did in each. For a file that ends at version 120:
-//
-//	The database has   The file                 Its revert
-//	no tables          installs the baseline    drops the tables
-//	version 77         applies 78 to 120        reverts 120 to 78
-//	version 120        does nothing             does nothing
-//
-// Afterwards all three have the same tables, so the file writes its name into the row of each version that it applies. The name
-// goes with the row when something else reverts that version, and a schema dump does not copy it to another database.
 
-// fileColumnVersion is the migration that adds applied_by_file to the version table.
-const fileColumnVersion = 117
-
-// These expressions scan the version table, or read the catalog by an index. They also work where the column is missing.
-const (
-	versionExpr       = `(SELECT max(version_id) FROM {versions} WHERE is_applied)`
-	ownVersionsSQL    = `SELECT version_id FROM {versions} v WHERE to_jsonb(v) ->> 'applied_by_file' = {file}`
-	hasFileColumnExpr = `EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass({versions_name}) AND attname = 'applied_by_file')`
-)
+// versionExpr scans the version table.
+const versionExpr = `(SELECT max(version_id) FROM {versions} WHERE is_applied)`
 
 // readVersionSQL takes the migration lock, and sets the variable have, by the rules of [Check]. It scans the version table.
 const readVersionSQL = `  PERFORM pg_advisory_xact_lock({lock});
@@ -86,54 +67,49 @@ BEGIN
   EXECUTE {quote}
 {sql}
 {quote};
-  INSERT INTO {versions} (version_id, is_applied, applied_by_file)
-  SELECT v, true, CASE WHEN v > 0 THEN {file} END
-  FROM generate_series(0, {to}) v WHERE v NOT IN (SELECT version_id FROM {versions}) ORDER BY v;
+  INSERT INTO {versions} (version_id, is_applied)
+  SELECT v, true FROM generate_series(0, {to}) v WHERE v NOT IN (SELECT version_id FROM {versions}) ORDER BY v;
   PERFORM set_config('check_function_bodies', checks_bodies, true);
 END {block};`
 
 // startSQL is the first statement of a file. It advances the version table's sequence as a [Migrator] does.
-//
-// Two services may share the tables, and have files of the same name. A file that finds nothing to do therefore removes its
-// name from all versions, or its revert would drop what the other installed.
 const startSQL = `DO {block}
 DECLARE
   have bigint := 0;
 BEGIN
-` + readVersionSQL + `  IF have = 0 AND {installs} THEN
+` + readVersionSQL + `  IF have = 0 OR have >= {to} THEN
     RETURN;
   ELSIF have < {from} THEN
     RAISE 'this file upgrades Coppice''s tables from version {from}, but schema % is at version %: first run %',
       {schema_name}, have, {up_command};
-  ELSIF have >= {to} THEN
-    UPDATE {versions} SET applied_by_file = NULL WHERE applied_by_file = {file};
-    RETURN;
   END IF;
   PERFORM setval(s.name, v.id) FROM (SELECT max(id) AS id FROM {versions}) v, pg_get_serial_sequence({versions_name}, 'id') AS s(name)
   WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0);
 END {block};`
 
-// revertSQL is the first statement of a revert. It refuses if versions from elsewhere lie on top of the file's own. If the
-// file installed the tables, it runs {sql}, which drops them.
+// revertSQL runs {sql}, which uninstalls Coppice, unless that would lose anything. The tables stay locked from the check to the drop.
 const revertSQL = `DO {block}
 DECLARE
   have bigint := 0;
-  first_own bigint;
-  last_own bigint;
+  stored regclass;
+  has_rows boolean;
 BEGIN
 ` + readVersionSQL + `  IF have = 0 THEN
     RETURN;
+  ELSIF have > {to} THEN
+    RAISE 'this file knows Coppice''s tables up to version {to}, but schema % is at version %: %', {schema_name}, have, {way_out};
   END IF;
-  SELECT min(version_id), max(version_id) INTO first_own, last_own FROM (` + ownVersionsSQL + `) own;
-  IF first_own IS NULL THEN
-    RAISE WARNING 'this file applied none of the versions of schema %, so Coppice''s tables stay at version %', {schema_name}, have;
-  ELSIF first_own = 1 AND have <= {to} THEN
-{sql}    RETURN;
-  ELSIF have > last_own THEN
-    RAISE 'this file reverts version % of Coppice''s tables, but schema % is at version %: first run % --to %',
-      last_own, {schema_name}, have, {down_command}, last_own;
-  END IF;
-END {block};`
+  FOR stored IN SELECT to_regclass({schema_name} || '.' || t)
+    FROM unnest('{jobs,dead_jobs,history,dismissed_jobs,once_work,schedules}'::text[]) t
+  LOOP
+    CONTINUE WHEN stored IS NULL;
+    EXECUTE format('LOCK TABLE %s', stored);
+    EXECUTE format('SELECT EXISTS (SELECT FROM %s)', stored) INTO has_rows;
+    IF has_rows THEN
+      RAISE 'reverting this file would uninstall Coppice, but % has rows: %', stored, {way_out};
+    END IF;
+  END LOOP;
+{sql}END {block};`
 
 // stepSQL runs {sql} if {needed} holds, which {sql} must make false. Like a [Migrator], it waits briefly for each lock,
 // and releases its table locks between tries. The session's own lock_timeout, if any, limits the time for all tries.
@@ -166,48 +142,43 @@ END {block};`
 type toolMigration struct {
 	FileOptions
 
-	name     string // of its files, without their endings
-	installs bool   // it is the folder's first for the schema, so it also serves a database without the tables
+	number string // in the application's history
 }
 
-// statements returns the statements that migrate up and down. Each needs a transaction of its own.
-func (o toolMigration) statements() (up, down []string, err error) {
-	up = []string{o.fill(startSQL)}
-	var drop string
-	if o.installs {
-		parsed, err := parse(baseline, o.Schema)
-		if err != nil {
-			return nil, nil, fmt.Errorf("parse the baseline: %w", err)
-		}
-		up = append(up, o.fill(installSQL, "{sql}", parsed.up))
-		drop = dropSQL(parsed.up, o.Schema)
+// name returns the name of its files, without their endings.
+func (o toolMigration) name() string { return fmt.Sprintf("%s_coppice_v%d", o.number, Latest()) }
+
+// statements returns the statements that migrate up, each of which needs a transaction of its own, and the one that reverts them.
+func (o toolMigration) statements() (up []string, down string, err error) {
+	install, err := parse(baseline, o.Schema)
+	if err != nil {
+		return nil, "", fmt.Errorf("parse the baseline: %w", err)
 	}
-	if o.From < fileColumnVersion {
-		const name = "the record of this file"
-		unused := fmt.Sprintf(`%s AND NOT EXISTS (SELECT FROM {versions} v WHERE version_id >= %d OR to_jsonb(v) ->> 'applied_by_file' IS NOT NULL)`,
-			hasFileColumnExpr, fileColumnVersion)
-		up = append(up, o.step(name, "NOT "+hasFileColumnExpr, o.fill("ALTER TABLE {versions} ADD COLUMN applied_by_file text;")))
-		down = append(down, o.step(name, unused, o.fill("ALTER TABLE {versions} DROP COLUMN applied_by_file;")))
-	}
+	up = []string{o.fill(startSQL), o.fill(installSQL, "{sql}", install.up)}
 	for _, s := range sources(embedded) {
 		if s.version <= o.From {
 			continue
 		}
 		parsed, err := s.script(o.Schema)
 		if err != nil {
-			return nil, nil, err
+			return nil, "", err
 		}
 		isNext := fmt.Sprintf("%s = %d", versionExpr, s.version-1)
-		record := fmt.Sprintf("\nINSERT INTO {versions} (version_id, is_applied, applied_by_file) VALUES (%d, true, {file});", s.version)
+		record := fmt.Sprintf("\nINSERT INTO {versions} (version_id, is_applied) VALUES (%d, true);", s.version)
 		up = append(up, o.step(s.name, isNext, inTransaction(parsed.up, o.Schema)+o.fill(record)))
-
-		isLastAndOwn := fmt.Sprintf("%s = %d AND %[2]d IN (%s)", versionExpr, s.version, ownVersionsSQL)
-		forget := fmt.Sprintf("\nDELETE FROM {versions} WHERE version_id = %d;", s.version)
-		down = append(down, o.step(s.name, isLastAndOwn, inTransaction(parsed.down, o.Schema)+o.fill(forget)))
 	}
-	down = append(down, o.fill(revertSQL, "{sql}", drop))
-	slices.Reverse(down)
-	return up, down, nil
+	drop, err := dropSQL(embedded, o.Schema, Latest())
+	return up, o.fill(revertSQL, "{sql}", drop, "{way_out}", literal(o.wayOut())), err
+}
+
+// wayOut says what to do after a revert has refused.
+func (o toolMigration) wayOut() string {
+	advice := "nothing was changed. To return to an earlier version, restore a backup. To delete all jobs, run `" +
+		strings.Replace(upCommand(o.Schema), "migrate up", "migrate down --to 0", 1) + "`, and revert again"
+	if o.Tool == toolGolangMigrate {
+		advice += ". In any case, first clear the dirty version with `migrate force " + o.number + "`"
+	}
+	return advice
 }
 
 // step fills in stepSQL. The condition may have placeholders, but sql is taken literally.
@@ -224,8 +195,6 @@ func (o toolMigration) fill(statement string, pairs ...string) string {
 	return strings.NewReplacer(append(pairs,
 		"{block}", "$"+tag+"$",
 		"{quote}", "$"+tag+"_sql$",
-		"{file}", literal(o.name),
-		"{installs}", strconv.FormatBool(o.installs),
 		"{from}", strconv.FormatInt(o.From, 10),
 		"{to}", strconv.FormatInt(Latest(), 10),
 		"{lock}", strconv.FormatInt(lockKey(o.Schema), 10),
@@ -238,30 +207,8 @@ func (o toolMigration) fill(statement string, pairs ...string) string {
 		"{cluster_name}", literal(citus.Catalog(o.Schema)),
 		"{record_declared}", recordDeclaredSQL(o.Schema),
 		"{up_command}", literal(upCommand(o.Schema)),
-		"{down_command}", literal(strings.Replace(upCommand(o.Schema), "migrate up", "migrate down", 1)),
 		"{lost}", literal((&LostError{Schema: o.Schema}).Error()),
 		"{taken}", literal((&TakenError{Schema: o.Schema}).Error()),
 		"{coordinator}", literal((&CoordinatorError{Schema: o.Schema}).Error()),
 	)...).Replace(statement)
-}
-
-// dropSQL returns the statements that drop what the baseline creates. They do not cascade, so they fail if an object of the
-// application depends on one. The schema stays, because it may be shared, or the role may be unable to create it again.
-func dropSQL(baseline, schema string) string {
-	// A function whose signature has a table's row type goes before the tables, whose triggers and indexes use the others.
-	var ofRows []string
-	names := map[string][]string{"TABLE": {versionTable(schema)}}
-	creates := regexp.MustCompile(`(?m)^CREATE (TABLE|FUNCTION|DOMAIN|SEQUENCE) ` + objectPattern(schema) + `(\((?s:.*?)\bLANGUAGE\b)?`)
-	for _, match := range creates.FindAllStringSubmatch(baseline, -1) {
-		if strings.Contains(match[3], quote(schema)+".") {
-			ofRows = append(ofRows, match[2])
-		} else {
-			names[match[1]] = append(names[match[1]], match[2])
-		}
-	}
-	drop := func(kind string, objects []string) string {
-		return "    DROP " + kind + " IF EXISTS\n      " + strings.Join(objects, ",\n      ") + ";\n"
-	}
-	return drop("FUNCTION", ofRows) + drop("TABLE", names["TABLE"]) + drop("FUNCTION", names["FUNCTION"]) +
-		drop("DOMAIN", names["DOMAIN"]) + drop("SEQUENCE", names["SEQUENCE"])
 }

@@ -2,7 +2,6 @@ package migrations_test
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"os"
@@ -111,29 +110,24 @@ func migrationTo(t *testing.T, reference string) string {
 		return "\n-- +goose StatementBegin\nCREATE OR REPLACE " + strings.ReplaceAll(d.text[:at[0]], "coppice.", schema) +
 			"AS\n-- +goose ENVSUB OFF\n" + d.text[at[1]-1:] + "\n-- +goose ENVSUB ON\n-- +goose StatementEnd\n"
 	}
-	var up, down string
+	var up string
 	current := migrated(t)
 	for _, d := range definitions(reference) {
 		if i := indexOf(current, d.name); i < 0 {
 			up += create(d) + "REVOKE ALL ON FUNCTION " + schema + d.name + " FROM PUBLIC;\n"
-			down += "DROP FUNCTION " + schema + d.name + ";\n"
 		} else if current[i].text != d.text {
-			up, down = up+create(d), down+create(current[i])
+			up += create(d)
 		}
 	}
 	kept := definitions(reference)
 	for _, d := range slices.DeleteFunc(current, func(d definition) bool { return indexOf(kept, d.name) >= 0 }) {
 		up += "DROP FUNCTION " + schema + d.name + ";\n"
-		down += create(d) + "REVOKE ALL ON FUNCTION " + schema + d.name + " FROM PUBLIC;\n"
 	}
 	require.NotEmpty(t, up, "no function in the folder functions has changed")
 	latest := migrations.Latest()
 	oldest := regexp.MustCompile(`oldest program version \d+`).FindString(inOrder(readFiles(t, fmt.Sprintf("%05d_*.sql", latest))))
-	declare := func(version int64) string {
-		return fmt.Sprintf("COMMENT ON TABLE %sgoose_db_version IS 'Coppice schema version %d; %s';\n", schema, version, oldest) +
-			"SET LOCAL check_function_bodies = off;\n"
-	}
-	return "-- +goose Up\n-- +goose ENVSUB ON\n" + declare(latest+1) + up + "\n-- +goose Down\n" + declare(latest) + down
+	declare := fmt.Sprintf("COMMENT ON TABLE %sgoose_db_version IS 'Coppice schema version %d; %s';\n", schema, latest+1, oldest)
+	return "-- +goose Up\n-- +goose ENVSUB ON\n" + declare + "SET LOCAL check_function_bodies = off;\n" + up
 }
 
 // requireDefines checks that reference creates exactly the functions and triggers that the database has.
@@ -163,9 +157,7 @@ func TestFunctionReferenceIsCurrent(t *testing.T) {
 	if words := os.Getenv("NEW_MIGRATION"); words != "" {
 		require.Regexp(t, `^[a-z_]+$`, words)
 		name, text := fmt.Sprintf("%05d_%s.sql", migrations.Latest()+1, words), migrationTo(t, inOrder(readFiles(t, "functions/*.sql")))
-		sums := fmt.Appendf(nil, "%s%x  %s\n", inOrder(readFiles(t, "testdata/checksums")), sha256.Sum256([]byte(text)), name)
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
-		require.NoError(t, os.WriteFile("testdata/checksums", sums, 0o600))
 		rewriteReference(t)
 		t.Skipf("wrote %s, which the next run embeds", name)
 	}
@@ -183,6 +175,4 @@ func TestEditedFunctionsBecomeAMigration(t *testing.T) {
 	m := migrator(t, db.Pool, migrations.DefaultSchema).With(fmt.Sprintf("%05d_next.sql", migrations.Latest()+1), migrationTo(t, edited))
 	require.NoError(t, second(m.Up(t.Context())))
 	requireDefines(t, db, edited)
-	require.NoError(t, second(m.Down(t.Context())))
-	requireDefines(t, db, reference)
 }

@@ -76,7 +76,8 @@ func TestMigrationFinishesUnderTheApplicationsLock(t *testing.T) {
 		lock     string
 		replicas int
 	}{{1, sessionLock, 2}, {51, transactionLock, 1}} {
-		require.NoError(t, second(current(db).DownTo(t.Context(), c.from)))
+		require.NoError(t, second(current(db).DownTo(t.Context(), 0)))
+		require.NoError(t, second(current(db).UpTo(t.Context(), c.from)))
 		require.NoError(t, upUnderLock(t, db, c.lock, c.replicas, current))
 		assert.Equal(t, want, catalog(t, db, "coppice"))
 	}

@@ -6,10 +6,6 @@ import "strings"
 // because a version has to mean the same in every database, and plain goose applies the files as they are.
 func (s script) withSaferLocks(name, schema string) script {
 	switch name {
-	case "00053_end_states.sql":
-		// Its Down section replaces a trigger of jobs, and then needs a stronger lock to drop another. A worker that reads jobs
-		// and then writes to it would deadlock with that, so the stronger lock is taken first.
-		s.down = "LOCK TABLE " + quote(schema) + ".jobs;\n" + s.down
 	case "00078_failed_runs.sql":
 		s.up = interruptAutovacuum(schema, "failures") + s.up
 	case "00086_periods.sql":

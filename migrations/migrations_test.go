@@ -112,24 +112,41 @@ func TestUpCreatesTheTablesAndDownRemovesThem(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, again, "the second Up finds nothing to do")
 
-	for range applied {
-		reverted, err := m.Down(ctx)
-		require.NoError(t, err)
-		assert.Len(t, reverted, 1)
-	}
-	assert.Empty(t, tables(t, pool, m.Schema()))
-	reverted, err := m.Down(ctx)
-	require.NoError(t, err)
-	assert.Empty(t, reverted, "there is nothing to revert")
+	require.ErrorIs(t, second(m.DownTo(ctx, migrations.Latest()-1)), migrations.ErrIrreversible)
+	exec(t, pool, `SELECT coppice.insert_job('mail'); CREATE VIEW kinds AS SELECT kind FROM coppice.jobs`)
+	require.ErrorContains(t, second(m.DownTo(ctx, 0)), "other objects depend")
+	assert.Equal(t, first, catalog(t, pool, m.Schema()), "a failure drops nothing")
 
-	_, err = m.Up(ctx)
+	exec(t, pool, `DROP VIEW kinds`)
+	dropped, err := m.DownTo(ctx, 0)
 	require.NoError(t, err)
+	assert.Len(t, dropped, len(applied))
+	assert.Empty(t, catalog(t, pool, m.Schema()))
+	dropped, err = m.DownTo(ctx, 0)
+	require.NoError(t, err)
+	assert.Empty(t, dropped, "there is nothing to drop")
+
+	require.NoError(t, second(m.Up(ctx)))
 	assert.Equal(t, first, catalog(t, pool, m.Schema()), "up, down, up ends where up did")
+}
 
-	reverted, err = m.DownTo(ctx, 0)
-	require.NoError(t, err)
-	assert.Len(t, reverted, len(applied))
-	assert.Empty(t, tables(t, pool, m.Schema()))
+func TestEveryReleaseIsUninstalledBesideTheApplicationsTables(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	ctx, pool := t.Context(), database(t)
+	m := migrator(t, pool, "public")
+	exec(t, pool, `CREATE TABLE users (id int PRIMARY KEY)`)
+	want := catalog(t, pool, "public")
+	for _, release := range []int64{1, 26, 51, 77, 116, 151} {
+		require.NoError(t, second(m.UpTo(ctx, release)))
+		require.NoError(t, second(m.DownTo(ctx, 0)), release)
+		assert.Equal(t, want, catalog(t, pool, "public"), release)
+	}
+
+	exec(t, pool, `CREATE TABLE schedules ()`)
+	require.NoError(t, second(m.UpTo(ctx, 1)))
+	require.NoError(t, second(m.DownTo(ctx, 0)))
+	assert.Equal(t, []string{"schedules", "users"}, tables(t, pool, "public"), "only a later version has a table of that name")
 }
 
 func TestUpToStopsAtTheVersion(t *testing.T) {
@@ -145,8 +162,6 @@ func TestUpToStopsAtTheVersion(t *testing.T) {
 		_, err = m.UpTo(ctx, version)
 		require.ErrorIs(t, err, migrations.ErrUnknownVersion, "version %d", version)
 	}
-	_, err = m.DownTo(ctx, -1)
-	require.ErrorIs(t, err, migrations.ErrUnknownVersion)
 }
 
 func TestDownOfAMissingSchemaDoesNothing(t *testing.T) {
@@ -390,11 +405,10 @@ func TestBlockedMigrationLetsTrafficPassAndRetries(t *testing.T) {
 		require.NoError(t, migration.Wait())
 		require.NotEmpty(t, done)
 	}
-	downTo := func(version int64) func(context.Context) ([]migrations.Applied, error) {
-		return func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, version) }
-	}
+	first := func(ctx context.Context) ([]migrations.Applied, error) { return m.UpTo(ctx, 1) }
+	uninstall := func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, 0) }
 	blocked(`CREATE TABLE coppice.jobs ()`, `CREATE SEQUENCE coppice.job_ids; DROP SEQUENCE coppice.job_ids`, m.Up)
-	blocked(`SELECT FROM coppice.job_errors`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, downTo(1))
+	blocked(`SELECT FROM coppice.job_errors`, `DELETE FROM coppice.jobs`, uninstall)
+	require.NoError(t, second(first(ctx)))
 	blocked(`DELETE FROM coppice.dead_changes`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, m.Up)
-	blocked(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, downTo(0))
 }

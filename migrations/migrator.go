@@ -17,11 +17,10 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// ErrUnknownVersion is wrapped by the error that [Migrator.UpTo] and
-// [Migrator.DownTo] return for a version that this program has no migration for.
+// ErrUnknownVersion is wrapped by the error that [Migrator.UpTo] returns for a version that this program has no migration for.
 var ErrUnknownVersion = errors.New("unknown version")
 
-// Migrator applies and reverts the migrations of one schema in one database. It
+// Migrator applies the migrations of one schema in one database. It
 // holds no connection between calls, needs no closing, and is safe for concurrent
 // use. The zero value is not usable: see [New] and [ForPool].
 type Migrator struct {
@@ -32,7 +31,7 @@ type Migrator struct {
 	report  func(line string) // nil: no progress is reported
 }
 
-// Applied is one migration that a call has applied or reverted.
+// Applied is one migration that a call has applied, or whose objects it has dropped.
 type Applied struct {
 	// Version is the migration's number, from 1.
 	Version int64
@@ -122,7 +121,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		return nil, err
 	}
 	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, _ *goose.Provider) (err error) {
+	err := m.withLock(ctx, func(db *sql.DB) (err error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
@@ -152,88 +151,27 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 	return done, m.wrap("migrate up", err)
 }
 
-// Down reverts the last applied migration and returns it. Data in the objects that
-// it created is lost. It is not an error if there is nothing to revert. The schema
-// and its version table remain.
-//
-// Errors: *[NewerError], and nothing is changed, if the schema is newer than the
-// program, which then does not know how to revert it; *[TakenError], *[LostError] and *[CoordinatorError], as for Up.
-// Any other error comes from the server.
-func (m *Migrator) Down(ctx context.Context) ([]Applied, error) {
-	return m.down(ctx, func(provider *goose.Provider) ([]*goose.MigrationResult, error) {
-		result, err := provider.Down(ctx)
-		switch {
-		case errors.Is(err, goose.ErrNoNextVersion):
-			return nil, nil
-		case err != nil:
-			return nil, err
-		}
-		return []*goose.MigrationResult{result}, nil
-	})
-}
-
-// DownTo is like [Migrator.Down] but reverts every migration after the given version,
-// newest first. Zero reverts all. For any other version that the program has no
-// migration for, the error wraps [ErrUnknownVersion].
-func (m *Migrator) DownTo(ctx context.Context, version int64) ([]Applied, error) {
-	if version != 0 {
-		if err := checkKnown(m.files, version); err != nil {
-			return nil, err
-		}
-	}
-	return m.down(ctx, func(provider *goose.Provider) ([]*goose.MigrationResult, error) {
-		return provider.DownTo(ctx, version)
-	})
-}
-
-// down calls revert under the lock, if the schema has a version table.
-func (m *Migrator) down(
-	ctx context.Context, revert func(*goose.Provider) ([]*goose.MigrationResult, error),
-) ([]Applied, error) {
-	if err := m.Check(ctx); isBadVersionTable(err) {
-		return nil, err
-	}
-	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) error {
-		// goose would create the version table, or fail where there is no schema.
-		exists, err := m.hasVersionTable(ctx, db)
-		if err != nil || !exists {
-			return err
-		}
-		if err := m.recordDeclared(ctx, db); err != nil {
-			return err
-		}
-		if err := m.rejectNewer(ctx, provider); err != nil {
-			return err
-		}
-		done, err = retryOnLockFailure(ctx, func() ([]Applied, error) { return applied(revert(provider)) })
-		return err
-	})
-	return done, m.wrap("migrate down", err)
-}
-
 // isBadVersionTable reports whether err means that the version table does not describe Coppice's tables.
 func isBadVersionTable(err error) bool {
 	return errors.As(err, new(*TakenError)) || errors.As(err, new(*LostError))
 }
 
-// withLock calls do with connections to the database and a goose provider on them,
-// while no other migration of the schema is running.
-func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
+// withLock calls do with connections to the database, while no other migration of the schema is running.
+func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB) error) error {
 	local, err := m.forCitus(ctx)
 	if err != nil {
 		return err
 	}
-	return local.withProvider(func(db *sql.DB, provider *goose.Provider) error {
-		release, err := lock(ctx, db, m.schema, m.report)
-		if err != nil {
-			return err
-		}
-		defer release()
-		stop := m.watch(ctx)
-		defer stop()
-		return do(db, provider)
-	})
+	db, closeAll := local.open()
+	defer closeAll()
+	release, err := lock(ctx, db, m.schema, m.report)
+	if err != nil {
+		return err
+	}
+	defer release()
+	stop := m.watch(ctx)
+	defer stop()
+	return do(db)
 }
 
 // withProvider calls do with connections to the database and a goose provider on
@@ -283,18 +221,6 @@ func (m *Migrator) advanceVersionIDs(ctx context.Context, db *sql.DB) error {
 		WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0)`, versionTable(m.schema))
 	if err != nil {
 		return fmt.Errorf("advance the version table's sequence: %w", err)
-	}
-	return nil
-}
-
-// rejectNewer returns *[NewerError] if the schema is newer than the program, even if it is compatible.
-func (m *Migrator) rejectNewer(ctx context.Context, provider *goose.Provider) error {
-	have, err := provider.GetDBVersion(ctx)
-	if err != nil {
-		return fmt.Errorf("read the version: %w", err)
-	}
-	if want := latest(m.files); have > want {
-		return &NewerError{Schema: m.schema, Have: have, Want: want}
 	}
 	return nil
 }

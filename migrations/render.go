@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,31 +14,30 @@ const schemaVariable = "${COPPICE_SCHEMA:-coppice}"
 
 // script is a parsed migration file, with the schema filled in.
 type script struct {
-	up, down string
+	up string
 	// noTransaction means that the file must not run inside a transaction.
 	noTransaction bool
 }
 
-// parse splits a migration file into its sections and fills in the schema. It
+// parse reads the Up section of a migration file and fills in the schema. It
 // follows goose's rules for annotations and ENVSUB, but ignores the environment.
 func parse(text, schema string) (script, error) {
 	substitute := substitution(schema, "$")
 	removeKnown := substitution("", "")
 
 	var (
-		parsed   script
-		expand   bool
-		up, down strings.Builder
-		section  *strings.Builder // nil before the first Up
+		parsed  script
+		expand  bool
+		started bool
+		up      strings.Builder
 	)
 	for line := range strings.Lines(text) {
 		switch annotation(line) {
 		case "up":
-			section = &up
+			started = true
 			continue
 		case "down":
-			section = &down
-			continue
+			return script{}, errors.New("a migration has no Down section")
 		case "no transaction":
 			parsed.noTransaction = true
 			continue
@@ -45,7 +45,7 @@ func parse(text, schema string) (script, error) {
 			expand = annotation(line) == "envsub on"
 			continue
 		}
-		if section == nil {
+		if !started {
 			continue
 		}
 		if expand {
@@ -55,9 +55,9 @@ func parse(text, schema string) (script, error) {
 			}
 			line = substitute.Replace(line)
 		}
-		section.WriteString(line)
+		up.WriteString(line)
 	}
-	parsed.up, parsed.down = strings.TrimSpace(up.String()), strings.TrimSpace(down.String())
+	parsed.up = strings.TrimSpace(up.String())
 	return parsed, nil
 }
 
@@ -95,15 +95,15 @@ func substitution(schema, dollar string) *strings.Replacer {
 
 // gooseFile writes s as a migration file for goose, without ENVSUB.
 //
-// Each section is one statement block, sent to the server as a whole. goose finds
+// The section is one statement block, sent to the server as a whole. goose finds
 // the end of a statement by looking at its last line, and a schema name with "--"
 // or ";" in it would mislead it. A file outside a transaction must be sent statement
 // by statement, and keeps its own blocks.
 func (s script) gooseFile() string {
 	if s.noTransaction {
-		return "-- +goose NO TRANSACTION\n-- +goose Up\n" + s.up + "\n-- +goose Down\n" + s.down + "\n"
+		return "-- +goose NO TRANSACTION\n-- +goose Up\n" + s.up + "\n"
 	}
-	return "-- +goose Up\n" + block(lockTimeout+s.up) + "-- +goose Down\n" + block(lockTimeout+s.down)
+	return "-- +goose Up\n" + block(lockTimeout+s.up)
 }
 
 // block wraps a section into one goose statement block, in place of its own.
@@ -146,7 +146,7 @@ func (r rendered) Open(name string) (fs.File, error) {
 		return nil, err
 	}
 	if slices.Contains(r.inTransaction, name) {
-		parsed = script{up: inTransaction(parsed.up, r.schema), down: inTransaction(parsed.down, r.schema)}
+		parsed = script{up: inTransaction(parsed.up, r.schema)}
 	}
 	return renderedFile{File: file, text: strings.NewReader(parsed.gooseFile())}, nil
 }

@@ -18,8 +18,6 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".f() RETURNS int LANGUAGE sql AS $$$
 -- +goose StatementEnd
 -- +goose ENVSUB OFF
 SELECT '$HOME';
--- +goose Down
-SELECT 1;
 `
 	parsed, err := parse(text, `a"b'c$$`)
 	require.NoError(t, err)
@@ -28,9 +26,8 @@ SELECT 1;
 CREATE FUNCTION "a""b'c$$".f() RETURNS int LANGUAGE sql AS $$ SELECT 1; $$;
 -- +goose StatementEnd
 SELECT '$HOME';`, parsed.up)
-	assert.Equal(t, "SELECT 1;", parsed.down)
 	assert.False(t, parsed.noTransaction)
-	assert.Equal(t, 2, strings.Count(parsed.gooseFile(), "StatementBegin"), "one block per section")
+	assert.Equal(t, 1, strings.Count(parsed.gooseFile(), "StatementBegin"))
 }
 
 func TestParseRejectsASingleDollarSign(t *testing.T) {
@@ -43,7 +40,7 @@ func TestParseRejectsASingleDollarSign(t *testing.T) {
 
 func TestAFileOutsideATransactionKeepsItsStatementsSeparate(t *testing.T) {
 	t.Parallel()
-	const text = "-- +goose NO TRANSACTION\n-- +goose Up\nSELECT 1;\nSELECT 2;\n-- +goose Down\nSELECT 3;\n"
+	const text = "-- +goose NO TRANSACTION\n-- +goose Up\nSELECT 1;\nSELECT 2;\n"
 	parsed, err := parse(text, "s")
 	require.NoError(t, err)
 	assert.True(t, parsed.noTransaction)

@@ -13,20 +13,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNoMigrationIsEverEdited(t *testing.T) {
+// testdata/checksums lists the released migrations, as sha256sum prints them.
+func TestNoReleasedMigrationIsEdited(t *testing.T) {
 	t.Parallel()
 	recorded, err := os.ReadFile("testdata/checksums")
 	require.NoError(t, err)
+	released := strings.ReplaceAll(string(recorded), "\r\n", "\n")
 	var now strings.Builder
-	for _, s := range sources(embedded) {
+	for _, s := range sources(embedded)[:strings.Count(released, "\n")] {
 		fmt.Fprintf(&now, "%x  %s\n", sha256.Sum256([]byte(strings.ReplaceAll(s.text, "\r\n", "\n"))), s.name)
 	}
-	if os.Getenv("UPDATE_DOCS") != "" && strings.HasPrefix(now.String(), string(recorded)) { // only ever appends
-		recorded = []byte(now.String())
-		require.NoError(t, os.WriteFile("testdata/checksums", recorded, 0o644))
-	}
-	assert.Equal(t, strings.ReplaceAll(string(recorded), "\r\n", "\n"), now.String(),
-		"a migration on main is never edited: add another, and run make generate")
+	assert.Equal(t, released, now.String(), "a released migration is never edited: add another")
 }
 
 func TestEveryMigrationFollowsTheRules(t *testing.T) {
@@ -37,11 +34,10 @@ func TestEveryMigrationFollowsTheRules(t *testing.T) {
 		parsed, err := parse(s.text, "some schema")
 		require.NoError(t, err, s.name)
 		assert.NotEmpty(t, parsed.up, s.name)
-		assert.NotEmpty(t, parsed.down, s.name)
 		assert.NotRegexp(t, `(?i)\bREFERENCES\b`, parsed.up, "%s: a foreign key locks parents in an order of its own", s.name)
 		assert.NotRegexp(t, ownSchema, s.text, "%s: the version table is in the schema", s.name)
 		// Keys of metadata begin like that too, in strings and in literals of JSON and arrays.
-		assert.NotRegexp(t, `(^|[^'"{,])\bcoppice\.|coppice"\.`, parsed.up+parsed.down, "%s: the schema has another name here", s.name)
+		assert.NotRegexp(t, `(^|[^'"{,])\bcoppice\.|coppice"\.`, parsed.up, "%s: the schema has another name here", s.name)
 		if s.version > 1 {
 			assert.Empty(t, unsafeUpgrade(s.version, parsed), s.name)
 		}

@@ -26,8 +26,6 @@ func next(m *migrations.Migrator, oldest int64) *migrations.Migrator {
 DROP INDEX CONCURRENTLY IF EXISTS coppice.queues_created;
 CREATE INDEX CONCURRENTLY queues_created ON coppice.queues (created_at);
 COMMENT ON TABLE coppice.goose_db_version IS 'Coppice schema version %d; oldest program version %d';
--- +goose Down
-DROP INDEX CONCURRENTLY coppice.queues_created;
 `, version, oldest))
 }
 
@@ -47,7 +45,7 @@ func TestAProgramAcceptsANewerSchemaThatIsCompatible(t *testing.T) {
 	status, err := m.Status(ctx)
 	require.NoError(t, err)
 	assert.Len(t, status, int(migrations.Latest()))
-	require.ErrorAs(t, second(m.Down(ctx)), new(*migrations.NewerError), "it does not know how to revert it")
+	require.ErrorAs(t, second(m.DownTo(ctx, 0)), new(*migrations.NewerError), "it does not know what to drop")
 
 	exec(t, pool, `INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
 	require.ErrorAs(t, m.Check(ctx), new(*migrations.NewerError), "the declaration is not about that version")
@@ -105,41 +103,6 @@ func TestIndexIsBuiltConcurrentlyAndRebuiltAfterAFailure(t *testing.T) {
 	assert.True(t, valid())
 }
 
-func TestDownDoesNotDeadlockWithAWorkerThatReadsAndThenWrites(t *testing.T) {
-	t.Parallel()
-	ctx, db := t.Context(), testdb.New(t)
-	m := migrator(t, db.Pool, migrations.DefaultSchema)
-	require.NoError(t, second(m.DownTo(ctx, 53)))
-	tx, err := db.Pool.Begin(ctx)
-	require.NoError(t, err)
-	defer func() { _ = tx.Rollback(context.Background()) }()
-	require.NoError(t, second(tx.Exec(ctx, `SELECT FROM coppice.jobs FOR UPDATE`)))
-
-	var migration errgroup.Group
-	migration.Go(func() error { return second(m.Down(ctx)) })
-	blockedBy(t, db.Pool, tx)
-	require.NoError(t, second(tx.Exec(ctx, `DELETE FROM coppice.jobs`)))
-	require.NoError(t, tx.Commit(ctx))
-	require.NoError(t, migration.Wait())
-	db.AssertNoDeadlocks(t)
-}
-
-func TestEveryDownRestoresTheVersionBeforeIt(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	ctx, pool := t.Context(), database(t)
-	m := migrator(t, pool, migrations.DefaultSchema)
-	at := map[int64][]string{}
-	for version := int64(1); version <= migrations.Latest(); version++ {
-		require.NoError(t, second(m.UpTo(ctx, version)))
-		at[version] = catalog(t, pool, m.Schema())
-	}
-	for version := migrations.Latest() - 1; version >= 1; version-- {
-		require.NoError(t, second(m.Down(ctx)))
-		assert.Equal(t, at[version], catalog(t, pool, m.Schema()), "version %d", version)
-	}
-}
-
 func TestPrintUpgradeMakesTheSameTablesAsUp(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -148,7 +111,8 @@ func TestPrintUpgradeMakesTheSameTablesAsUp(t *testing.T) {
 	m := migrator(t, pool, schema)
 	require.NoError(t, second(m.Up(ctx)))
 	want := catalog(t, pool, schema)
-	require.NoError(t, second(m.DownTo(ctx, 1)))
+	require.NoError(t, second(m.DownTo(ctx, 0)))
+	require.NoError(t, second(m.UpTo(ctx, 1)))
 
 	var sql strings.Builder
 	require.NoError(t, migrations.PrintUpgrade(&sql, schema, 1))
@@ -180,11 +144,6 @@ func TestNothingInTheSchemaDependsOnItsNameOrLacksAReplicaIdentity(t *testing.T)
 		return names
 	}
 	assert.Empty(t, faults())
-
-	exec(t, pool, `CREATE PUBLICATION p FOR TABLE spinney.job_errors`)
-	require.NoError(t, second(m.DownTo(ctx, 1)))
-	assert.ElementsMatch(t, []string{"tally_dead", "tally_dead_moved", "tally_dead_truncated"}, faults(),
-		"published tables keep their identity")
 }
 
 func TestReplicaWithStaleSequencesIsMigrated(t *testing.T) {

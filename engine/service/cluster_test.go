@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
@@ -173,8 +174,7 @@ func TestClusterServiceFollowsItsNodes(t *testing.T) {
 	config := service.Config{URL: c.URL, Migrate: true, Handlers: counting(), Client: engine.ClientConfig{Logger: new(logs).logger()}}
 	migrator, err := migrations.ForPool(second.Pool, migrations.DefaultSchema)
 	require.NoError(t, err)
-	_, err = migrator.Down(t.Context())
-	require.NoError(t, err)
+	testdb.Rewind(t, second.Pool, migrations.Latest()-1)
 	require.NoError(t, newService(t, config).Run(t.Context(), migrator.Check))
 
 	second.Kill()

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
@@ -490,7 +491,7 @@ func TestEndStatesFromBeforeTheUpgradeAreFound(t *testing.T) {
 
 	m, err := migrations.ForPool(e.Pool(), migrations.DefaultSchema)
 	require.NoError(t, err)
-	e.must(m.DownTo(t.Context(), 51)) // the schema of 0.3.0
+	testdb.Rewind(t, e.Pool(), 51) // the schema of 0.3.0
 	e.must(m.Up(t.Context()))
 	e.Pool().Reset()
 

@@ -31,8 +31,7 @@ func TestInstallGoesUpDownAndUp(t *testing.T) {
 			a.add("003_later", saveSettings, `DROP TABLE changed;`)
 			tool := a.tool()
 			require.NoError(t, tool.up())
-			a.exec(fmt.Sprintf(`SELECT %s.insert_job('mail');
-				CREATE TABLE %[1]s.history_20200101 PARTITION OF %[1]s.history FOR VALUES FROM ('2020-01-01') TO ('2020-01-02')`,
+			a.exec(fmt.Sprintf(`CREATE TABLE %[1]s.history_20200101 PARTITION OF %[1]s.history FOR VALUES FROM ('2020-01-01') TO ('2020-01-02')`,
 				pgx.Identifier{schema}.Sanitize()))
 			require.NoError(t, tool.down())
 			assert.Empty(t, a.catalog())
@@ -41,10 +40,7 @@ func TestInstallGoesUpDownAndUp(t *testing.T) {
 			assert.Empty(t, a.list(`TABLE public.changed`))
 			a.exec(`DROP TABLE users, changed`)
 			assert.Equal(t, wantedCatalog(t, schema), a.catalog())
-			require.NoError(t, second(a.coppice.Down(t.Context())))
-			applied, err := a.coppice.Up(t.Context())
-			require.NoError(t, err)
-			assert.Len(t, applied, 1)
+			require.NoError(t, a.coppice.Check(t.Context()))
 		})
 	}
 }
@@ -55,7 +51,7 @@ func TestUpgradeFromEveryReleaseGoesUpAndDown(t *testing.T) {
 	forEachDriver(t, func(t *testing.T, driver string) {
 		t.Helper()
 		a := newApplication(t, driver, oddSchema)
-		for _, release := range []int64{1, 26, 51, 77} {
+		for _, release := range []int64{1, 26, 51, 77, 116, 151} {
 			a.upTo(release)
 			a.folder = t.TempDir()
 			a.addCoppice(release)
@@ -66,7 +62,7 @@ func TestUpgradeFromEveryReleaseGoesUpAndDown(t *testing.T) {
 			require.Equal(t, want, a.catalog())
 			assert.Empty(t, a.list(`TABLE public.changed`))
 			require.NoError(t, tool.down())
-			require.Equal(t, release, a.version())
+			require.Empty(t, a.catalog())
 		}
 	})
 }
@@ -111,8 +107,7 @@ func TestFailedUpgradeRunsAgain(t *testing.T) {
 		require.ErrorContains(t, tool.up(), `from version 77, but schema "coppice" is at version 1`)
 		require.NoError(t, tool.clean())
 
-		a.upTo(migrations.Latest())
-		require.NoError(t, second(a.coppice.DownTo(t.Context(), 77)))
+		a.upTo(77)
 		a.exec(`TRUNCATE coppice.goose_db_version RESTART IDENTITY`) // as in a database built from a schema dump
 		release := a.hold(`TABLE coppice.workers`)
 		require.ErrorContains(t, tool.up(), "longer than lock_timeout")
@@ -121,8 +116,6 @@ func TestFailedUpgradeRunsAgain(t *testing.T) {
 		require.NoError(t, tool.clean())
 		require.NoError(t, tool.up())
 		assert.Equal(t, migrations.Latest(), a.version())
-		require.NoError(t, tool.down())
-		assert.EqualValues(t, 77, a.version(), "the revert covers both tries")
 	})
 }
 
@@ -132,12 +125,12 @@ func TestFilesLeaveWhatTheyDoNotKnow(t *testing.T) {
 	a.addCoppice(0)
 	tool := a.tool()
 	require.NoError(t, tool.up())
-	a.exec(`SELECT coppice.insert_job('mail'); INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
-	require.ErrorContains(t, tool.down(), fmt.Sprint("first run coppice migrate down --to ", migrations.Latest()))
+	a.exec(`INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
+	require.ErrorContains(t, tool.down(), "is at version 9999")
 
 	a.exec(`DELETE FROM coppice.goose_db_version WHERE version_id = 9999; CREATE VIEW kinds AS SELECT kind FROM coppice.jobs`)
 	require.ErrorContains(t, tool.down(), "other objects depend")
-	assert.Equal(t, []string{"mail"}, a.list(`TABLE kinds`))
+	assert.Empty(t, a.list(`TABLE kinds`))
 }
 
 func TestInstallRefusesAnUnsuitableSchema(t *testing.T) {

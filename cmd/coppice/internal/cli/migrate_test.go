@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"fmt"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -34,29 +32,29 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 	require.Contains(t, s.run("migrate", "status").ok(), "00001_coppice.sql")
 
 	s.run("migrate", "up", "--to", "9999").fails(exitUsage, "unknown version 9999")
-	s.run("migrate", "down", "--to", "9999").fails(exitUsage, "unknown version 9999")
-	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after \d+\n$`,
-		s.run("migrate", "down", "--to", fmt.Sprint(migrations.Latest())).err)
+	s.run("migrate", "down", "--yes").fails(exitUsage, "restore a backup")
+	s.run("migrate", "down", "--to", "151", "--yes").fails(exitUsage, "restore a backup")
 	down := s.run("migrate", "down", "--to", "0", "--yes")
 	down.ok()
-	require.Contains(t, down.err, "rolled back 1, ")
-	require.Contains(t, s.run("migrate", "down", "--yes").err, "nothing to do")
+	require.Contains(t, down.err, "dropped Coppice's tables")
+	require.Contains(t, s.run("migrate", "down", "--to", "0", "--yes").err, "nothing to do")
 }
 
 func TestMigrateDownAsksFirst(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	got := f.run("migrate", "down")
+	f.exec(`SELECT {s}.insert_job('mail')`)
+	got := f.run("migrate", "down", "--to", "0")
 	got.fails(exitUsage, "pass --yes")
-	require.Contains(t, got.err, "and drops the data they store:\n")
+	require.Contains(t, got.err, "It deletes 1 live job, 0 dead letters and 0 ended jobs")
 	f.terminal = true
 	for answer, code := range map[string]int{"": exitFailed, "\n": exitFailed, "n\n": exitFailed, "yesterday\n": exitFailed} {
 		f.stdin = answer
-		f.run("migrate", "down").fails(code, "aborted: no changes made")
+		f.run("migrate", "down", "--to", "0").fails(code, "aborted: no changes made")
 	}
 	require.True(t, readJSON[view.MigrationStatus](f.run("migrate", "status", "--json")).Current)
 	f.stdin = "y\n"
-	f.run("migrate", "down").ok()
+	f.run("migrate", "down", "--to", "0").ok()
 	f.run("migrate", "up").ok() // the invariant check needs the current schema
 }
 
@@ -86,18 +84,11 @@ func TestCommandsWorkOnANewerCompatibleSchema(t *testing.T) {
 	require.Contains(t, status.err, "version 999, which is newer than this program and compatible")
 	require.Contains(t, f.run("migrate", "up").err, "nothing to do")
 	f.run("dlq", "list").ok()
-	f.run("migrate", "down", "--yes").fails(exitDatabase, "upgrade the program")
+	f.run("migrate", "down", "--to", "0", "--yes").fails(exitDatabase, "upgrade the program")
 }
 
 func TestPrintedSQLKeepsInvisibleCharactersOfTheSchemaName(t *testing.T) {
 	t.Parallel()
 	const schema = "a\u200cb" // Persian words have this character
 	require.Contains(t, newConsole(t).run("migrate", "print", "--schema", schema).ok(), `CREATE SCHEMA IF NOT EXISTS "`+schema+`"`)
-}
-
-func TestMigrateDownSaysWhetherJobsAreDeleted(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	assert.Contains(t, f.run("migrate", "down", "--to", "1").err, "Jobs and dead letters are kept.")
-	assert.Contains(t, f.run("migrate", "down", "--to", "0").err, "All jobs and dead letters are deleted.")
 }

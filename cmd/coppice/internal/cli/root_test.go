@@ -116,7 +116,7 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		"tree list --limit 99999999999999999999": "out of range (see",
 		"tree watch 1 --every soon":              `--every: invalid duration "soon"`,
 		"doctor --json=perhaps":                  `--json: invalid value "perhaps": expected true or false (see`,
-		"migrate down --to -1":                   "expected 0 or more",
+		"migrate down --to -1":                   "restore a backup",
 	} {
 		newConsole(t).run(strings.Fields(words)...).fails(exitUsage, want)
 	}

@@ -70,7 +70,8 @@ func TestSchemaDumpIsStableAndBuildsAWorkingDatabase(t *testing.T) {
 	require.Contains(t, s.run("migrate", "up").err, "nothing to do")
 	work(built, s)
 
-	s.run("migrate", "down", "--to", "77", "--yes").ok()
+	s.run("migrate", "down", "--to", "0", "--yes").ok()
+	s.run("migrate", "up", "--to", "77").ok()
 	_, s = loadSchema(t, dumpSchema(t, built))
 	s.run("migrate", "status").fails(exitFailed, "is at version 77")
 	require.Contains(t, s.run("migrate", "up").err, fmt.Sprint("applied ", migrations.Latest()))

@@ -9,14 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/migrations"
 )
 
 func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 	t.Parallel()
 	c := testcluster.New(t, 1)
 	s, first := console{t, c.URL}, c.Nodes[0]
-	for _, command := range []string{"status", "up", "down -y"} {
+	for _, command := range []string{"status", "up", "down --to 0 -y"} {
 		s.run("migrate "+command, 3, "never create or drop it here")
 	}
 	s.run("cluster drain 1 -y", 1, "no other node")
@@ -39,7 +41,7 @@ func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 
 	second.Exec(`SET citus.enable_ddl_propagation = off; DELETE FROM coppice.origins; ALTER SEQUENCE coppice.job_ids NO MAXVALUE`)
 	s.run("doctor", 1, `differ from those of node 1: impact of origin "web"`, "not limited to its range")
-	s.run("migrate down --node 2 -y", 0)
+	testdb.Rewind(t, second.Pool, migrations.Latest()-1)
 	assert.NotContains(t, s.run("doctor", 1, "is at schema version"), "migrate")
 	s.run("cluster init", 0, "1 migration applied")
 	second.Exec(`SELECT setval('coppice.job_ids', (3::bigint << 44) - 1000)`)
@@ -93,7 +95,7 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 	node.Exec(rename + `dead_jobs RENAME TO unseen`)
 	s.run("migrate up", 0)
 	node.Exec(rename + `unseen RENAME TO dead_jobs`)
-	s.run("migrate down -y", 3, "never create or drop it here")
+	s.run("migrate down --to 0 -y", 3, "never create or drop it here")
 	s.run("cluster init", 1, "coppice doctor")
 	found := parse[view.Diagnosis](t, s.run("doctor --json", 1, "would drop their jobs"))
 	drop := found.Problems[0].SQL[0]

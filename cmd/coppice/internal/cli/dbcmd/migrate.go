@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
@@ -58,13 +58,13 @@ func migrator(ctx context.Context, a *app.App) (*migrations.Migrator, error) {
 }
 
 // reportMigration prints the migrations that ran, or why none did. This is progress, so it goes to stderr.
-func reportMigration(a *app.App, cmd *cobra.Command, verb, whyNone string, done []migrations.Applied, err error) error {
+func reportMigration(a *app.App, cmd *cobra.Command, done []migrations.Applied, err error) error {
 	if len(done) > 1 && done[0].Version == 1 && err == nil { // to a new user, they are one installation
 		var took time.Duration
 		for _, m := range done {
 			took += m.Took
 		}
-		fmt.Fprintf(a.Err, "%s 1, %s, in a new schema, and all later ones: %[1]s %[3]d migrations in %s\n", verb, done[0].Name, len(done), human.Duration(took))
+		fmt.Fprintf(a.Err, "applied 1, %s, in a new schema, and all later ones: applied %d migrations in %s\n", done[0].Name, len(done), human.Duration(took))
 		return nil
 	}
 	for _, m := range done {
@@ -72,13 +72,13 @@ func reportMigration(a *app.App, cmd *cobra.Command, verb, whyNone string, done 
 		if m.Took > 0 {
 			took = human.Duration(m.Took)
 		}
-		fmt.Fprintf(a.Err, "%s %d, %s, in %s\n", verb, m.Version, m.Name, took)
+		fmt.Fprintf(a.Err, "applied %d, %s, in %s\n", m.Version, m.Name, took)
 	}
 	if errors.Is(err, migrations.ErrUnknownVersion) {
 		return app.Usage(cmd, "--to: %v", err)
 	}
 	if err == nil && len(done) == 0 {
-		fmt.Fprintf(a.Err, "nothing to do: schema %q %s\n", a.DB.Schema, whyNone)
+		fmt.Fprintf(a.Err, "nothing to do: schema %q already has the requested migrations\n", a.DB.Schema)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ command prints the version that it has reached and the session that it waits for
 				up = func(c context.Context) ([]migrations.Applied, error) { return m.UpTo(c, to) }
 			}
 			done, err := up(ctx)
-			return reportMigration(a, cmd, "applied", "already has the requested migrations", done, err)
+			return reportMigration(a, cmd, done, err)
 		},
 	}
 	cmd.Flags().Int64Var(&to, "to", 0, "migrate up to this version (default: the latest)")
@@ -122,21 +122,18 @@ func migrateDown(a *app.App) *cobra.Command {
 	var to int64
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Roll back migrations",
-		Long: `Roll back the last migration, or with --to all migrations after a version.
+		Short: "Uninstall Coppice's tables",
+		Long: `With --to 0, drop Coppice's tables and functions, and so delete all jobs. The command says how many
+there are, and asks for confirmation. The schema stays, with any tables of your own.
 
-Everything a migration created is dropped with its data: --to 0 deletes all jobs. The command lists
-the migrations and asks for confirmation.
-
-To undo an upgrade, run this with the newer program, which knows the migrations to roll back. A
-0.1.0 program starts only on version 1; "migrate down --to 1" keeps all jobs.`,
-		Example: `  coppice migrate down
-  coppice migrate down --to 0 --yes`,
-		Args: app.Operands(),
+A single migration cannot be rolled back. To return to an earlier release, restore a backup.`,
+		Example: `  coppice migrate down --to 0`,
+		Args:    app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if to < 0 {
-				return app.Usage(cmd, "invalid --to %d: expected 0 or more", to)
+			if !cmd.Flags().Changed("to") || to != 0 {
+				return app.Usage(cmd, "a migration cannot be rolled back: to return to an earlier version, restore a backup. "+
+					"To uninstall Coppice and delete all jobs, pass --to 0")
 			}
 			m, err := migrator(ctx, a)
 			if err != nil {
@@ -146,49 +143,40 @@ To undo an upgrade, run this with the newer program, which knows the migrations 
 			if err != nil {
 				return err
 			}
-			applied := slices.DeleteFunc(all, migrations.Status.Pending)
-			if len(applied) == 0 {
+			if len(slices.DeleteFunc(all, migrations.Status.Pending)) == 0 {
 				fmt.Fprintf(a.Err, "nothing to do: schema %q has no migrations\n", a.DB.Schema)
 				return nil
 			}
-			if !cmd.Flags().Changed("to") {
-				to = previousVersion(applied)
+			plan, err := describeUninstall(ctx, a.DB)
+			if err != nil {
+				return err
 			}
-			if applied[len(applied)-1].Version > to {
-				if err := a.Confirm(cmd, describeRollback(a.DB, applied, to)); err != nil {
-					return err
-				}
+			if err := a.Confirm(cmd, plan); err != nil {
+				return err
 			}
-			done, err := m.DownTo(ctx, to)
-			return reportMigration(a, cmd, "rolled back", fmt.Sprintf("has no migration after %d", to), done, err)
+			if _, err := m.DownTo(ctx, 0); err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Err, "dropped Coppice's tables from schema %q\n", a.DB.Schema)
+			return nil
 		},
 	}
-	cmd.Flags().Int64Var(&to, "to", 0, "roll back to this version (default: the previous version)")
+	cmd.Flags().Int64Var(&to, "to", 0, "must be 0, which uninstalls")
 	a.AddYesFlag(cmd)
 	return cmd
 }
 
-// previousVersion returns the version before the last applied migration.
-func previousVersion(applied []migrations.Status) int64 {
-	if len(applied) < 2 {
-		return 0
+// describeUninstall says what uninstalling destroys.
+func describeUninstall(ctx context.Context, db *app.Database) (string, error) {
+	var live, dead, ended int64
+	// Scans three tables that every version has; no locks.
+	err := db.Pool.QueryRow(ctx, fmt.Sprintf(`SELECT (SELECT count(*) FROM %[1]s.jobs), (SELECT count(*) FROM %[1]s.dead_jobs),
+		(SELECT count(*) FROM %[1]s.history)`, pgx.Identifier{db.Schema}.Sanitize())).Scan(&live, &dead, &ended)
+	if err != nil {
+		return "", fmt.Errorf("count the jobs: %w", err)
 	}
-	return applied[len(applied)-2].Version
-}
-
-// describeRollback describes what rolling back to a version destroys.
-func describeRollback(db *app.Database, applied []migrations.Status, to int64) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "This rolls back these migrations in schema %q of %s, and drops the data they store:\n", db.Schema, db.Describe())
-	for _, m := range slices.Backward(applied) {
-		if m.Version > to {
-			fmt.Fprintf(&b, "  %d, %s\n", m.Version, m.Name)
-		}
-	}
-	if to == 0 {
-		return b.String() + "All jobs and dead letters are deleted."
-	}
-	return b.String() + "Jobs and dead letters are kept."
+	return fmt.Sprintf("This drops Coppice's tables from schema %q of %s. It deletes %s, %s and %s, with all schedules and settings.",
+		db.Schema, db.Describe(), human.Plural(live, "live job"), human.Plural(dead, "dead letter"), human.Plural(ended, "ended job")), nil
 }
 
 func migrateStatus(a *app.App) *cobra.Command {

@@ -17,12 +17,11 @@ func migrateFiles(a *app.App) *cobra.Command {
 		Short: "Write a migration for golang-migrate or goose",
 		Long: `Add a migration to your own folder of migrations, numbered after its last, and print the new paths.
 
-The first one installs Coppice's tables in a new database, and upgrades them in one that has them.
+It installs Coppice's tables in a new database, and upgrades them in one that has them.
 After you update Coppice, the same command writes the next upgrade, if there is one. No file is
 overwritten, and no database connection is needed.
 
-Reverting a migration undoes only what it did in that database. If it installed the tables there,
-that deletes all jobs.
+Reverting a migration uninstalls Coppice if no job is stored, and otherwise fails.
 
 An upgrade blocks writes to a table while it indexes it. If the tables are large, run "migrate up"
 first: the migration skips the versions that a database already has.`,
