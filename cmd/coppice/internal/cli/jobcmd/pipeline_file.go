@@ -50,7 +50,7 @@ func runOf(file *pipelinefile.File, path string, flags []string) (*Document, err
 // it, and not a flag.
 func ReadEach(ctx context.Context, a *app.App, e *workconfig.Each, inPipeline bool) ([]tabular.Row, error) {
 	name := cmp.Or(app.TextIf(e.File == "-", "standard input"), e.File)
-	rows, notes, err := ReadRows(ctx, a, e.File, e.Format)
+	rows, notes, err := readRows(ctx, a, e)
 	for _, note := range notes {
 		a.Hint("note: %s: %s", name, note)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -22,16 +23,16 @@ func AddImportFlags(cmd *cobra.Command, names ...string) {
 	}
 }
 
-// ReadRows reads a file, or standard input for "-", as "tree insert --each" would with these flags. It may have no rows, and at
+// readRows reads a step's file, or standard input for "-", as "tree insert --each" would with its flags. It may have no rows, and at
 // most as many as one fan-out.
-func ReadRows(ctx context.Context, a *app.App, name string, flags map[string]string) (rows []tabular.Row, notes []string, err error) {
+func readRows(ctx context.Context, a *app.App, e *workconfig.Each) (rows []tabular.Row, notes []string, err error) {
 	var f eachFlags
 	insert := &cobra.Command{}
 	insert.SetContext(ctx)
 	insert.SetIn(a.In)
 	f.declare(insert)
-	f.files, f.allowEmpty = []string{name}, true
-	for flag, value := range flags {
+	f.files, f.allowEmpty = []string{e.File}, true
+	for flag, value := range e.Format {
 		if insert.Flags().Set(flag, value) != nil {
 			return nil, nil, fmt.Errorf("invalid --%s %q", flag, value)
 		}
@@ -40,7 +41,8 @@ func ReadRows(ctx context.Context, a *app.App, name string, flags map[string]str
 	if usage, ok := errors.AsType[*app.UsageError](err); ok {
 		return nil, nil, errors.New(usage.Problem)
 	}
-	file, err := openRows(a, insert, name)
+	options.Uses = e.UsesColumn
+	file, err := openRows(a, insert, e.File)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -67,6 +67,13 @@ type Each struct {
 
 	folder folder
 	name   string // File is name, as it was written, relative to folder
+
+	command []string // of the step
+}
+
+// UsesColumn reports whether the step's command has a placeholder of that name.
+func (e *Each) UsesColumn(name string) bool {
+	return slices.ContainsFunc(e.command, func(arg string) bool { return strings.Contains(arg, "{"+name+"}") })
 }
 
 // NewStep returns a step that has one attempt, and nothing to run yet.

@@ -233,6 +233,7 @@ func (s *Step) EachFor(given map[string]string) (*Each, error) {
 		return s.Each, nil
 	}
 	e := *s.Each
+	e.command = s.Args
 	if e.folder.isGone() {
 		e.folder = *e.folder.current()
 		e.File = e.folder.resolve(e.name)

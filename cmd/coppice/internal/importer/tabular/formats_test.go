@@ -51,34 +51,24 @@ func TestAListLosesNoLineToAHeader(t *testing.T) {
 	for _, text := range []string{
 		"docs/a.pdf\ndocs/b.txt\n", ".\n./a\n", "files\nfiles/a\n", "docs/\ndocs/a\n", "README.md\nsrc\n", "a.com\nb.org\n",
 		"docs\\a b.pdf\r\nsrc\\c\r\n", "docs/a.pdf\n", "docs/a.pdf\ndocs/b, c.txt\ndocs/d\n", "42\n",
+		"alice\nbob\n", "alice\n", "New York\nRome\n", "ab12\nzz\n", "Zoë\r\nBo\r\n",
 	} {
-		assertRefused(t, sample{text, "looks like data.*--lines", Options{AllowEmpty: true}})
+		for _, name := range []string{"", "list.txt", "list.csv"} {
+			assertRefused(t, sample{text, "line 1: .*--header-row 1.*--lines", Options{Name: name, AllowEmpty: true}})
+		}
 	}
 	assertRefused(t, sample{text: "docs/a.pdf,Jo\nsrc/b.txt,Al\n", want: "looks like data"})
-	assertRows(t,
-		sample{text: "Datei\ndocs/a.pdf\n", want: `{"Datei":"docs/a.pdf"}`},
-		sample{text: "user.name\njo.doe\n", want: `{"user.name":"jo.doe"}`},
-		sample{text: "Stadt/Ort\nBonn\n", want: `{"Stadt/Ort":"Bonn"}`},
-		sample{text: "Sepal.Kind\nfoo\n", want: `{"Sepal.Kind":"foo"}`},
-		sample{text: "km/h\n1.5\n", want: `{"km/h":"1.5"}`},
-	)
-	table, _, err := check(t, "alice\nbob\n", Options{})
-	require.NoError(t, err)
-	assert.Equal(t, []string{`line 1 is taken as the header: "alice"; if it is a row, use --lines`}, table.Notes)
 }
 
-func TestAColumnOfACSVFileMayBeNamedLikeAPath(t *testing.T) {
-	for _, o := range []Options{{Name: "repos.csv"}, {Name: "REPOS.TSV"}, {Format: CSV}} {
-		for name, cell := range map[string]string{
-			"owner/repo": "acme/site.js", "City/State": "Austin/TX", "repo.slug": "site", "images": "images/a.png", ".id": "a.b",
-		} {
-			assertRows(t, sample{name + "\n" + cell + "\n", `{"` + name + `":"` + cell + `"}`, o})
-		}
-		for _, text := range []string{"docs/a.pdf\ndocs/b.txt\n", ".\n./a\n", "a.com\nb.org\n"} {
-			assertRefused(t, sample{text, "looks like data", o})
-		}
+func TestOneColumnNeedsNoFlagIfItsHeaderIsEvident(t *testing.T) {
+	for name, cell := range map[string]string{
+		"email": "jo", "tenant_id": "acme", "user.name": "jo.doe", "owner/repo": "acme/site.js", ".id": "a.b", "km/h": "1.5", "Kunde": "jo@example.com",
+	} {
+		assertRows(t, sample{text: name + "\n" + cell + "\n", want: `{"` + name + `":"` + cell + `"}`})
 	}
-	assertRows(t, sample{text: "owner/repo\nacme/site\n", want: `{"owner/repo":"acme/site"}`})
+	for _, o := range []Options{{HeaderLine: 1}, {Key: "host"}, {Share: "host"}, {Uses: func(name string) bool { return name == "host" }}} {
+		assertRows(t, sample{"host\noak\n", `{"host":"oak"}`, o})
+	}
 }
 
 func TestLinesAreTakenAsTheyAre(t *testing.T) {
@@ -118,7 +108,7 @@ func TestCommentsAndNotesAboveATable(t *testing.T) {
 		sample{text: "# made by x, daily\nfoo,bar\na,b\n", want: `{"foo":"a","bar":"b"}`},
 		sample{text: "# first, last\nJo,Doe\n", want: `{"# first":"Jo","last":"Doe"}`},
 		sample{text: "GDP\nIn EUR\nLand,2020,2021\nX,,\n", want: `{"Land":"X","2020":"","2021":""}`},
-		sample{text: "tag\n#a\n", want: `{"tag":"#a"}`},
+		sample{text: "name\n#a\n", want: `{"name":"#a"}`},
 	)
 	assertRefused(t,
 		sample{text: "# note\n{\"a\":1,\"b\":2}\n{\"a\":3,\"b\":4}\n", want: "line 1: invalid JSON"},

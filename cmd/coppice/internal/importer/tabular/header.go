@@ -250,9 +250,6 @@ func (r *reading) findHeaderOfOneColumn() {
 // doubtIfData doubts a header that has a value above a column of values, unless something else speaks for it, and one
 // whose next line is a better header.
 func (r *reading) doubtIfData() {
-	if r.listsPaths() {
-		r.doubtData()
-	}
 	if r.doubt != nil || r.header == len(r.records)-1 {
 		return
 	}

@@ -41,8 +41,6 @@ type reading struct {
 	single  bool      // the delimiter does not divide the file into columns
 	doubt   error     // why the header is not certain
 	unused  byte      // a delimiter in the cells of a single column
-
-	declared bool // see [Options.declaresTable]
 }
 
 type sampled struct {
@@ -95,7 +93,10 @@ func (t *Table) findLayout(ctx context.Context) (layout, error) {
 	if assumed && o.Delimiter == 0 && (best.single || best.header == maxTitleLines) {
 		err = t.refuseLateTable(ctx, best.records[0].line)
 	}
-	if err = cmp.Or(err, best.doubt); err != nil {
+	if err = cmp.Or(err, best.doubt); err == nil && o.HeaderLine == 0 && best.single {
+		assumed, err = false, best.requireHeaderOfOneColumn(o, t.Format)
+	}
+	if err != nil {
 		return l, err
 	}
 	l.dialect, l.start = best.dialect, best.records[best.header].line
@@ -173,7 +174,7 @@ func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, e
 	if err != nil {
 		return nil, err
 	}
-	r, s := &reading{dialect: d, declared: t.options.declaresTable()}, scanner{text: text}
+	r, s := &reading{dialect: d}, scanner{text: text}
 	err = s.skipTo(start, func(int, []byte) {})
 	for size, blank := 0, false; err == nil && len(r.records) < sampleRecords && (size < sampleBytes || len(r.records) < 3); {
 		var next record

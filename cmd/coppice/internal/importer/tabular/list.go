@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,39 +13,31 @@ import (
 // Any text can be read as one column, with its first line as the header. This file finds what only looks like that.
 
 var (
-	// pathLike matches a path, the name of a file, or a host.
-	pathLike = regexp.MustCompile(`\S[/\\](?:\S|$)|^[./\\]|\S\.\w{1,10}$`)
 	// nestedFile matches a file with its directory.
 	nestedFile = regexp.MustCompile(`\S[/\\].*\.\w{1,10}$`)
 	// qualifiedName splits a name such as user.email.
-	qualifiedName = regexp.MustCompile(`^\w+[./](\w+)$`)
+	qualifiedName = regexp.MustCompile(`^\w*[./](\w+)$`)
 	// pathPattern matches a header that describes the paths below it, such as owner/repo.
 	pathPattern = regexp.MustCompile(`(?i)^(owner|org|organi[sz]ation|user(name)?|namespace|group)/(repo(sitory)?|image|package|project)$`)
-	// certainPath matches what no column is named: a path from a root, a directory, a file with its directory or of a usual type, or a host.
-	certainPath = regexp.MustCompile(`^(\.*|~|[A-Za-z]:)[/\\]|^\.+$|[/\\]$|^\S+[/\\].*\.\w{1,4}$|` +
-		`\.(csv|docx?|gz|html?|jpe?g|json|log|md|mp[34]|pdf|png|txt|xlsx?|xml|com|net|org)$`)
 )
 
-// declaresTable reports whether the file's name or the options say that the input is a table, which normally has a header.
-func (o Options) declaresTable() bool {
-	return o.Format != "" || o.Delimiter != 0 || o.Key != "" || slices.Contains([]string{".csv", ".tsv", ".tab"}, strings.ToLower(path.Ext(o.Name)))
-}
-
-// listsPaths reports whether the header of a single column is one of its paths, or the directory that find prints above them.
-func (r *reading) listsPaths() bool {
-	header, rows := r.records[r.header], r.records[r.header+1:]
-	if header.filled() > 1 {
-		return false
-	}
+// requireHeaderOfOneColumn returns an error unless something shows that the first line of a single column is not one of its rows.
+func (r *reading) requireHeaderOfOneColumn(o Options, format string) error {
+	header := r.records[r.header]
 	name := header.first()
-	if pathPattern.MatchString(name) || r.declared && !certainPath.MatchString(name) {
-		return false
+	isNamed := name == o.Key || name == o.Share || o.Uses != nil && o.Uses(name)
+	isUsual := pathPattern.MatchString(name) || commonName.MatchString(qualifiedName.ReplaceAllString(name, "$1"))
+	// find prints a directory above its files.
+	isDirectory := slices.ContainsFunc(r.records[r.header+1:], func(row sampled) bool { return strings.HasPrefix(row.first(), name+"/") })
+	if isNamed || !isDirectory && (isUsual || r.standsOut(r.header)) {
+		return nil
 	}
-	isPath := pathLike.MatchString(name) && !commonName.MatchString(qualifiedName.ReplaceAllString(name, "$1")) && !r.standsOut(r.header)
-	isFile := fileType.MatchString(name) && path.Ext(name) == strings.ToLower(path.Ext(name))
-	return isPath && (isFile || len(rows) == 0) || slices.ContainsFunc(rows, func(row sampled) bool {
-		return isPath && pathLike.MatchString(row.first()) || strings.HasPrefix(row.first(), name+"/")
-	})
+	asRow := "--lines"
+	if format == XLSX {
+		asRow = "--header-row 0 --columns NAME"
+	}
+	return errorAt(header.line, "%s could be the header, or the first row; if it is the header, use --header-row %d, and if it is a row, %s",
+		header.show(r.delimiter), header.line, asRow)
 }
 
 // refuseLateTable returns an error if a file that was taken for one column ends in a table, below more lines than are searched

@@ -58,7 +58,8 @@ func TestASheetIsReadLikeCSV(t *testing.T) {
 
 	book = workbook(t, "two-sheets")
 	assertRefused(t, sample{text: book, want: "choose one with --sheet"}, sample{book, "no sheet", Options{Sheet: "x"}})
-	assertRows(t, sample{book, `{"a;b":"x"}`, Options{Sheet: "other"}})
+	assertRows(t, sample{book, `{"a;b":"x"}`, Options{Sheet: "other", HeaderLine: 1}})
+	assertRefused(t, sample{book, "if it is a row, --header-row 0 --columns NAME$", Options{Sheet: "other"}})
 }
 
 func TestAHiddenSheetIsCalledHidden(t *testing.T) {

@@ -59,6 +59,8 @@ type Options struct {
 	Key        string   // the column whose values are the rows' keys, instead of their numbers
 	Share      string   // the column whose values are the rows' shares
 
+	Uses func(column string) bool // whether the caller refers to a column by that name, which shows that it is one
+
 	Extra json.RawMessage // an object whose fields are added to every row
 }
 

@@ -90,14 +90,14 @@ func accepted() map[string]sample {
 		"TSV without":         {text: "a\tb\n\"x\ty\n\"p\"\tq\n", want: `{"a":"\"x","b":"y"} {"a":"\"p\"","b":"q"}`},
 		"TSV, quoted text":    {text: "a\tb\n5\"\t\"y\"\n", want: `{"a":"5\"","b":"\"y\""}`},
 		"one column":          {text: "a\n1\n\n2", want: `{"a":"1"} {"a":"2"}`},
-		"one column, commas":  {text: "who\nSmith, J\nDoe, A\n", want: `{"who":"Smith, J"} {"who":"Doe, A"}`},
-		"one column, some":    {text: "who\nAl\nDoe,A\nBo\n", want: `{"who":"Al"} {"who":"Doe,A"} {"who":"Bo"}`},
-		"one column, last":    {text: "who\nAl\nDoe,A\n", want: `{"who":"Al"} {"who":"Doe,A"}`},
-		"one column, quoted":  {text: "who\n\"Doe,A\"\n", want: `{"who":"Doe,A"}`},
+		"one column, commas":  {text: "user\nSmith, J\nDoe, A\n", want: `{"user":"Smith, J"} {"user":"Doe, A"}`},
+		"one column, some":    {text: "user\nAl\nDoe,A\nBo\n", want: `{"user":"Al"} {"user":"Doe,A"} {"user":"Bo"}`},
+		"one column, last":    {text: "user\nAl\nDoe,A\n", want: `{"user":"Al"} {"user":"Doe,A"}`},
+		"one column, quoted":  {text: "user\n\"Doe,A\"\n", want: `{"user":"Doe,A"}`},
 		"one column, numbers": {text: "p\n1,5\n2,25\n", want: `{"p":"1,5"} {"p":"2,25"}`},
 		"one column, title":   {text: "My list\n\nemail\na@b.c\n", want: `{"email":"a@b.c"}`},
 		"one column, URLs":    {text: "u\nhttp://a/1,2\nhttp://a/3,4\n", want: `{"u":"http://a/1,2"} {"u":"http://a/3,4"}`},
-		"one column, words":   {text: "a b\nc d\nitem\nx\n", want: `{"a b":"c d"} {"a b":"item"} {"a b":"x"}`},
+		"one column, words":   {"a b\nc d\nitem\nx\n", `{"a b":"c d"} {"a b":"item"} {"a b":"x"}`, Options{HeaderLine: 1}},
 		"title above words":   {text: "My list\nfoo,bar,baz\nx,y,z\n", want: `{"foo":"x","bar":"y","baz":"z"}`},
 		"sparse rows":         {text: "a,b\nx,\n,n/a\n,1\n", want: `{"a":"x","b":""} {"a":"","b":"n/a"} {"a":"","b":"1"}`},
 		"years":               {text: "country,2020,2021\nX,1,2\n", want: `{"country":"X","2020":"1","2021":"2"}`},
@@ -110,7 +110,7 @@ func accepted() map[string]sample {
 		"R":                   {text: "\"\",\"a\",\"b\"\n\"1\",2,3\n", want: `{"":"1","a":"2","b":"3"}`},
 		"pivot table":         {text: ",2020,2021\nX,1,2\n", want: `{"":"X","2020":"1","2021":"2"}`},
 		"brackets":            {text: "[a],[b]\n1,2\n", want: `{"[a]":"1","[b]":"2"}`},
-		"count that is a row": {text: "a\nx\n(1 row)\ny\n", want: `{"a":"x"} {"a":"(1 row)"} {"a":"y"}`},
+		"count that is a row": {text: "id\nx\n(1 row)\ny\n", want: `{"id":"x"} {"id":"(1 row)"} {"id":"y"}`},
 		"padded":              {"a,b\n1,2\n3\n", `{"a":"1","b":"2"} {"a":"3","b":""}`, Options{PadRows: true}},
 		"delimiter chosen":    {"a,b;c\nx,y;z\n", `{"a,b":"x,y","c":"z"}`, Options{Delimiter: ';'}},
 		"extra fields":        {"a\n1\n", `{"a":"1","n":1.0}`, Options{Extra: json.RawMessage(`{"n": 1.0}`)}},
@@ -225,7 +225,7 @@ func TestRepeatedKeyIsFoundInAnyBatch(t *testing.T) {
 
 func TestChangedFileYieldsNoChangedRow(t *testing.T) {
 	row := strings.Repeat("x", 9_999) + "\n"
-	text := "a\n" + strings.Repeat(row, 40)
+	text := "id\n" + strings.Repeat(row, 40)
 	for _, changed := range []string{text + row, text[:len(text)-len(row)], text[:len(text)-2] + "y\n"} {
 		path := filepath.Join(t.TempDir(), "rows.csv")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
