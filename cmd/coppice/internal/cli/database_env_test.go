@@ -12,39 +12,37 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
-func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
-	testspeed.Slow(t)
+func TestCommandsAskWhichDatabaseIsMeant(t *testing.T) {
 	t.Parallel()
-	// The private server cannot start below a file. The warning has to come before that.
-	file := filepath.Join(t.TempDir(), "file")
-	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	for name, advice := range map[string]string{
-		"DATABASE_URL": `--database-url "$DATABASE_URL"`, "PGHOST": "--database-url postgres://", "PGSERVICE": "--database-url postgres://",
-	} {
+	cache := filepath.Join(t.TempDir(), "cache")
+	for name, url := range map[string]string{"DATABASE_URL": `"$DATABASE_URL"`, "PGHOST": "postgres://", "PGSERVICE": "postgres://"} {
 		s := newConsole(t)
-		s.env = map[string]string{app.CacheEnv: file, name: "secret"}
-		for _, words := range [][]string{{"tree", "list"}, {"migrate", "up"}, {"bench", "flat"}} {
+		s.env = map[string]string{app.CacheEnv: cache, name: "secret"}
+		for _, words := range [][]string{{"job", "insert", "--kind", "mail"}, {"migrate", "up"}, {"doctor"}, {"work", "--until-idle", "--kind", "mail", "--", "true"}} {
 			got := s.run(words...)
-			got.fails(exitDatabase, "warning: "+name+" is set but ignored")
-			require.Contains(t, got.err, advice)
-			require.NotContains(t, got.err, "secret")
+			got.fails(exitDatabase, name+" is set, but COPPICE_DATABASE_URL is not")
+			require.Contains(t, got.err, "export COPPICE_DATABASE_URL="+url+"\n")
+			require.Contains(t, got.err, `export COPPICE_DATABASE_URL="$(coppice db start)"`)
+			require.NotContains(t, got.out+got.err, "secret")
 		}
 	}
 	s := newConsole(t).on(testdb.New(t))
 	s.env["DATABASE_URL"] = "secret"
-	require.NotContains(t, s.run("tree", "list").err, "ignored", "the database was named")
+	s.run("job", "insert", "--kind", "mail").ok()
 }
 
-func TestDoctorFailsOnThePrivateServerIfAnotherDatabaseWasMeant(t *testing.T) {
+func TestLocalRunUsesThePrivateServerBesideAnotherDatabase(t *testing.T) {
 	testspeed.Slow(t)
 	s := newPrivateConsole(t)
 	s.env["DATABASE_URL"], s.env["PGSERVICE"] = "postgres://ann:secret@127.0.0.1:1/app", "secret"
 	t.Setenv("PGSERVICE", "secret") // the driver reads the real environment
-	got := s.run("doctor")
-	require.Equal(t, exitFailed, got.code, got.out+got.err)
-	require.Regexp(t, `^database: .* on the private PostgreSQL`, got.out)
-	require.Contains(t, got.out, "problem: DATABASE_URL, PGSERVICE are set but ignored")
-	require.NotContains(t, got.out, "healthy")
+	rows := filepath.Join(t.TempDir(), "rows.csv")
+	require.NoError(t, os.WriteFile(rows, []byte("program\ntrue\n"), 0o600))
+	s.run("run", "--each", rows, "--", "echo", "{program}").ok()
+
+	got := s.run("run", "--each", rows, "--", "false", "{program}")
+	got.fails(exitFailed, "DATABASE_URL, PGSERVICE are set, but this uses the private PostgreSQL")
+	require.Contains(t, got.err, ` --database-url "$(coppice db start)"`, "a suggested command is not refused")
 	require.NotContains(t, got.out+got.err, "secret")
 }
 
@@ -56,5 +54,4 @@ func TestDoctorAcceptsADatabaseURLThatNamesThePrivateServer(t *testing.T) {
 	s.env["DATABASE_URL"] = s.run("db", "start").ok()
 	got := s.run("doctor")
 	require.Regexp(t, `(?m)^healthy`, got.out)
-	require.NotContains(t, got.err, "ignored")
 }

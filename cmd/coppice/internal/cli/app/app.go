@@ -28,6 +28,7 @@ type App struct {
 	// The state of one command. Execute works on a copy of the App.
 	Flags      CommonFlags
 	Invocation Invocation
+	family     string // the first word of the command, such as "dlq"
 	settings   packageSettings
 	rawOut     io.Writer    // Out without escaping
 	DB         *Database    // nil until the command connects

@@ -91,7 +91,10 @@ func (a *App) ConfigureRoot(root *cobra.Command) {
 	root.Args, root.RunE = noSubcommand, showHelp
 	root.SilenceErrors, root.SilenceUsage = true, true // exit.go prints them
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		a.loadPackageSettings(cmd)
+		if words := strings.Fields(cmd.CommandPath()); len(words) > 1 {
+			a.family = words[1]
+		}
+		a.loadPackageSettings()
 		a.setInvocation(a.Flags.databaseURL, a.Flags.Schema)
 		return a.checkCommonFlags(cmd)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -34,8 +33,6 @@ type Database struct {
 	Server *pglocal.Server // the private server; nil if a database is configured
 	Codec  store.Codec     // nil: no keys are configured
 	reveal bool            // do not redact hidden queues
-
-	Ignored *ignoredVariables // set if the private server is used although the environment names another
 
 	Node         cluster.Node // of Pool, if the command has selected one of a cluster
 	coordinators []*pgdb.DB   // whose pools of nodes must be closed
@@ -149,12 +146,10 @@ func (a *App) Connect(ctx context.Context, runsJobs bool) (*Database, error) {
 				"export " + DatabaseEnv + " for the worker, and start it with --env " + DatabaseEnv,
 			}
 		}
-		if db.Ignored = a.ignoredVariables(ctx); db.Ignored != nil {
-			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.Ignored.What, db.Ignored.Remedy)
-			// The URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.
-			_ = os.Unsetenv("PGSERVICE")
+		if err := a.checkOtherDatabase(ctx); err != nil {
+			return nil, err
 		}
-		if !runsJobs || db.Ignored != nil { // the demo and benchmarks are expected to use it
+		if !runsJobs { // the demo and benchmarks are expected to use it
 			fmt.Fprintf(a.Err, "no database configured (--database-url or %s); using the private PostgreSQL\n", DatabaseEnv)
 		}
 		server, err := pglocal.Start(ctx, a.PrivateServer())

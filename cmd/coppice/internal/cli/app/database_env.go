@@ -2,27 +2,31 @@ package app
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
 
-// ignoredVariables describes the variables that name a database for other programs. Coppice does not follow them,
-// because a command that deletes jobs must not reach a database by accident. Their values may hold passwords and are
-// never printed.
-type ignoredVariables struct {
-	What   string // "PGHOST is set but ignored"
-	Remedy string
-}
+// ownDatabaseCommands work on the private server although the environment names another database, because nothing else waits for their jobs.
+const ownDatabaseCommands = "bench demo run"
 
-// ignoredVariables returns nil if none is set, or if DATABASE_URL names the private server.
-func (a *App) ignoredVariables(ctx context.Context) *ignoredVariables {
+// privateServerWord is a shell word for the private server's URL.
+func (a *App) privateServerWord() string { return `"$(` + a.Invocation.program + ` db start)"` }
+
+// checkOtherDatabase is called if no database is configured. It fails if variables name one for other programs. Coppice does not follow
+// them, because a command that deletes jobs must not reach a database by accident. Nor can it ignore them, because no worker would see
+// the jobs. Their values may hold passwords and are never printed.
+func (a *App) checkOtherDatabase(ctx context.Context) error {
 	names := []string{"DATABASE_URL", "PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD", "PGSERVICE"}
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(a.Env(name)) == "" })
 	if len(names) == 0 {
 		return nil
 	}
+	// The private server's URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.
+	_ = os.Unsetenv("PGSERVICE")
 	url := "postgres://" // the driver fills in what a URL omits from the PG variables
 	switch names[0] {
 	case "DATABASE_URL":
@@ -34,12 +38,19 @@ func (a *App) ignoredVariables(ctx context.Context) *ignoredVariables {
 	case "PGHOSTADDR": // the driver does not read this one
 		url = `"host=$PGHOSTADDR"`
 	}
-	verb := " is"
+	set := strings.Join(names, ", ") + " is set"
 	if len(names) > 1 {
-		verb = " are"
+		set = strings.Join(names, ", ") + " are set"
 	}
-	return &ignoredVariables{
-		What:   strings.Join(names, ", ") + verb + " set but ignored",
-		Remedy: "to use that database, pass --database-url " + url + " or export " + DatabaseEnv + "=" + url,
+	if !slices.Contains(strings.Fields(ownDatabaseCommands), a.family) {
+		return &DatabaseError{
+			fmt.Errorf("%s, but %s is not, so it is unclear which database you mean", set, DatabaseEnv),
+			fmt.Sprintf("choose one:\n  that database:       export %s=%s\n  the private server:  export %[1]s=%[3]s",
+				DatabaseEnv, url, a.privateServerWord()),
+		}
 	}
+	fmt.Fprintf(a.Err, "%s, but this uses the private PostgreSQL; for that database, pass --database-url %s\n", set, url)
+	// The suggested commands would otherwise ask which database is meant.
+	a.Invocation.flags = slices.Insert(a.Invocation.flags, 0, " --database-url "+a.privateServerWord())
+	return nil
 }

@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 )
 
 // settingsLink leads from the folder of the Debian package's command to the settings of its units. Other builds have no such link.
@@ -24,11 +22,11 @@ type packageSettings struct {
 
 // loadPackageSettings adds the units' settings to the environment, so that an operator's commands reach the workers' database.
 // It does nothing if the caller chose a database or a private server, or is a job's program.
-func (a *App) loadPackageSettings(cmd *cobra.Command) {
+func (a *App) loadPackageSettings() {
 	if !a.OwnsProcess || a.DatabaseURL() != "" || a.Env(CacheEnv) != "" || a.Env("COPPICE_JOB_ID") != "" {
 		return
 	}
-	if words := strings.Fields(cmd.CommandPath()); len(words) > 1 && slices.Contains([]string{"bench", "db", "demo"}, words[1]) {
+	if slices.Contains([]string{"bench", "db", "demo"}, a.family) {
 		return // these must not reach a production database unasked
 	}
 	program, err := os.Executable()

@@ -199,14 +199,8 @@ func repair(a *app.App, cmd *cobra.Command, st *store.Store, c *findings, o doct
 	return c, nil
 }
 
-// addObservations adds what the environment, reapers, workers and other transactions show.
+// addObservations adds what reapers, workers and other transactions show.
 func addObservations(ctx context.Context, a *app.App, db *app.Database, st *store.Store, c *findings) error {
-	if db.Ignored != nil {
-		c.Problems = slices.Insert(c.Problems, 0, store.Problem{
-			Check: "environment", Detail: db.Ignored.What + ", so doctor examined the private PostgreSQL instead",
-			Remedy: db.Ignored.Remedy,
-		})
-	}
 	failing, passes, err := checkPasses(ctx, st, c.report.At)
 	if err != nil {
 		return c.unlessExplained(err)
