@@ -55,6 +55,14 @@ func (w logWriter) Write(p []byte) (int, error) {
 	return a.log.opened.Load().Write(p)
 }
 
+// Keep makes the queue keep what was written like the log of a failure. "coppice work" calls it if only the log says why an encrypted
+// job was skipped or cancelled.
+func (w logWriter) Keep() {
+	if l := w.a.log.opened.Load(); l != nil {
+		l.Keep()
+	}
+}
+
 // keepsLog reports whether the job's queue keeps a log with a status.
 func (a *jobAttempt) keepsLog(status string) bool {
 	keep := a.fetcher.settings.keepLogs.Load()

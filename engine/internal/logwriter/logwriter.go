@@ -85,6 +85,13 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.buffer.Write(p)
 }
 
+// Keep makes queues keep the log like that of a failure, however the attempt ends.
+func (l *Log) Keep() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entry.Keep = true
+}
+
 // Empty reports whether nothing was written.
 func (l *Log) Empty() bool {
 	l.mu.Lock()
@@ -108,7 +115,7 @@ func (l *Log) End(status string) {
 	}
 	l.entry.Status = status
 	e, w := l.entry, l.writer
-	if l.visible || l.keeps(status) {
+	if l.visible || l.keeps(status) || e.Keep && l.keeps(joblog.Failed) {
 		e.Log = l.buffer.Text()
 	}
 	w.mu.Lock()

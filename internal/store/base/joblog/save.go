@@ -36,6 +36,7 @@ type Entry struct {
 	Attempt, Round int
 	Status         string
 	Log            Text
+	Keep           bool // queues keep it like the log of a failure, whatever its status
 }
 
 // jobSQL selects job u.id in any state, using jobs_pkey, dead_jobs_pkey and history_id.
@@ -51,11 +52,11 @@ const keepSQL = `coalesce((SELECT keep_logs FROM {s}.queues WHERE name = j.queue
 var saveSQL = `INSERT INTO {s}.job_logs AS l (job_id, claim_seq, worker_id, size, attempt, round, status, kind, log, discarded, app_version)
 SELECT DISTINCT ON (u.id, u.seq) u.id, u.seq, u.worker, u.size, u.attempt, u.round, u.status, u.kind, u.log::json, k.discarded,
 	` + jobsql.WorkerVersion("u.worker") + `
-FROM unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[], $9::text[])
-	AS u(id, seq, worker, size, attempt, round, status, kind, log)
+FROM unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[], $9::text[],
+	$10::boolean[]) AS u(id, seq, worker, size, attempt, round, status, kind, log, keep)
 CROSS JOIN LATERAL ` + jobSQL + ` j
 CROSS JOIN LATERAL (SELECT CASE ` + keepSQL + ` WHEN 'all' THEN false WHEN 'none' THEN true
-	ELSE u.status IN ('ok', 'snoozed') END AS discarded OFFSET 0) k
+	ELSE u.status IN ('ok', 'snoozed') AND NOT u.keep END AS discarded OFFSET 0) k
 WHERE NOT k.discarded OR (SELECT true FROM {s}.job_logs WHERE job_id = u.id AND claim_seq = u.seq)
 ORDER BY u.id, u.seq, u.status = 'running', u.size DESC
 ON CONFLICT (job_id, claim_seq) DO UPDATE
@@ -80,6 +81,7 @@ func Save(ctx context.Context, db *pgdb.DB, entries []Entry) (failed error) {
 	var ids, seqs, workers, sizes []int64
 	var attempts, rounds []int32
 	var statuses, kinds, logs []string
+	var keeps []bool
 	for _, e := range entries {
 		log, err := tree.Encode(e.Log)
 		if err == nil {
@@ -92,13 +94,14 @@ func Save(ctx context.Context, db *pgdb.DB, entries []Entry) (failed error) {
 		ids, seqs, workers = append(ids, int64(e.ID)), append(seqs, e.Seq), append(workers, int64(e.Worker))
 		sizes, attempts, rounds = append(sizes, e.Log.Size()), append(attempts, int32(e.Attempt)), append(rounds, int32(e.Round))
 		statuses, kinds, logs = append(statuses, e.Status), append(kinds, e.Kind), append(logs, string(log))
+		keeps = append(keeps, e.Keep)
 	}
 	if len(ids) == 0 {
 		return failed
 	}
 	save := func(logs []string) error {
 		return db.Batch(ctx, pgdb.TxOptions{Set: yieldSQL, PoolWait: pgdb.ShortPoolWait},
-			pgdb.Step{SQL: db.SQL(saveSQL), Args: []any{ids, seqs, workers, sizes, attempts, rounds, statuses, kinds, logs}},
+			pgdb.Step{SQL: db.SQL(saveSQL), Args: []any{ids, seqs, workers, sizes, attempts, rounds, statuses, kinds, logs, keeps}},
 			pgdb.Step{SQL: db.SQL(trimSQL), Args: []any{ids, int32(MaxAttempts - 1)}})
 	}
 	err := save(logs)
