@@ -42,7 +42,7 @@ func Children(ctx context.Context, text io.ReadSeeker) (children []*tree.Node, e
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, quoteChildError(ctx, err)
 	}
 	err = eachDocument(text, func(document []byte) error {
 		child, err := treedoc.Child(Redact(ctx, document), edits...)
@@ -52,7 +52,15 @@ func Children(ctx context.Context, text io.ReadSeeker) (children []*tree.Node, e
 		children = append(children, child)
 		return err
 	})
-	return children, err
+	return children, quoteChildError(ctx, err)
+}
+
+// quoteChildError applies [QuoteError] to the problem of a document, and keeps its position.
+func quoteChildError(ctx context.Context, err error) error {
+	if invalid, ok := errors.AsType[*ChildError](err); ok {
+		invalid.Err = QuoteError(ctx, invalid.Err)
+	}
+	return err
 }
 
 // ChildError says where a fan-out is invalid.

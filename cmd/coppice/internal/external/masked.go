@@ -21,6 +21,7 @@ func Masked(h Handler, secrets *secret.Masker) Handler {
 	return func(ctx context.Context, job *Job, kids *engine.Children) (json.RawMessage, error) {
 		var redacted atomic.Pointer[string]
 		ctx = context.WithValue(secret.With(ctx, secrets), redactedKey{}, &redacted)
+		ctx = context.WithValue(ctx, jobKey{}, job)
 		result, err := h(ctx, job, kids)
 		if engine.Failed(err) {
 			err = secrets.MaskError(err)

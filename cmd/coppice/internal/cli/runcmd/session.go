@@ -54,6 +54,7 @@ func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bo
 		return err
 	}
 	defer programs.Close()
+	s.run.Masker().Guess(slices.Concat(programs.Inherited(), s.run.Passed, s.run.Env)...)
 	name := fmt.Sprintf("%s tenant %q", s.run.Identity, tenant.Name)
 	s.store, err = s.OpenTenant(ctx, tenant, func(ctx context.Context, node *pgdb.DB, current bool) (bool, error) {
 		s.run.Identity = name // only in a cluster

@@ -109,6 +109,7 @@ func (r *workRun) register(config *setup) (*engine.Registry, error) {
 			return nil, err
 		}
 		r.programs = programs
+		r.secrets.Guess(slices.Concat(programs.Inherited(), r.secretLearner(config).passed)...)
 	}
 	handlers := engine.NewRegistry()
 	reload.AllowEmpty(handlers)

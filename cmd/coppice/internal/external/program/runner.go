@@ -30,8 +30,9 @@ type Config struct {
 
 // Runner runs programs.
 type Runner struct {
-	config Config
-	slots  *slotPool
+	config   Config
+	suspects []string // of config.Env; see [secret.Suspects]
+	slots    *slotPool
 }
 
 // NewRunner removes the files that killed workers have left, and checks that programs can be started.
@@ -49,8 +50,11 @@ func NewRunner(config Config) (*Runner, error) {
 // With returns a runner with other settings. Both use the same processes and files, so only one needs to be closed.
 func (r *Runner) With(config Config) *Runner {
 	config.Env = withoutJobVariables(merge(config.Env))
-	return &Runner{config: config, slots: r.slots}
+	return &Runner{config: config, suspects: secret.Suspects(config.Env), slots: r.slots}
 }
+
+// Inherited returns the variables that all programs get.
+func (r *Runner) Inherited() []string { return r.config.Env }
 
 // Close ends the runner's own processes and removes its files. All handlers must have returned.
 func (r *Runner) Close() { r.slots.close() }
@@ -62,8 +66,10 @@ func (r *Runner) Handler(c *Command) external.Handler {
 		own = append(slices.Clip(own), "PWD="+c.Dir)
 	}
 	env := override(r.config.Env, withoutJobVariables(merge(own)))
+	suspects := slices.Concat(r.suspects, secret.Suspects(c.Env))
 	var warned, warnedOfCut sync.Once
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
+		ctx = secret.With(ctx, secret.From(ctx).WithGuesses(suspects))
 		facts, err := external.Facts(ctx, job, kids)
 		if err != nil {
 			return nil, err

@@ -3,6 +3,7 @@
 //
 // Files:
 //   - parts.go: the texts that would reveal a value, such as the password in a URL.
+//   - guess.go: the secrets in variables that nobody has declared.
 //   - search.go: the search for all those texts at once. escapes.go decodes what it meets.
 //   - masker.go, writer.go: masking a whole text, and a stream.
 //   - refused.go: masking a result for the secrets of files that a reload has refused.
@@ -36,6 +37,9 @@ type Masker struct {
 	mu        sync.Mutex // protects following fields
 	variables []string
 	shared    []string // see [Masker.SetShared]
+	guessed   []string // see [Masker.Guess]
+
+	extended map[string]*Masker // what [Masker.WithGuesses] has returned for the current index, by the new variables
 }
 
 // joined is what [Masker.Join] has made of two indexes.
@@ -53,8 +57,52 @@ func (m *Masker) Add(variables ...string) {
 	slices.Sort(all)
 	if all = slices.Compact(all); len(all) > len(m.variables) {
 		m.variables = all
-		m.index.Store(newIndex(slices.Concat(m.shared, all)))
+		m.reindex()
 	}
+}
+
+// reindex follows a change. The caller holds the lock.
+func (m *Masker) reindex() {
+	m.index.Store(newIndex(slices.Concat(m.shared, m.variables), m.guessed))
+	m.extended = nil
+}
+
+// Guess adds the secrets that variables seem to hold, by their names or as the passwords of URLs. [Masker.Check] ignores them.
+func (m *Masker) Guess(variables ...string) {
+	suspects := Suspects(variables)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.guessed, suspects))))
+	if len(all) > len(m.guessed) {
+		m.guessed = all
+		m.reindex()
+	}
+}
+
+// maxExtended limits the maskers that [Masker.WithGuesses] remembers, since each row of a step may have its own token.
+const maxExtended = 64
+
+// WithGuesses returns a masker for one job, which also has the guesses for the [Suspects] among its variables. It does not change m.
+func (m *Masker) WithGuesses(suspects []string) *Masker {
+	if m == nil {
+		m = new(Masker)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	added := slices.DeleteFunc(slices.Clone(suspects), func(variable string) bool { return slices.Contains(m.guessed, variable) })
+	if len(added) == 0 {
+		return m
+	}
+	key := strings.Join(added, "\x00")
+	if m.extended[key] == nil {
+		if m.extended == nil || len(m.extended) >= maxExtended {
+			m.extended = map[string]*Masker{}
+		}
+		own := &Masker{variables: m.variables, shared: m.shared, guessed: slices.Concat(m.guessed, added)}
+		own.reindex()
+		m.extended[key] = own
+	}
+	return m.extended[key]
 }
 
 // AddForMasking is [Masker.Add] for variables that [Masker.Check] ignores, unless Add gets them too.
@@ -79,7 +127,7 @@ func (m *Masker) SetShared(variables []string, isComplete bool) {
 	variables = slices.Compact(slices.Sorted(slices.Values(variables)))
 	if !slices.Equal(variables, m.shared) {
 		m.shared = variables
-		m.index.Store(newIndex(slices.Concat(m.shared, m.variables)))
+		m.reindex()
 	}
 }
 
@@ -96,16 +144,18 @@ func (m *Masker) Join(other *Masker) *Masker {
 	if last := m.last.Load(); last != nil && last.of == of {
 		return last.both
 	}
-	both := new(Masker)
-	both.Add(slices.Concat(m.list(), other.list())...)
+	declared, guessed := m.lists()
+	otherDeclared, otherGuessed := other.lists()
+	both := &Masker{variables: slices.Concat(declared, otherDeclared), guessed: slices.Concat(guessed, otherGuessed)}
+	both.reindex()
 	m.last.Store(&joined{of, both})
 	return both
 }
 
-func (m *Masker) list() []string {
+func (m *Masker) lists() (declared, guessed []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Concat(m.shared, m.variables)
+	return slices.Concat(m.shared, m.variables), m.guessed
 }
 
 func (m *Masker) current() *index {

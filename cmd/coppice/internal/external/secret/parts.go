@@ -205,6 +205,7 @@ func (p parts) addPasswordsIn(value string) {
 	for line := range strings.Lines(value) {
 		line = strings.TrimSpace(line)
 		p.addPasswordsOfLine(line)
+		p.maskQuery(line)
 		tokens := longToken.Compiled().FindAllString(line, -1)
 		refuses := len(tokens) > 0 && !hasPassword(line)
 		for _, token := range tokens {
@@ -299,4 +300,35 @@ func before(text, characters string) string {
 		return text[:end]
 	}
 	return text
+}
+
+// maskQuery masks the query of a declared URL, since a key may have any name there. Most values are settings such as "json" or a date,
+// so only those that look like keys are also masked where they stand alone.
+func (p parts) maskQuery(address string) {
+	scheme, rest, isURL := strings.Cut(address, "://")
+	start := strings.IndexAny(rest, "?#")
+	if !isURL || start < 0 {
+		return
+	}
+	query := before(rest[start+1:], " \"'")
+	if !strings.Contains(scheme, "postgres") && !isCommonText(query) { // PostgreSQL's own errors suggest "sslmode=require"
+		p.maskDecoded(query)
+	}
+	for _, pair := range strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == '#' }) {
+		value := pair[strings.IndexByte(pair, '=')+1:]
+		looksRandom := len(value) >= minGuessBytes && !strings.ContainsAny(value, "-_.:/") && !isCommonText(value)
+		if looksRandom || len(value) >= distinctiveBytes {
+			p.maskDecoded(value)
+			p.maskPieces(value, 1)
+		}
+	}
+}
+
+// maskDecoded masks a part of a URL as it is written and as it is meant.
+func (p parts) maskDecoded(text string) {
+	inPath, _ := url.PathUnescape(text)
+	inQuery, _ := url.QueryUnescape(text)
+	for _, form := range []string{text, inPath, inQuery} {
+		p.mask(form)
+	}
 }

@@ -18,7 +18,7 @@ const (
 func (m *Masker) SetRefused(by Refuser, variables []string) {
 	var x *index
 	if len(variables) > 0 {
-		x = newIndex(variables)
+		x = newIndex(variables, nil)
 	}
 	m.refused[by].Store(x)
 }

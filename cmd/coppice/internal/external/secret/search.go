@@ -44,7 +44,8 @@ type index struct {
 	pairs [256][256 / 8]byte // a bit for each two bytes with which a match can begin
 }
 
-func newIndex(variables []string) *index {
+// newIndex returns the index of declared and of guessed variables.
+func newIndex(variables, guessed []string) *index {
 	x := &index{}
 	for _, variable := range variables {
 		name, value, _ := strings.Cut(variable, "=")
@@ -52,6 +53,11 @@ func newIndex(variables []string) *index {
 			if end := x.add(text, refuses); refuses && name != "" {
 				end.name = name
 			}
+		}
+	}
+	for _, variable := range guessed {
+		for text, isWhole := range guessedParts(variable) {
+			x.add(text, isWhole)
 		}
 	}
 	for first := range 256 {
