@@ -54,7 +54,7 @@ func (a *jobAttempt) finished() bool {
 	if a.panicked || walk(a.err, interrupted) {
 		return false
 	}
-	if c := find[controlError](a.err); c != nil {
+	if c := controlOf(a.err); c != nil {
 		return c.action != actRetryAfter
 	}
 	return find[badResultError](a.err) != nil

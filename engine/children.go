@@ -93,8 +93,8 @@ func newResultsBatcher(env *workerEnv) *resultsBatcher {
 // A result that cannot be decoded yields an error with the child's id, and the iteration can continue. A database error
 // or [ErrDecrypt] ends the iteration, except that an unreachable database is retried until ctx ends.
 //
-// For children of several kinds, use T = json.RawMessage and decode by Kind. A JSON object that has none of T's fields
-// decodes as the zero value, without an error.
+// For children of several kinds, use T = json.RawMessage and decode by Kind. A JSON object that has fields, but none of T's,
+// cannot be decoded.
 func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], error] {
 	return func(yield func(Result[T], error) bool) {
 		var after tree.ID

@@ -66,7 +66,7 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 // verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, circuit.ErrNoVerdict if it
 // is inconclusive, and another error for a failure.
 func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
-	c := find[controlError](a.err)
+	c := controlOf(a.err)
 	switch {
 	case a.declined != holding.Ignore, a.skipped != "", c != nil && (c.action == actRelease || c.action == actPostpone):
 		return circuit.ErrNoVerdict

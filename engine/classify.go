@@ -17,7 +17,7 @@ func classify(a *jobAttempt) settle.Outcome {
 	f := failure.Attempt{Outcome: a.outcome(), Error: errorText(a.err), Stack: a.stack, Elapsed: a.elapsed, Backoff: a.backoff}
 	var c *controlError
 	if !a.panicked { // control errors in a panic value are ignored
-		c = find[controlError](a.err)
+		c = controlOf(a.err)
 	}
 	switch {
 	case a.inFlight != "":

@@ -70,8 +70,8 @@ func TestOutermostControlErrorDecidesTheOutcome(t *testing.T) {
 		{"retry after wraps fatal", engine.RetryAfter(time.Hour, engine.Fatal(errBoom)), tree.Scheduled, ""},
 		{"fatal wraps retry after", engine.Fatal(engine.RetryAfter(time.Hour, errBoom)), tree.Dead, tree.ReasonFatal},
 		{"fatal behind a plain one in a join", errors.Join(errBoom, engine.Fatal(errBoom)), tree.Dead, tree.ReasonFatal},
-		{"the leftmost of a join", errors.Join(errBoom, engine.Cancel(nil), engine.Fatal(nil)), tree.Cancelled, ""},
-		{"left and deep comes before right", errors.Join(deep(10, engine.Cancel(nil)), engine.Fatal(nil)), tree.Cancelled, ""},
+		{"a failure outranks a cancel", errors.Join(errBoom, engine.Cancel(nil), engine.Fatal(nil)), tree.Dead, tree.ReasonFatal},
+		{"left and deep comes before right", errors.Join(deep(10, engine.RetryAfter(time.Hour, errBoom)), engine.Fatal(nil)), tree.Scheduled, ""},
 		{"two %w", fmt.Errorf("%w, then %w", errBoom, engine.Fatal(nil)), tree.Dead, tree.ReasonFatal},
 		{"deep", deep(900, engine.Fatal(errBoom)), tree.Dead, tree.ReasonFatal},
 		{"deeper than anyone wraps", deep(100_000, engine.Fatal(errBoom)), tree.Scheduled, ""},
@@ -144,7 +144,7 @@ func TestSnoozeCancelAndFanOutAreNotFailures(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{
 		nil, engine.Snooze(0), engine.Cancel(errBoom), engine.FanOut(), engine.FanOutOpen(0), deep(3, engine.Snooze(0)),
-		errors.Join(errBoom, engine.Cancel(nil)),
+		errors.Join(nil, engine.Cancel(nil)),
 	} {
 		require.False(t, engine.Failed(err), "%v", err)
 	}

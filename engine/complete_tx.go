@@ -23,7 +23,8 @@ import (
 // after the call, the server rolls it back and closes its connection.
 //
 // When the handler returns, the worker asks the database whether the completion committed. If so, the job has this
-// result, whatever the handler returned: an error or a [FanOut] is only recorded as a warning, which "coppice job show" prints.
+// result, whatever the handler returned. An error or a [FanOut] then becomes a dead letter of its own, unless it only says that the
+// commit was interrupted: a group in the job's queue, whose retry runs those children and not the handler.
 // If not, the handler's error applies as usual, and nil fails the attempt. To add children instead of completing, use [FanOutTx].
 //
 // Errors: [ErrClaimLost] if this worker no longer owns the job, or has already completed it; a result that cannot be

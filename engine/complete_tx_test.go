@@ -318,7 +318,7 @@ func TestCompleteTxCommitsTheHandlersWritesOnce(t *testing.T) { //nolint:tparall
 		require.ErrorIs(t, tx.Commit(t.Context()), pgx.ErrTxCommitRollback)
 	})
 	k.requireCountedOnce()
-	require.Contains(t, k.warnings.String(), "the job stays completed")
+	require.Contains(t, k.warnings.String(), "had completed in its transaction")
 }
 
 func TestHandlerKeepsRunningAfterItsTransactionCompletedTheJob(t *testing.T) {

@@ -78,8 +78,9 @@ func (c *controlError) Cancels() bool { return c.action == actCancel }
 func (c *controlError) Skips() bool { return c.action == actSkip }
 
 // Fatal marks err, which may be nil, as an error that no retry can fix: the job goes to the dead-letter queue
-// immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If there are
-// several, the outermost applies. Children or errors that are lost in this way are recorded as a warning of the job.
+// immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If one wraps
+// another, the outermost applies. Of joined errors, the first Fatal or [RetryAfter] applies. [Snooze], [Cancel], [Skip] and
+// [FanOut] never hide anything: joined with an error or another outcome, they fail the attempt.
 //
 // It also counts after the handler's context has ended with [ErrShutdown] or [ErrClaimLost], as does [Cancel]. Check
 // ctx.Err() before marking an error that the cancellation may have caused, such as "signal: killed" from os/exec.
@@ -140,12 +141,12 @@ func FanOutOpen(d time.Duration, children ...*tree.Node) error {
 }
 
 // Failed reports whether a handler that returns err has failed. It returns false for nil, [Snooze], [Cancel], [Skip] and
-// [FanOut]. It is intended for [Middleware] that counts or reports failures.
+// [FanOut], unless they are joined with an error or another outcome. It is intended for [Middleware] that counts or reports failures.
 func Failed(err error) bool {
 	if err == nil {
 		return false
 	}
-	c := find[controlError](err)
+	c := controlOf(err)
 	return c == nil || c.action == actFatal || c.action == actRetryAfter
 }
 

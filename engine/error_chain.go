@@ -1,6 +1,9 @@
 package engine
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // maxChain bounds the walk through an error's chain: a chain that refers to itself must not hang a worker.
 const maxChain = 1_000
@@ -26,6 +29,27 @@ func walk(err error, visit func(error) bool) bool {
 		return false
 	}
 	return step(err)
+}
+
+// covered reports whether every branch of err's chain leads to an error that matches. It visits at most maxChain errors.
+func covered(err error, matches func(error) bool) bool {
+	left := maxChain
+	var isOpen func(error) bool
+	isOpen = func(e error) bool {
+		for ; e != nil && left > 0; left-- {
+			if matches(e) {
+				return false
+			}
+			many, one := unwrap(e)
+			if len(many) > 0 {
+				left--
+				return slices.ContainsFunc(many, isOpen)
+			}
+			e = one
+		}
+		return true
+	}
+	return !isOpen(err)
 }
 
 // unwrap returns the error or errors that err wraps, or nothing if its Unwrap method panics. Chains come from user code

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -20,8 +21,9 @@ import (
 // all. Use it to page through your own rows: mark a page as queued, and add a child for each row. With [FanOut], a crash after
 // your commit would leave marked rows without jobs.
 //
-// The commit has the effect of FanOut, whose rules for rounds and keys apply: the job waits for its children, and then its
-// [Finalize] handler runs. The commit also wakes the workers. The transaction has the rules of [CompleteTx]:
+// The commit has the effect of FanOut, whose rules for rounds apply: the job waits for its children, and then its
+// [Finalize] handler runs. The commit also wakes the workers. But a child with the tree.Key of an earlier one is invalid, since
+// its row would be marked without getting a job. The transaction has the rules of [CompleteTx]:
 //
 //   - ctx must be the handler's context or derived from it, and tx must be on the worker's database. In a cluster, begin tx
 //     on job.Client().Store().Pool(), or the error is [ErrWrongNode].
@@ -30,7 +32,7 @@ import (
 //   - Call it last, once, and then commit. The job is locked in between, so it cannot be rescued or cancelled. If the
 //     transaction is idle for [WorkerConfig.Lease], the server rolls it back and closes its connection.
 //   - When the handler returns, the worker asks the database whether the fan-out committed. If so, the handler's result is
-//     discarded, and its error is only recorded as a warning. If not, its error applies as usual, and nil fails the attempt.
+//     discarded, and its error becomes a dead letter of its own. If not, its error applies as usual, and nil fails the attempt.
 //
 // Return right after the commit. The children and the job's next round do not wait for the handler, and that round may end ctx.
 //
@@ -94,6 +96,10 @@ func (w *fanOutWriter) writeInTx(ctx context.Context, tx pgdb.Tx, a *jobAttempt,
 	}
 	if err != nil {
 		return nil, w.explainTxError(ctx, cmp.Or(failure.OfFanOut(a.claim.ID, err), err))
+	}
+	if pending.Found > 0 {
+		return nil, &badFanOutError{Err: fmt.Errorf("%d of the children would not be created, because an earlier round used the same tree.Key; "+
+			"leave them out, or give them other keys or none", pending.Found)}
 	}
 	return &txEnd{written: written, fanOut: pending, children: plan}, nil
 }

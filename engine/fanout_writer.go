@@ -43,7 +43,7 @@ func newFanOutWriter(env *workerEnv, outcomes *settler.Settler, rejected func(*j
 // settle takes over an attempt that has returned a fan-out. If it returns false, the caller must settle the attempt, and
 // a.err says why any fan-out was refused.
 func (w *fanOutWriter) settle(a *jobAttempt) bool {
-	c := find[controlError](a.err)
+	c := controlOf(a.err)
 	if a.panicked || c == nil || c.action != actFanOut {
 		return false
 	}

@@ -159,16 +159,13 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 	}
 	if done.end.fanOut != nil {
 		if late != nil {
-			r.warnOfIgnored(a, ignoredAfterCommit(late, "fanned out"), r.logs.ignoredReturns)
-		}
-		if found := done.end.fanOut.Found; found > 0 {
-			r.warnOfIgnored(a, ignoredForKeys(found), r.logs.ignoredReturns)
+			r.keepLateError(a, late, "fanned out")
 		}
 		r.fanOuts.committed(a, done.end)
 		return true
 	}
 	if late != nil {
-		r.warnOfIgnored(a, ignoredAfterCommit(late, "completed the job"), r.logs.lateErrors)
+		r.keepLateError(a, late, "completed")
 	}
 	r.settler.OnWritten([]settle.Outcome{r.reports.observed(a, *done.Committed)}, done.Result)
 	return true

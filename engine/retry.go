@@ -22,6 +22,7 @@ func (r *runner) retryFenced(ctx context.Context, fence jobsql.Fence, f func(con
 	if r == nil { // as in a test that calls the handler itself
 		return errors.New("coppice: the job is not run by a worker")
 	}
+	ctx = pgdb.ForHandler(ctx) // the caller may have passed a context of its own
 	deadline := r.sinceStart() + r.config.Lease
 	for try := 0; ; try++ {
 		limited, cancel := context.WithTimeout(ctx, r.config.callTimeout(try))

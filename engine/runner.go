@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/startgate"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -42,7 +43,7 @@ func newRunner(env *workerEnv, handle Next, circuits *circuitSet, outcomes *sett
 		starts: newStartRecorder(env), results: newResultsBatcher(env), inputs: newInputsBatcher(env),
 	}
 	r.fanOuts = newFanOutWriter(env, outcomes, r.queueOutcome)
-	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+	r.ctx, r.cancel = context.WithCancelCause(pgdb.ForHandler(context.Background()))
 	return r
 }
 
@@ -171,11 +172,6 @@ func (r *runner) conclude(a *jobAttempt) {
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
 		return
 	}
-	if a.returned != nil && !a.panicked {
-		if ignored, ok := ignoredInJoin(a.returned); ok {
-			r.warnOfIgnored(a, ignored, r.logs.ignoredReturns)
-		}
-	}
 	if a.mayHaveHappened() || !r.fanOuts.settle(a) {
 		r.queueOutcome(a)
 	}
@@ -252,7 +248,8 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 			a.batch.finish()
 		}
 		a.returned = a.err
-		if c := find[controlError](a.err); c != nil && c.action == actSkip {
+		a.err = explainJoin(a.err)
+		if c := controlOf(a.err); c != nil && c.action == actSkip {
 			a.skipped, a.result, a.err = c.Error(), nil, nil
 		}
 	}

@@ -93,7 +93,7 @@ func (r *runner) concludeGated(ctx context.Context, a *jobAttempt) {
 		g.noteInterruption()
 	default: // the handler needed no program, or has refused the job
 		g.Started()
-		if c := find[controlError](a.err); c == nil || (c.action != actFanOut && c.action != actSnooze) {
+		if c := controlOf(a.err); c == nil || (c.action != actFanOut && c.action != actSnooze) {
 			g.record(ctx) // an ended job without a start looks as if it never had its turn
 		}
 	}
@@ -119,7 +119,7 @@ func (g *startGate) workerFailed() bool {
 	case isDecryptError(a.err): // another worker may have the key
 		return true
 	default:
-		return find[controlError](a.err) == nil && find[startgate.JobError](a.err) == nil &&
+		return controlOf(a.err) == nil && find[startgate.JobError](a.err) == nil &&
 			find[badResultError](a.err) == nil && find[undecodableError](a.err) == nil
 	}
 }

@@ -33,7 +33,6 @@ type workerLogs struct {
 	failedAttempts *faultlog.Log
 	panics         *faultlog.Log
 	lateErrors     *faultlog.Log
-	ignoredReturns *faultlog.Log
 	noReaper       *faultlog.Log
 	notListening   *faultlog.Log
 }
@@ -60,9 +59,7 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 		panics: faultlog.Events(logger, slog.LevelWarn,
 			"coppice: a handler panicked and will be tried again; coppice job show --stacks prints the stack trace", 1),
 		lateErrors: faultlog.Events(logger, slog.LevelWarn,
-			"coppice: a handler failed after its transaction had completed the job; the job stays completed", 1),
-		ignoredReturns: faultlog.Events(logger, slog.LevelWarn,
-			"coppice: part of what a handler returned was ignored; coppice job show prints the warning", 1),
+			"coppice: a handler was interrupted during or after its commit, which succeeded; the outcome stands", 1),
 		noReaper: faultlog.Once(logger, slog.LevelWarn,
 			"coppice: no reaper is rescuing the jobs of dead workers: they stay running",
 			"coppice: the jobs of dead workers are being rescued again"),
@@ -79,7 +76,6 @@ func (l *workerLogs) flush() {
 	l.failedAttempts.Flush()
 	l.panics.Flush()
 	l.lateErrors.Flush()
-	l.ignoredReturns.Flush()
 }
 
 // job logs a line with the attributes of a claimed job.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -107,7 +108,7 @@ func Decode[T any](t testing.TB, raw json.RawMessage) (value T) {
 	if len(raw) == 0 {
 		t.Fatalf("enginetest: there is no value to decode as %T", value)
 	}
-	if err := json.Unmarshal(raw, &value); err != nil {
+	if err := (payload.Cipher{}).Unmarshal(raw, &value); err != nil {
 		t.Fatalf("enginetest: decode %s as %T: %v", clip(string(raw)), value, err)
 	}
 	return value

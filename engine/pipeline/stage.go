@@ -146,12 +146,12 @@ func scatter(ctx context.Context, c call) error {
 // decode returns the job and the input that a handler takes. A missing input is the zero value.
 func decode[A tree.Args, In any](c call) (job *engine.Job[A], in In, err error) {
 	job = &engine.Job[A]{JobInfo: c.job.JobInfo}
-	if err := json.Unmarshal(c.job.Args.Args, &job.Args); err != nil {
-		return nil, in, engine.Fatal(fmt.Errorf("the pipeline's args do not decode: %w", cipherOf(job.JobInfo).Redact(err)))
+	if err := cipherOf(job.JobInfo).Unmarshal(c.job.Args.Args, &job.Args); err != nil {
+		return nil, in, engine.Fatal(fmt.Errorf("the pipeline's args do not decode: %w", err))
 	}
 	if raw := c.job.Args.Input; raw != nil {
-		if err := json.Unmarshal(raw, &in); err != nil {
-			return nil, in, engine.Fatal(fmt.Errorf("the stage's input does not decode: %w", cipherOf(job.JobInfo).Redact(err)))
+		if err := cipherOf(job.JobInfo).Unmarshal(raw, &in); err != nil {
+			return nil, in, engine.Fatal(fmt.Errorf("the stage's input does not decode: %w", err))
 		}
 	}
 	return job, in, nil
@@ -251,7 +251,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 				}
 				return nil
 			})
-			if control, ok := errors.AsType[controlError](err); ok && control.Skips() {
+			if control, ok := errors.AsType[controlError](err); ok && control.Skips() && !engine.Failed(err) {
 				skipped = err // the list ends here, so that the merge is sealed
 			} else if err != nil && open {
 				failed = err
@@ -333,7 +333,7 @@ func split[Item any](raw json.RawMessage) ([]json.RawMessage, error) {
 		return nil, nil
 	}
 	var items []Item
-	if err := json.Unmarshal(raw, &items); err != nil {
+	if err := (payload.Cipher{}).Unmarshal(raw, &items); err != nil {
 		return nil, err
 	}
 	out := make([]json.RawMessage, len(items))

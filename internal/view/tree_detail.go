@@ -29,7 +29,7 @@ type TreeDetail struct {
 	FailureJob *FailureJob `json:"failure_job,omitempty"`
 	// EndStates are what a retry or rerun of the tree has to respect.
 	EndStates []EndState `json:"end_states,omitempty"`
-	// Warnings say that a step did not get all params of its run, or that part of what a handler returned was ignored.
+	// Warnings say that a step did not get all params of its run, or that its result may be misread.
 	Warnings []string `json:"warnings,omitempty"`
 	// Failure is what Job was inserted for, if it is a failure job.
 	Failure *tree.Failure `json:"failure,omitempty"`

@@ -63,12 +63,13 @@ type Batcher[Q, R any] struct {
 
 // call is a queued request.
 type call[Q, R any] struct {
-	request  Q
-	queuedAt time.Time
-	batch    *batch[Q, R]  // nil until the transaction starts
-	done     chan struct{} // closed when the following fields are set
-	response R
-	err      error
+	request   Q
+	queuedAt  time.Time
+	ofHandler bool          // see [pgdb.ForHandler]
+	batch     *batch[Q, R]  // nil until the transaction starts
+	done      chan struct{} // closed when the following fields are set
+	response  R
+	err       error
 	// retryAlone means that the batch was rejected or cancelled, perhaps because of another request in it.
 	retryAlone bool
 }
@@ -99,7 +100,7 @@ func (b *Batcher[Q, R]) Do(ctx context.Context, request Q) (response R, err erro
 		defer b.next()
 		return b.DoAlone(ctx, request)
 	}
-	c := &call[Q, R]{request: request, queuedAt: time.Now(), done: make(chan struct{})}
+	c := &call[Q, R]{request: request, queuedAt: time.Now(), ofHandler: pgdb.IsForHandler(ctx), done: make(chan struct{})}
 	b.queue = append(b.queue, c)
 	if last := b.exclusive; last != nil && last.expected > 0 {
 		if last.expected--; last.expected == 0 {
@@ -211,6 +212,9 @@ func (b *Batcher[Q, R]) startLocked() {
 	}
 	for _, c := range tx.calls {
 		c.batch = tx
+		if c.ofHandler {
+			ctx = pgdb.ForHandler(ctx)
+		}
 	}
 	if n >= largeBatch && len(b.queue) == 0 { // a full batch gains nothing from being exclusive
 		b.exclusive = tx

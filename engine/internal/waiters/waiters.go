@@ -184,8 +184,8 @@ func (w *Set) check(ctx context.Context, ids []tree.ID) (missed bool) {
 		}
 	}
 	w.mu.Unlock()
-	got, err := notify.Await(ctx, w.db, jobs)
-	failover := w.succeeded && pgdb.IsReadOnly(err) // the address may still point to the old primary
+	got, err := notify.Await(pgdb.ForHandler(ctx), w.db, jobs) // those who wait may hold every connection of the pool
+	failover := w.succeeded && pgdb.IsReadOnly(err)            // the address may still point to the old primary
 	if err != nil && (pgdb.IsForbidden(err) && !failover || pgdb.IsPoolClosed(err)) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -151,16 +151,6 @@ func (c Cipher) Decrypt(f Field, stored []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// Decode decrypts a stored value and decodes it like json.Unmarshal. Errors: [ErrDecrypt], or that of decoding, passed
-// through [Cipher.Redact].
-func (c Cipher) Decode(f Field, stored []byte, into any) error {
-	raw, err := c.Decrypt(f, stored)
-	if err != nil {
-		return err
-	}
-	return c.Redact(json.Unmarshal(raw, into))
-}
-
 // RedactPlanError is [Cipher.Redact] for an error from planning jobs, which may be any error.
 func (c Cipher) RedactPlanError(err error) error {
 	e, ok := err.(*tree.InvalidError) //nolint:errorlint // package tree returns it unwrapped

@@ -131,6 +131,9 @@ func (db *DB) acquire(ctx context.Context, wait time.Duration) (heldConn, error)
 	if wait == 0 {
 		restartTimeout(ctx)
 	}
+	if wait == 0 && IsForHandler(ctx) {
+		wait = db.handlerPoolWait()
+	}
 	for {
 		last := db.shortage.current()
 		if last == nil {

@@ -9,9 +9,10 @@ import (
 // The most connections that a DB opens outside its pool, by purpose. Without limits, a busy pool would make each of hundreds of
 // callers open its own. The limits are separate, so that no other call can delay a lease, and no long scan an outcome.
 const (
-	maxSpares     = 4 // for calls that find the pool blocked, or have waited for their PoolWait
-	maxScanConns  = 2 // for calls with NoPoolWait
-	maxLeaseConns = 2 // for calls of ForLease
+	maxSpares       = 4 // for calls that find the pool blocked, or have waited for their PoolWait
+	maxScanConns    = 2 // for calls with NoPoolWait
+	maxLeaseConns   = 2 // for calls of ForLease
+	maxHandlerConns = 2 // for calls of ForHandler, which may wait for a handler's locks
 )
 
 // places is a semaphore for connections outside the pool.
@@ -33,6 +34,8 @@ func (db *DB) acquireOutside(ctx context.Context, wait time.Duration) (heldConn,
 		from = db.spares.leases
 	case wait == NoPoolWait:
 		from = db.spares.scans
+	case IsForHandler(ctx):
+		from = db.spares.handlers
 	}
 	if from == db.spares.scans {
 		select {
@@ -43,7 +46,7 @@ func (db *DB) acquireOutside(ctx context.Context, wait time.Duration) (heldConn,
 	} else if c, err := db.awaitPlaceOrPool(ctx, from); c.Conn != nil || err != nil {
 		return c, err
 	}
-	if from == db.spares.ordinary {
+	if from == db.spares.ordinary || from == db.spares.handlers {
 		return db.spares.open(ctx, db, from)
 	}
 	conn, err := db.Connect(ctx)

@@ -21,9 +21,9 @@ const (
 // spares stands in for a pool that is blocked by connections that pgx is slow to close or to open. The pool is the
 // caller's, so those timeouts cannot be changed.
 type spares struct {
-	urgent                  places // as many as the pool has
-	ordinary, scans, leases places // see maxSpares
-	reuse                   bool   // the pool has no hooks that must run between two uses of a connection
+	urgent                            places // as many as the pool has
+	ordinary, scans, leases, handlers places // see maxSpares
+	reuse                             bool   // the pool has no hooks that must run between two uses of a connection
 
 	mu      sync.Mutex // protects following fields
 	idle    []*spare
@@ -42,7 +42,8 @@ type spare struct {
 func newSpares(config *pgxpool.Config) *spares {
 	s := &spares{
 		urgent: make(places, config.MaxConns), ordinary: make(places, maxSpares), scans: make(places, maxScanConns),
-		leases: make(places, maxLeaseConns), reuse: prepareHook(config) == nil && config.AfterRelease == nil,
+		leases: make(places, maxLeaseConns), handlers: make(places, maxHandlerConns),
+		reuse: prepareHook(config) == nil && config.AfterRelease == nil,
 	}
 	s.changed, s.signal = context.WithCancel(context.Background())
 	return s
@@ -118,6 +119,12 @@ func (s *spares) open(ctx context.Context, db *DB, taken places) (c heldConn, er
 		<-taken
 	}
 	return c, err
+}
+
+func (s *spares) hasIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.idle) > 0
 }
 
 func (s *spares) takeIdle() *pgx.Conn {

@@ -19,7 +19,8 @@ type TxOptions struct {
 	Set      string      // further calls of set_config, separated by commas
 	Retry    retryPolicy // the errors after which it runs again
 
-	// PoolWait is how long to wait for the pool before opening a connection outside it. Zero waits until the context ends.
+	// PoolWait is how long to wait for the pool before opening a connection outside it. Zero waits until the context ends,
+	// unless that is from [ForHandler].
 	PoolWait time.Duration
 	// Conn is the connection to use instead of the pool's, if it is not nil.
 	Conn *pgx.Conn

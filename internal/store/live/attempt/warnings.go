@@ -35,14 +35,14 @@ func Warnings(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) 
 	return texts, nil
 }
 
-// JobWarning is a warning about one job. Its JSON is the detail of the audit row.
-type JobWarning struct {
+// jobWarning is a warning about one job. Its JSON is the detail of the audit row, which only rows of release 0.6.0 have.
+type jobWarning struct {
 	Text  string `json:"-"`
 	Round int    `json:"round,omitempty"`
 	Error string `json:"error,omitempty"` // the application's; it is kept apart from Text, so that a hidden queue can hide it
 }
 
-func (w JobWarning) String() string {
+func (w jobWarning) String() string {
 	text := w.Text
 	if w.Round > 0 {
 		text = fmt.Sprintf("in round %d, %s", w.Round, text)
@@ -53,24 +53,6 @@ func (w JobWarning) String() string {
 	return text
 }
 
-// warnOfJobSQL uses audit_tree, without locks. A job that snoozes could repeat its warning forever, so a repetition is left out.
-// It compares only the tree's latest rows, because each of a million siblings may have a warning.
-const warnOfJobSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-	SELECT $1::bigint, $2::bigint, 'warning', $3::text, 'coppice', $4::text, $5::text::json
-	WHERE NOT EXISTS (SELECT FROM (
-		SELECT * FROM {s}.audit WHERE root_id BETWEEN $1::bigint AND $1::bigint ORDER BY root_id DESC, id DESC LIMIT 100) a
-		WHERE a.job_id = $2::bigint AND a.reason = $4::text AND a.detail::text = $5::text)`
-
-// WarnOfJob adds a warning to a job, which may have ended. It is stored as plaintext, like the job's errors.
-func WarnOfJob(ctx context.Context, db *pgdb.DB, root, job tree.ID, queue string, w JobWarning) error {
-	detail, _ := json.Marshal(w) // a string and a number always encode
-	args := []any{int64(root), int64(job), queue, w.Text, pgdb.EscapeNonASCII(string(detail))}
-	if err := db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgdb.Step{SQL: db.SQL(warnOfJobSQL), Args: args}); err != nil {
-		return fmt.Errorf("record a warning of job %d: %w", job, err)
-	}
-	return nil
-}
-
 // jobWarningsSQL uses audit_tree, without locks.
 var jobWarningsSQL = `SELECT reason, coalesce((` + jobsql.RedactJSON("a.detail", "a.queue") + `)::text, '{}') FROM {s}.audit a
 	WHERE root_id BETWEEN $1::bigint AND $1::bigint AND job_id = $2::bigint AND action = 'warning' ORDER BY root_id DESC, id DESC LIMIT 10`
@@ -78,7 +60,7 @@ var jobWarningsSQL = `SELECT reason, coalesce((` + jobsql.RedactJSON("a.detail",
 // JobWarnings returns the latest ten warnings of a job, newest first.
 func JobWarnings(ctx context.Context, db *pgdb.DB, root, job tree.ID) ([]string, error) {
 	read := func(row pgx.CollectableRow) (string, error) {
-		var w JobWarning
+		var w jobWarning
 		var detail string
 		err := row.Scan(&w.Text, &detail)
 		_ = json.Unmarshal([]byte(detail), &w) // that of a hidden queue is not an object

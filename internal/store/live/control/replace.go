@@ -47,18 +47,28 @@ func (t LockedTree) Has(id tree.ID) bool {
 // CancelReplaced cancels the jobs because another tree takes their place, and so starts no failure job. None of them may be running or
 // terminating.
 func (t LockedTree) CancelReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) error {
+	req := termination{outcome: string(tree.Cancelled), action: ActionCancel, by: by}
+	return t.end(ctx, db, tx, req, pgdb.Step{SQL: db.SQL(replacingSQL), Args: []any{int64(t.root)}})
+}
+
+// DeadLetterInserted sends a tree that tx has inserted to the dead-letter queue, so that no worker ever sees it. text becomes its error.
+func DeadLetterInserted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, reason tree.Reason, text string) error {
+	t, err := LockTree(ctx, db, tx, root)
+	if err != nil {
+		return err
+	}
+	return t.end(ctx, db, tx, termination{outcome: string(reason), action: "dead_letter", by: jobsql.By{Reason: text}})
+}
+
+// end ends all the jobs, after the given steps.
+func (t LockedTree) end(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, req termination, steps ...pgdb.Step) error {
 	ids := pgdb.SortedKeys(t.parentOf)
 	if len(ids) == 0 {
 		return nil
 	}
 	topmost := slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return t.Has(tree.ID(t.parentOf[id])) })
 	children, parents := byParent(ids, t.parentOf)
-	req := termination{outcome: string(tree.Cancelled), action: ActionCancel, by: by}
-	steps := []pgdb.Step{
-		{SQL: db.SQL(replacingSQL), Args: []any{int64(t.root)}},
-		req.startStep(db, topmost, nil),
-		{SQL: db.SQL(propagateDownSQL), Args: []any{children, parents}},
-	}
+	steps = append(steps, req.startStep(db, topmost, nil), pgdb.Step{SQL: db.SQL(propagateDownSQL), Args: []any{children, parents}})
 	for _, chunk := range slices.Backward(slices.Collect(slices.Chunk(ids, cascadeChunk))) { // children end before their parents
 		steps = append(steps, pgdb.Step{SQL: db.SQL(endJobsSQL()), Args: []any{chunk}})
 	}
