@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/reserved"
@@ -32,7 +31,6 @@ const (
 	eventReadFailed     = "a read of the worker failed"
 	eventExpired        = "jobs expired"
 	eventAdviceFollowed = "a suggested command ran"
-	eventParamMissing   = "the file lacked a param of the run"
 )
 
 // deployedLedger is what the programs have recorded, and what the operator has asked for. It takes from the database which jobs
@@ -155,22 +153,10 @@ func (d *deployment) enterStart(start programStart) {
 		want := cmp.Or(record.params[name], d.file.defaults[name])
 		switch {
 		case got == want:
-		case got == "" && name == optionalParam && d.file.defaults[name] == "": // see checkWarning
 		case got != "" && record.failed != nil && got == record.failed.params[name]: // the run was edited after it had failed
 		default:
 			d.breachf(paramsArrive, "%v sees %s=%q instead of %q", j, name, got, want)
 		}
-	}
-}
-
-// checkWarning requires that the log of a step names a param that its run has, and that the worker's file could not pass on.
-func (d *deployment) checkWarning(j *storedJob) {
-	if d.trees[j.Root].params[optionalParam] == "" || d.file.defaults[optionalParam] != "" {
-		return
-	}
-	d.count(eventParamMissing)
-	if !strings.Contains(d.command("job", "logs", j.ID.String()).stdout, optionalParam) {
-		d.breachf(paramsArrive, "%v ran without %s, and its log does not say so", j, optionalParam)
 	}
 }
 

@@ -100,9 +100,6 @@ func (d *deployment) endProgram(j *storedJob) {
 	d.check(nil, pipe.Close())
 	delete(d.waiting, claimOfJob{j.ID, j.Claim})
 	d.observe(nil)
-	if code != 0 { // the log of a failure is always kept
-		d.checkWarning(j)
-	}
 }
 
 func (d *deployment) endAnyProgram() bool {

@@ -60,7 +60,7 @@ def _plain(value: object) -> object:
 def convert(type: type[_T], value: object) -> _T:
     """Returns decoded JSON, such as a child's result, as `type`. A ValueError names the field that does not fit.
 
-    Unknown fields are ignored, so that a producer can add one before its workers know it.
+    Unknown fields are ignored, so that a producer can add one before its workers know it. But an object must not have only those.
     """
     return cast(_T, from_json(type, value, "value"))
 
@@ -160,6 +160,7 @@ def _from_union(choices: tuple[Any, ...], value: Any, path: str) -> Any:
 
 def _from_fields(cls: Any, parameters: tuple[Any, ...], value: dict[str, Any], path: str) -> Any:
     """Builds a dataclass or a TypedDict."""
+    _expect_a_field([name for name, _, _ in _fields(cls)], value, path)
     variables, given = dict(zip(getattr(cls, "__parameters__", ()), parameters)), {}
     for name, hint, required in _fields(cls):
         if variables and isinstance(hint, TypeVar):
@@ -176,6 +177,12 @@ def _from_fields(cls: Any, parameters: tuple[Any, ...], value: dict[str, Any], p
         return cls(**given)
     except ValueError as error:  # from __post_init__
         raise ValueError(_problems(error, path)) from None
+
+
+def _expect_a_field(names: list[str], value: dict[str, Any], path: str) -> None:
+    """Refuses an object that was meant for another type, and would leave only defaults. One within a field may just be newer."""
+    if names and value and "." not in path and value.keys().isdisjoint(names):
+        raise ValueError(f"{path}: expected one of the fields {', '.join(names)}")
 
 
 @functools.lru_cache(maxsize=1024)
@@ -201,9 +208,12 @@ def _is_model(cls: object) -> bool:
 
 def _from_model(cls: Any, value: object, path: str) -> Any:
     try:
-        return cls.model_validate_json(json.dumps(value))  # a strict model takes a string as a date only from JSON
+        model = cls.model_validate_json(json.dumps(value))  # a strict model takes a string as a date only from JSON
     except ValueError as error:
         raise ValueError(_problems(error, path)) from None
+    if isinstance(value, dict) and not model.model_fields_set:  # which knows aliases and extra fields
+        _expect_a_field(list(cls.model_fields), value, path)
+    return model
 
 
 def _problems(error: ValueError, path: str) -> str:

@@ -24,21 +24,27 @@ func (d *pipelineDir) serveUntilIdle(file string, flags ...string) result {
 	return got
 }
 
-func TestWorkerWhoseFileLacksAParamLeavesTheStepOrWarns(t *testing.T) {
+func TestWorkerWhoseFileLacksAParamLeavesTheStepOrFailsIt(t *testing.T) {
 	t.Parallel()
 	const older = `name: p
-steps: {deploy: {script: 'sh do "${target:-prod}"; while [ -e busy ]; do sleep 0.05; done'}}
+steps:
+  deploy: {script: 'sh do "${target:-prod}"; while [ -e busy ]; do sleep 0.05; done'}
+  tidy: {script: "true"}
 `
 	d := newServedDir(t, older+"params: {target: prod}\n")
 	d.write("older.yaml", older)
 
 	id := d.insertRun("target=staging")
-	d.serveUntilIdle("older.yaml").ok()
-	d.ran("prod")
-	const warning = "warning: p:deploy runs without the param target"
-	assert.Contains(t, d.run("job", "logs", d.column("SELECT id FROM {s}.history WHERE kind = 'p:deploy'")).ok(), warning)
+	d.serveUntilIdle("older.yaml")
+	assert.NoFileExists(t, d.path("ran"))
+	assert.Contains(t, d.column("SELECT error FROM {s}.dead_jobs"), `the run has the param "target", which the script may read`)
+	const warning = "warning: p:tidy runs without the param target"
+	assert.Contains(t, d.run("job", "logs", d.column("SELECT id FROM {s}.history WHERE kind = 'p:tidy'")).ok(), warning)
 	assert.Contains(t, d.run("tree", "show", id).ok(), warning)
 	assert.Len(t, readJSON[view.TreeDetail](d.run("tree", "show", id, "--json")).Warnings, 1)
+
+	d.run("dlq", "delete", "--all", "--yes").ok()
+	d.serveUntilIdle("p.yaml")
 
 	t.Log("the step waits for a worker that has the param, even if that is busy")
 	d.write("busy", "")
@@ -47,7 +53,7 @@ steps: {deploy: {script: 'sh do "${target:-prod}"; while [ -e busy ]; do sleep 0
 	d.awaitText("ran", "first", 1)
 	d.spawnWorker("older.yaml")
 	id = d.insertRun("target=staging")
-	d.awaitColumn("0", "SELECT attempt FROM {s}.jobs WHERE state = 'ready' AND claim_seq > 0 AND parent_id = "+id)
+	d.awaitColumn("0", "SELECT attempt FROM {s}.jobs WHERE state = 'ready' AND kind = 'p:deploy' AND claim_seq > 0 AND parent_id = "+id)
 	require.NoError(t, os.Remove(d.path("busy")))
 	d.awaitColumn("", "SELECT id FROM {s}.jobs")
 	d.ran("first staging")

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -34,7 +36,7 @@ func (f *File) isOthersChild(job *external.Job, rootKind string) bool {
 }
 
 // checkDeclared handles a run that has params which this version of the file lacks, and which its programs therefore would not get.
-// It leaves the job to a worker whose file has more of the run's params. Without one, it warns and lets the job run.
+// It leaves the job to a worker whose file has more of the run's params. Without one, the job fails if its code reads such a param.
 func (f *File) checkDeclared(ctx context.Context, job *external.Job, stored map[string]string) error {
 	lackedBy := func(declared []string) []string {
 		return slices.DeleteFunc(slices.Sorted(maps.Keys(stored)), func(name string) bool { return slices.Contains(declared, name) })
@@ -51,6 +53,12 @@ func (f *File) checkDeclared(ctx context.Context, job *external.Job, stored map[
 	if slices.ContainsFunc(others, func(declared []string) bool { return len(lackedBy(declared)) < len(lacked) }) {
 		return startgate.ErrOtherWorker
 	}
+	for _, name := range lacked {
+		if reader := f.readerOf(job.Kind, name); reader != "" {
+			return engine.Fatal(confidential(job, fmt.Errorf("the run has the param %q, which %s may read, but the worker's file does not declare it; %s",
+				name, reader, restoreParams)))
+		}
+	}
 	const warning = "%s runs without %s, which the worker's file does not declare; to use the run's values, " +
 		`add them to the file's "params", deploy it, and rerun the step`
 	what := "the param " + pgdb.EscapeNonASCII(human.OneLine(strings.Join(lacked, " and the param "), 300))
@@ -59,4 +67,15 @@ func (f *File) checkDeclared(ctx context.Context, job *external.Job, stored map[
 		what = "the params that its log names"
 	}
 	return attempt.Warn(ctx, db, job.ID, fmt.Sprintf(warning, job.Kind, what))
+}
+
+// readerOf returns the name of some code of a kind that reads a variable, or "" if there is none.
+func (f *File) readerOf(kind, variable string) string {
+	if s := f.StepOf(kind); s != nil {
+		return s.ReaderOf(variable)
+	}
+	if i := slices.IndexFunc(f.Kinds, func(k *workconfig.Kind) bool { return k.Name == kind }); i >= 0 {
+		return f.Kinds[i].ReaderOf(variable)
+	}
+	return ""
 }

@@ -1,4 +1,4 @@
-// Package shellscript finds the facts about a shell script on which the warnings of a file rest. They never decide how a script runs.
+// Package shellscript finds the facts about a shell script on which the checks of a file rest. They never change how a script runs.
 package shellscript
 
 import (
@@ -17,6 +17,8 @@ type Facts struct {
 	Sources bool   // it runs other text in its own shell, which may set any variable
 	// Calls has the first two words of each command, without repeats. A word with quotes or expansions is empty.
 	Calls [][]string
+	// ComputesCommand is true if the name of a command has quotes or expansions.
+	ComputesCommand bool
 
 	// SyntaxError says why the script cannot be parsed, at ErrorLine. It then has no other facts.
 	SyntaxError string
@@ -190,6 +192,7 @@ func (f *Facts) call(c *syntax.CallExpr) {
 		words = append(words, c.Args[1].Lit())
 	}
 	f.Calls = append(f.Calls, words)
+	f.ComputesCommand = f.ComputesCommand || (len(c.Args) > 0 && words[0] == "")
 	switch nameOf(c) {
 	case ".", "source", "eval":
 		f.Sources = true

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 )
@@ -17,7 +18,8 @@ import (
 // This file gives a script the results of its dependencies as variables.
 //
 // A script gets all results, because a file that it calls may read any of them. One that the script itself names has priority: it
-// replaces an inherited variable, and is exempt from maxResultVariableBytes.
+// replaces an inherited variable, and is exempt from maxResultVariableBytes. If a result cannot be a variable, the step fails
+// if its code reads that variable (readers.go).
 
 // maxResultVariableBytes limits a script's results together. Those of thousands of dependencies would not fit in an environment.
 const maxResultVariableBytes = 256 << 10
@@ -30,13 +32,6 @@ func resultVariable(step string) string { return notInVariable.ReplaceAllString(
 // isVariableName reports whether a shell can expand a word of letters, digits and underscores as a variable.
 func isVariableName(word string) bool { return word != "" && (word[0] < '0' || word[0] > '9') }
 
-// result is a dependency that a script names.
-type result struct {
-	step string
-	// expanded is true if the script has $NAME. Otherwise the name may be a variable, as in $((count + 1)), or any other word.
-	expanded bool
-}
-
 // findResults finds the dependencies that a step's script names, and refuses a variable that cannot hold the result that it suggests.
 func (l *pipelineLoader) findResults(s *Step) error {
 	t := &s.Kind.template
@@ -48,17 +43,17 @@ func (l *pipelineLoader) findResults(s *Step) error {
 		words = wordsOf(t.script)
 		put(&l.words, t.script, words)
 	}
-	s.results = map[string]result{}
+	s.results = map[string]string{}
 	for _, step := range s.Job.After {
 		name := resultVariable(step)
 		switch other, repeated := s.results[name]; {
 		case !words.expanded[name] && (!words.bare[name] || repeated || t.isTaken(name)):
 		case t.isTaken(name):
 			return fmt.Errorf("$%s could mean the result of the step %q, or the param or variable of that name; rename the step", name, step)
-		case repeated && other.step != step:
-			return fmt.Errorf("$%s could mean the result of %q or of %q; rename one of these steps", name, other.step, step)
+		case repeated && other != step:
+			return fmt.Errorf("$%s could mean the result of %q or of %q; rename one of these steps", name, other, step)
 		default:
-			s.results[name] = result{step: step, expanded: words.expanded[name]}
+			s.results[name] = step
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(words.expanded)) {
@@ -82,8 +77,13 @@ type Results struct {
 
 	env   []string // NAME=VALUE
 	bytes int      // of env
-	err   error    // the script expands a variable that cannot be set
+	err   error    // the step reads a variable that cannot be set
 }
+
+var (
+	errNoDependency = errors.New("this run has no result of it for this step")
+	errOtherMeaning = errors.New("that variable has another meaning")
+)
 
 // Results converts the [Values.Inputs] of a step.
 func (s *Step) Results(inputs map[string]json.RawMessage) *Results {
@@ -91,19 +91,19 @@ func (s *Step) Results(inputs map[string]json.RawMessage) *Results {
 	if !s.NeedsInputs() {
 		return r
 	}
+	code := sync.OnceValue(s.template().readers) // most steps get all their results, and need no search
 	for _, name := range slices.Sorted(maps.Keys(s.results)) {
-		named := s.results[name]
-		raw, found := inputs[named.step]
-		switch err := r.add(&s.Kind.template, name, raw); {
-		case !found && named.expanded:
-			return &Results{err: fmt.Errorf("the script uses $%s, but this run has no result of %q for this step; start a new run", name, named.step)}
-		case err != nil && named.expanded:
-			return &Results{err: fmt.Errorf("the result of %q cannot be $%s: %w; read it from $COPPICE_INPUTS_FILE, or pass it in a file", named.step, name, err)}
-		default:
-			r.noteOmitted(named.step, err)
+		step := s.results[name]
+		raw, found := inputs[step]
+		err := errNoDependency
+		if found {
+			err = r.add(&s.Kind.template, name, raw)
+		}
+		if err != nil {
+			r.omit(step, err, code().of(name, false))
 		}
 	}
-	r.addUnnamed(s, inputs)
+	r.addUnnamed(s, inputs, code)
 	for step, raw := range inputs {
 		if raw == nil {
 			r.Skipped = append(r.Skipped, step)
@@ -113,7 +113,7 @@ func (s *Step) Results(inputs map[string]json.RawMessage) *Results {
 }
 
 // addUnnamed adds the results that the script does not name, the smallest first.
-func (r *Results) addUnnamed(s *Step, inputs map[string]json.RawMessage) {
+func (r *Results) addUnnamed(s *Step, inputs map[string]json.RawMessage, code func() *readers) {
 	steps := slices.Compact(slices.SortedFunc(slices.Values(s.Job.After), func(a, b string) int {
 		return cmp.Or(len(inputs[a])-len(inputs[b]), strings.Compare(a, b))
 	}))
@@ -125,19 +125,21 @@ func (r *Results) addUnnamed(s *Step, inputs map[string]json.RawMessage) {
 		name := resultVariable(step)
 		raw, found := inputs[step]
 		_, isInherited := os.LookupEnv(name)
-		var err error
 		switch {
-		case s.results[name].step == step, !isVariableName(name):
+		case s.results[name] == step, !isVariableName(name):
+		case s.Kind.template.isTaken(name), s.results[name] != "": // the file has said what it means
+			r.omit(step, errOtherMeaning, "")
+		case isInherited, uses[name] > 1:
+			r.omit(step, errOtherMeaning, code().of(name, true))
 		case !found:
-			err = errors.New("the run began without that dependency")
-		case isInherited, uses[name] > 1, s.Kind.template.isTaken(name):
-			err = errors.New("that variable has another meaning")
-		case r.bytes+len(name)+len(raw) > maxResultVariableBytes:
-			err = fmt.Errorf("the results together are longer than %d KiB", maxResultVariableBytes>>10)
+			r.omit(step, errNoDependency, code().of(name, false))
+		case r.bytes+len(name)+len(raw) > maxResultVariableBytes && code().of(name, false) == "":
+			r.omit(step, fmt.Errorf("the results together are longer than %d KiB", maxResultVariableBytes>>10), "")
 		default:
-			err = r.add(&s.Kind.template, name, raw)
+			if err := r.add(&s.Kind.template, name, raw); err != nil {
+				r.omit(step, err, code().of(name, false))
+			}
 		}
-		r.noteOmitted(step, err)
 	}
 }
 
@@ -151,8 +153,24 @@ func (r *Results) add(t *template, name string, raw json.RawMessage) error {
 	return err
 }
 
-func (r *Results) noteOmitted(step string, reason error) {
-	if reason != nil && len(r.Omitted) < maxWarnings {
-		r.Omitted = append(r.Omitted, fmt.Sprintf("the result of %q is not in $%s: %v; see $COPPICE_INPUTS_FILE", step, resultVariable(step), reason))
+// omit records why a result is not a variable. That fails the step if it has a reader.
+func (r *Results) omit(step string, reason error, reader string) {
+	name := resultVariable(step)
+	if reader == "" {
+		if len(r.Omitted) < maxWarnings {
+			r.Omitted = append(r.Omitted, fmt.Sprintf("the result of %q is not in $%s: %v; see $COPPICE_INPUTS_FILE", step, name, reason))
+		}
+		return
 	}
+	remedy := "read it from $COPPICE_INPUTS_FILE"
+	switch {
+	case errors.Is(reason, errNoDependency):
+		remedy = "start a new run"
+	case errors.Is(reason, errOtherMeaning):
+		remedy = "rename the step"
+	}
+	if reader != ownCode {
+		remedy += fmt.Sprintf(`, or begin the script with "unset %s" if nothing needs it`, name)
+	}
+	r.err = cmp.Or(r.err, fmt.Errorf("the result of %q cannot be $%s, which %s may read: %w; %s", step, name, reader, reason, remedy))
 }

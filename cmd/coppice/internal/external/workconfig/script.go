@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external/shellscript"
 )
 
 // This file gives a script its row as $1, and checks the values that it gets.
@@ -46,10 +47,17 @@ func (t *template) withRow(args []string, row placeholder.Row, raw json.RawMessa
 	switch err := t.checkScriptValue(text); {
 	case err == nil:
 		return append(slices.Clip(args), text), nil
-	case usesArgument.MatchString(t.script):
+	case usesArgument.MatchString(t.script), t.sourcesReaderOfArgument():
 		return nil, fmt.Errorf("the row cannot be $1: %w; read it from standard input", err)
 	}
 	return args, nil
+}
+
+// sourcesReaderOfArgument reports whether the script may include a file that reads $1, which is then the script's own.
+func (t *template) sourcesReaderOfArgument() bool {
+	isArgument := func(r shellscript.Read) bool { return r.Name == "1" }
+	return shellscript.Analyze(t.script).Sources &&
+		slices.ContainsFunc(t.shellFiles(), func(f shellFile) bool { return slices.ContainsFunc(shellscript.Analyze(f.text).Reads, isArgument) })
 }
 
 // checkScriptValue refuses a text that would not reach the program unchanged, or that its script might run.

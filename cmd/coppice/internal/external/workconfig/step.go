@@ -46,7 +46,7 @@ type Step struct {
 	at      position
 	needsAt []position        // of each of Job.Needs
 	needed  bool              // another step depends on it
-	results map[string]result // the dependencies that its script names, by variable
+	results map[string]string // the dependencies that its script names, by variable
 }
 
 // WorkDefinition returns the step's Definition without the finalizer, on which the results of its rows do not depend.

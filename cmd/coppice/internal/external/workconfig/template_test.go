@@ -75,7 +75,7 @@ steps:
 	}
 	delete(v.Inputs, "a-b")
 	_, err = runStep(t, text, v)
-	assert.ErrorContains(t, err, `no result of "a-b"`)
+	assert.ErrorContains(t, err, `result of "a-b" cannot be`)
 }
 
 func TestPlaceholdersInAScriptGetAWarning(t *testing.T) {
