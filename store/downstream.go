@@ -39,6 +39,7 @@ type DownstreamSpec struct {
 	FansOut        map[string]bool // as in [RerunBulkSpec]
 	AllowUndone    bool            // likewise
 	UndoReused     bool            // likewise
+	Allow          tree.Allow      // likewise
 	RepeatOnceOnly bool            // likewise
 	Strict         bool            // likewise; a run or period that is left out counts as refused
 	Pace           float64         // likewise
@@ -103,7 +104,7 @@ func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (Downst
 	p, err := bulk.PlanDownstream(ctx, s.db, bulk.RerunSpec{
 		Options: rerun.Options{
 			From: spec.From, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone, UndoReused: spec.UndoReused,
-			Skip: spec.Skip, Repeat: spec.Repeat, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Strict: spec.Strict,
+			Skip: spec.Skip, Repeat: spec.Repeat, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Strict: spec.Strict, Allow: spec.Allow,
 		},
 		Where: spec.Where, Queues: spec.Queues, Pace: spec.Pace, Owner: spec.Owner, Tree: spec.Tree, Schedule: spec.Schedule, PlanDigest: spec.PlanDigest,
 		Backfill: schedule.BackfillOptions{From: spec.FirstTick, To: spec.LastTick, Periods: spec.Periods, Missing: spec.Missing, Rerun: spec.Rerun},

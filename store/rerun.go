@@ -29,7 +29,7 @@ type RerunOptions struct {
 	// a tree fails as if it had no failure job.
 	UndoReused bool
 	// Skip has the keys of steps that complete as skipped instead of running again, with their descendants. Their dependents run
-	// without their results, but in the usual order. A retry keeps the skip, and a later rerun does not. An unknown key is refused.
+	// in the usual order, but need Allow if they would lack a result. A retry keeps the skip, and a later rerun does not. An unknown key is refused.
 	Skip []string
 	// Repeat names once-only jobs (tree.Once, tree.OnceFor) that run although their work has happened, with the jobs below them. A name is
 	// a key, or the kind of a job without one. An unknown name is refused.
@@ -39,6 +39,9 @@ type RerunOptions struct {
 	Replace bool
 	// Strict fails with [tree.ErrStrict] and changes nothing if the rerun has a finding. A dry run then fails too.
 	Strict bool
+	// Allow with [tree.FindingAbsentInput] lets steps run without the result of a step that is skipped, or whose result has expired. Otherwise
+	// the rerun is refused, unless that step is optional or is known to have no result.
+	Allow tree.Allow
 }
 
 // Rerun is the result of [Store.RerunTree].
@@ -80,7 +83,7 @@ type RerunJob struct {
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
 		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
-		Skip: o.Skip, Repeat: o.Repeat, Replace: o.Replace, Strict: o.Strict,
+		Skip: o.Skip, Repeat: o.Repeat, Replace: o.Replace, Strict: o.Strict, Allow: o.Allow,
 	}, by)
 	if err != nil {
 		return Rerun{}, err

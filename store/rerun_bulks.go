@@ -22,6 +22,7 @@ const (
 	RefusedNotEnded      = deadletter.RefusedNotEnded      // the tree, or another of its runs, has live jobs
 	RefusedNoSuchJob     = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey, or a key of Skip
 	RefusedDismissed     = deadletter.RefusedDismissed     // it needs a job that an operator has dismissed, or completed in a later run
+	RefusedAbsentInput   = rerun.RefusedAbsentInput        // a step would run without a result; Allow accepts that
 	RefusedNotRepeatable = deadletter.RefusedNotRepeatable // any other refusal of [Store.RerunTree], which Detail explains
 )
 
@@ -36,6 +37,7 @@ type RerunBulkSpec struct {
 	FansOut     map[string]bool // likewise
 	AllowUndone bool            // likewise
 	UndoReused  bool            // likewise
+	Allow       tree.Allow      // likewise
 	// Again accepts a tree that has been rerun before, or that stems from a bulk rerun. Without it, starting the same operation
 	// twice repeats only the reruns that died, or were cancelled before any job had completed.
 	Again bool
@@ -59,7 +61,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 	return bulk.RerunSpec{
 		Options: rerun.Options{
 			FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused, Skip: s.Skip, Replace: s.Replace,
-			Repeat: s.Repeat, Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict,
+			Repeat: s.Repeat, Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict, Allow: s.Allow,
 		},
 		Where: s.Where, Queues: s.Queues, CreatedBefore: s.CreatedBefore, Pace: s.Pace, Canary: s.Canary, MaxMatched: s.MaxMatched, Owner: s.Owner,
 	}
@@ -68,7 +70,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 // RerunBulk is the Rerun field of a [Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
-//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace: as in [RerunBulkSpec].
+//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace, Allow: as in [RerunBulkSpec].
 //   - Downstream (bool): [Store.StartDownstream] started it. Where then describes only where its plan began.
 //   - Unevaluated (int64): as in [RerunBulkPlan].
 //   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,

@@ -98,6 +98,7 @@ func (c *call) repeatDownstream(ctx context.Context, action param.Action, in par
 	d.RepeatOnceOnly = in.RepeatOnceOnly
 	d.PlanDigest = in.PlanDigest
 	d.Strict = in.Strict
+	d.Allow = in.Allow
 	d.MaxSteps = in.MaxSteps
 	p, err := c.ops.PlanDownstream(ctx, d)
 	if err != nil {

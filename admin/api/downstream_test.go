@@ -69,6 +69,9 @@ func TestDownstreamIsBoundToItsDigestAndRerunsCanBeStrict(t *testing.T) {
 		"/schedules/s/backfill/downstream":   {"periods": []string{"2025-03-02"}, "rerun": true},
 	} {
 		body["skip"] = []string{"extract"}
+		body["allow"] = []string{"absent"}
+		f.post(path, body).requireProblem(422, "invalid-request")
+		body["allow"] = []string{"absent_input"}
 		body["strict"] = true
 		f.post(path, body).requireProblem(409, "strict")
 		body["strict"] = false

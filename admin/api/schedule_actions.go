@@ -12,6 +12,7 @@ import (
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) scheduleActionRoutes() {
@@ -75,6 +76,7 @@ type triggerRequest struct {
 	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, wait, cancel or allow."`
 	Params  map[string]string `json:"params,omitempty" doc:"Values for declared params. The others get their defaults."`
 	Strict  bool              `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if the run is skipped."`
+	Allow   tree.Allow        `json:"allow,omitempty" doc:"With absent_input, steps may run without the expired result of a once-only step."`
 }
 
 func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequest]) (out view.ScheduleTrigger, err error) {
@@ -108,7 +110,7 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if len(in.Body.Params) > 0 && !in.Body.DryRun {
 		c.warnOfPlaintext(ctx)
 	}
-	options := schedule.TriggerOptions{Overlap: overlap, Params: in.Body.Params, DryRun: in.Body.DryRun, Strict: in.Body.Strict}
+	options := schedule.TriggerOptions{Overlap: overlap, Params: in.Body.Params, DryRun: in.Body.DryRun, Strict: in.Body.Strict, Allow: in.Body.Allow}
 	run, err := c.scheduler().TriggerWith(ctx, in.Name, options, by)
 	out.Findings = run.Findings()
 	if err != nil || options.DryRun {
@@ -133,6 +135,8 @@ type backfillRequest struct {
 	Repeat   []string `json:"repeat,omitempty" doc:"The keys of once-only steps that run although their work has happened."`
 	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
 	Strict   bool     `json:"strict,omitempty" doc:"Fail and start nothing if there is a finding, or a period is left out."`
+
+	Allow tree.Allow `json:"allow,omitempty" doc:"With absent_input, steps may run without the result of a step that is skipped, or whose result has expired."`
 }
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
@@ -168,6 +172,7 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	}
 	options.DryRun = in.Body.DryRun
 	options.Strict = in.Body.Strict
+	options.Allow = in.Body.Allow.String()
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
 	if c.limited() { // those steps may be in any queue
 		backfill.Outdates = 0

@@ -38,6 +38,7 @@ func newRerun(from *string, o param.RerunOptions) ops.Rerun {
 	r := ops.Rerun{Start: from}
 	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace, Strict: o.Strict}
 	r.Repeat = o.Repeat
+	r.Allow = o.Allow
 	return r
 }
 

@@ -42,6 +42,9 @@ func TestABackfillPassesTheGate(t *testing.T) {
 			b.runNight(1)
 			o := strict
 			o.Skip = "load"
+			_, err := b.Backfill(b.t.Context(), "s", o, ann())
+			require.ErrorIs(b.t, err, schedule.ErrConflict)
+			o.Allow = "absent_input"
 			requireRefused(b, o, tree.FindingAbsentInput)
 		},
 		"a period is left out": func(b *backfills) {

@@ -166,7 +166,7 @@ func TestNeedsFollowTheirUpstream(t *testing.T) {
 		"only a real repeat outdates a step, until that runs again or is accepted": func(f *feeds) {
 			f.firstNight(sumOfLoad + `, {"kind": "other", "key": "other"}`)
 			f.complete("load mail pipeline:s sum other pipeline:down")
-			for _, o := range []store.RerunOptions{{FromKey: "mail"}, {Skip: []string{"load"}}} {
+			for _, o := range []store.RerunOptions{{FromKey: "mail"}, {Skip: []string{"load"}, Allow: tree.Allow{tree.FindingAbsentInput}}} {
 				f.rerun("s", o)
 				f.complete("mail pipeline:s")
 				f.requireOutdated()
@@ -175,7 +175,7 @@ func TestNeedsFollowTheirUpstream(t *testing.T) {
 			f.jobs.MustCancel(f.newest("load"), engine.ScopeTree)
 			f.requireOutdated()
 			f.rerun("s", store.RerunOptions{})
-			for _, o := range []store.RerunOptions{{FromKey: "other"}, {Skip: []string{"sum"}}} {
+			for _, o := range []store.RerunOptions{{FromKey: "other"}, {Skip: []string{"sum"}, Allow: tree.Allow{tree.FindingAbsentInput}}} {
 				f.rerun("down", o)
 				f.complete("other pipeline:down")
 				f.requireOutdated("sum")

@@ -52,7 +52,7 @@ func TestWhatWasBuiltOnAPeriodIsPossiblyOutdated(t *testing.T) {
 	feedScenarios(t, map[string]func(*feeds){
 		"until the step runs again": func(f *feeds) {
 			begin(f)
-			f.rerun("down", store.RerunOptions{Skip: []string{"sum"}})
+			f.rerun("down", store.RerunOptions{Skip: []string{"sum"}, Allow: tree.Allow{tree.FindingAbsentInput}})
 			f.complete("draw pipeline:down")
 			f.requirePossiblyOutdated(1)
 			f.rerun("down", store.RerunOptions{})

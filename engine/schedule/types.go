@@ -5,6 +5,7 @@ import (
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // By is the actor and the reason of a change, which the audit log records. See [store.By].
@@ -67,6 +68,8 @@ type TriggerOptions struct {
 	DryRun bool
 	// Strict fails with tree.ErrStrict and changes nothing if there is a finding, or if the run would be skipped at once.
 	Strict bool
+	// Allow with tree.FindingAbsentInput lets steps run without the expired result of a once-only step. Otherwise the trigger is refused.
+	Allow tree.Allow
 }
 
 // MissedPolicy decides what happens to missed ticks. A tick is missed if no scheduler handles it within a minute, or
@@ -210,6 +213,7 @@ type ListOptions = rows.ListOptions
 //	Missing  bool      // only the missing periods
 //	Skip     string    // the keys of steps to leave out of every run, separated by commas
 //	Repeat   string    // the same, for once-only steps that run although their work has happened
+//	Allow    string    // "absent_input" lets steps run without the result of a skipped or expired step; otherwise the backfill is refused
 //	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
 //	Strict   bool      // return the plan with tree.ErrStrict if it has a finding or leaves out a period
 //

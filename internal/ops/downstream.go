@@ -20,6 +20,8 @@ func BackfillDownstream(name string, o schedule.BackfillOptions) Rerun {
 	r.Backfill.Skip = ""
 	r.Repeat = schedule.SplitList(o.Repeat)
 	r.Backfill.Repeat = ""
+	r.Allow = schedule.AllowOf(o.Allow)
+	r.Backfill.Allow = ""
 	return r
 }
 

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (r Rerun) parse() (bulk.RerunSpec, error) {
 	o := r.RerunSpec
 	o.Skip = splitKeys(r.Skip)
 	o.Repeat = splitKeys(r.Repeat)
-	if err := skipstep.CheckKeys(o.Skip); err != nil {
+	if err := cmp.Or(skipstep.CheckKeys(o.Skip), o.Allow.Check()); err != nil {
 		return o, invalid(err)
 	}
 	if r.Start == nil {

@@ -30,7 +30,8 @@ type backfillPlan struct {
 	ByPeriod  bool           `json:"by_period,omitempty"` // it was given periods, or takes the missing ones
 	Unchecked bool           `json:"unchecked,omitempty"` // Remaining is a whole range, with the ticks that the count left out
 	Strict    bool           `json:"strict,omitempty"`    // a period that has a finding at its turn is left out
-	Reason    string         `json:"reason,omitempty"`    // the operator's
+	Allow     tree.Allow     `json:"allow,omitempty"`
+	Reason    string         `json:"reason,omitempty"` // the operator's
 	Started   []stretch      `json:"started,omitempty"`
 	Remaining []stretch      `json:"remaining"`
 }
@@ -74,6 +75,10 @@ func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptio
 	}
 	p.state.Actor = by.Actor
 	p.state.Plan.Reason = by.Reason
+	p.state.Plan.Allow = AllowOf(o.Allow)
+	if err := p.checkInputs(); err != nil {
+		return Backfill{}, wrap(r.DB, "backfill", name, err)
+	}
 	if err := gate.StrictPlan(o.Strict, p.state.Findings(), p.LeftOut()); err != nil || o.DryRun {
 		return p.Plan(), err
 	}
@@ -121,6 +126,9 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.
 	}
 	if b.Repeat != "" {
 		detail = append(detail, "repeat", SplitList(b.Repeat))
+	}
+	if len(b.Plan.Allow) > 0 {
+		detail = append(detail, "allow", b.Plan.Allow)
 	}
 	return s.audit(ctx, by, "schedule_backfill", detail...)
 }

@@ -3,11 +3,13 @@ package schedule
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // intent says what a backfill would do in a period that it runs.
@@ -68,4 +70,23 @@ func (c *BackfillPeriod) isWithheldBy(d standing.Decision) bool {
 	return d.Withholds() && c.hasRun(d.Tree) && slices.ContainsFunc(c.skipped(), func(step string) bool {
 		return d.Covers(step, period.Skipped) && !slices.Contains(c.Skip, step)
 	})
+}
+
+// AllowOf returns the codes in [BackfillOptions.Allow].
+func AllowOf(list string) tree.Allow {
+	return pgdb.Column(SplitList(list), func(code string) tree.FindingCode { return tree.FindingCode(strings.TrimSpace(code)) })
+}
+
+// checkInputs refuses a backfill if one of its steps would run without a result that it may read.
+func (s *Selection) checkInputs() error {
+	allow := s.state.Plan.Allow
+	if err := allow.Check(); err != nil {
+		return invalidf("%w", err)
+	}
+	for _, c := range s.Periods {
+		if err := c.assessed.CheckInputs(allow); err != nil && c.Runs() {
+			return conflictf("%w", err)
+		}
+	}
+	return nil
 }

@@ -20,6 +20,7 @@ type BackfillOptions struct {
 	Missing  bool   // only missing periods
 	Skip     string // the keys of steps, with commas
 	Repeat   string // the same, for once-only steps that run although their work has happened
+	Allow    string // the same, for the codes of a tree.Allow
 	MaxTicks int64  // refuse to run more; zero: no limit
 	Strict   bool   // refuse if there is a finding, or a period is left out
 }

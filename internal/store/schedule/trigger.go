@@ -23,6 +23,7 @@ type TriggerOptions struct {
 	Params  map[string]string // the values that differ from the defaults
 	DryRun  bool              // only assess the run
 	Strict  bool              // refuse if there is a finding, or the run is skipped
+	Allow   tree.Allow
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.
@@ -41,7 +42,7 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 			return err
 		}
 		triggered.overlap, triggered.changed = cmp.Or(o.Overlap, s.Overlap), true
-		if findings, err = s.assessTrigger(ctx, triggered, o.Params); err != nil {
+		if findings, err = s.assessTrigger(ctx, triggered, o); err != nil {
 			return err
 		}
 		if err := gate.Strict(o.Strict, findings, ""); err != nil || o.DryRun {
@@ -53,6 +54,9 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 		detail := []any{"overlap", triggered.overlap}
 		if len(o.Params) > 0 {
 			detail = append(detail, "params", slices.Sorted(maps.Keys(o.Params)))
+		}
+		if len(o.Allow) > 0 {
+			detail = append(detail, "allow", o.Allow)
 		}
 		if err := s.audit(ctx, by, "schedule_trigger", detail...); err != nil || !r.mayRun(s.row) {
 			return err
@@ -74,16 +78,25 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 }
 
 // assessTrigger returns the findings of a trigger that is not yet saved. The schedule is locked, so the later of two finds the other.
-func (s *locked) assessTrigger(ctx context.Context, r *run, given map[string]string) ([]tree.Finding, error) {
+func (s *locked) assessTrigger(ctx context.Context, r *run, o TriggerOptions) ([]tree.Finding, error) {
 	record, err := s.recordOf(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	intent := gate.IntentOf(record)
-	intent.Params = given
+	intent.Params = o.Params
 	intent.Replaces = r.overlap == OverlapCancel
 	assessed, err := gate.Assess(ctx, s.db, s.tx, intent)
-	return assessed.Findings(), err
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Allow.Check(); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	if err := assessed.CheckInputs(o.Allow); err != nil {
+		return nil, conflictf("%w", err)
+	}
+	return assessed.Findings(), nil
 }
 
 // CheckNotSkipped fails a strict trigger whose run was skipped.

@@ -15,7 +15,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func skipping(keys ...string) store.RerunOptions { return store.RerunOptions{Skip: keys} }
+func skipping(keys ...string) store.RerunOptions {
+	return store.RerunOptions{Skip: keys, Allow: tree.Allow{tree.FindingAbsentInput}}
+}
 
 func TestRerunSkipsSteps(t *testing.T) {
 	testspeed.Slow(t)
@@ -28,7 +30,7 @@ func TestRerunSkipsSteps(t *testing.T) {
 	e.rerunRefused(root, skipping(""), "empty name")
 	e.rerunRefused(root, store.RerunOptions{FromKey: "part", Skip: []string{"b"}}, "the rerun starts from")
 
-	got := e.rerun(root, store.RerunOptions{FromKey: "a", Skip: []string{"c", "b", "part", "z", "c"}})
+	got := e.rerun(root, store.RerunOptions{FromKey: "a", Skip: []string{"c", "b", "part", "z", "c"}, Allow: tree.Allow{tree.FindingAbsentInput}})
 	require.Equal(t, []int{3, 1, 2}, []int{got.Repeated, got.Reused, len(got.Skipped)})
 	requireReady(e.Fixture, "a") // d still waits for it
 	e.run("a")
@@ -79,7 +81,7 @@ func TestRerunSkipsSteps(t *testing.T) {
 	e.must(e.FanOut(t.Context(), e.w, e.MustClaim(e.w, "default", 1)[0].Fence, e.MustFanOut(keyed("a"), keyed("b a"))))
 	e.run("a b default")
 	e.rerunRefused(root, skipping("b"), "would add it again")
-	e.rerun(root, store.RerunOptions{FromKey: "a", Skip: []string{"b"}})
+	e.rerun(root, store.RerunOptions{FromKey: "a", Skip: []string{"b"}, Allow: tree.Allow{tree.FindingAbsentInput}})
 	e.run("a default")
 }
 
@@ -145,6 +147,6 @@ func TestRerunReplacesAStalledTree(t *testing.T) {
 	e.next("more jobs than one statement cancels")
 	root = e.MustInsert(storetest.Tree(keyed("a"), keyed("b a").Add(storetest.Tasks(2100)...)))[0]
 	e.run("!a")
-	require.Equal(t, 2102, e.rerun(root, store.RerunOptions{Replace: true, Skip: []string{"b"}}).CancelledJobs)
+	require.Equal(t, 2102, e.rerun(root, store.RerunOptions{Replace: true, Skip: []string{"b"}, Allow: tree.Allow{tree.FindingAbsentInput}}).CancelledJobs)
 	require.Equal(t, 2, e.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }

@@ -252,7 +252,7 @@ func (s *scenario) afterAnUndo() (commands []commandLine) {
 // decisionAfterAnUndo returns the command that decides about the once-only steps of an undone tree. once.md: "So rerun the
 // tree with `--skip STEP` for each such step whose work stands, and `--repeat STEP` for the others".
 func (s *scenario) decisionAfterAnUndo(j *job) commandLine {
-	c := commandLine{"tree", "rerun", fmt.Sprint(j.Root)}
+	c := commandLine{"tree", "rerun", fmt.Sprint(j.Root), allowAbsentInput}
 	for _, u := range s.unitsOf(j.unit.run) {
 		switch {
 		case s.stepIn(j.Root, u.step) == nil, s.step(u.kind()).signal:

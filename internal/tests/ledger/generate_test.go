@@ -114,7 +114,16 @@ func (g *generator) maybe(p float64, word string) string {
 	return ""
 }
 
-func (g *generator) line(words ...string) bool { return g.do(strings.Join(words, " ")) }
+// line does a command. An operator who skips a step accepts that the later ones lack its result.
+func (g *generator) line(words ...string) bool {
+	text := strings.Join(words, " ")
+	if strings.Contains(text, "--skip=") {
+		text += " " + allowAbsentInput
+	}
+	return g.do(text)
+}
+
+const allowAbsentInput = "--allow=absent_input"
 
 // definePipelines makes two or three pipelines. Each needs only those whose ticks come earlier, so that a night can finish.
 func (g *generator) definePipelines() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillRequest is a backfill in progress.
@@ -110,7 +111,7 @@ func (l *scheduleLedger) startAnyBackfill() bool {
 	if l.backfill != nil || len(l.periods) == 0 {
 		return false
 	}
-	o := schedule.BackfillOptions{Rerun: l.chance(0.4), Skip: l.maybeStep(0.25)}
+	o := schedule.BackfillOptions{Rerun: l.chance(0.4), Skip: l.maybeStep(0.25), Allow: string(tree.FindingAbsentInput)}
 	var selected []periodKey
 	switch l.intN(3) {
 	case 0:

@@ -242,7 +242,9 @@ func (l *scheduleLedger) rerunOne() bool {
 		return false
 	}
 	q := l.askRerun(recentOf(l.trial, runs))
-	_, err := l.store.RerunTree(l.ctx(), q.sources[0].id, store.RerunOptions{FromKey: q.from, Skip: q.skipped(), Replace: q.replace}, operator())
+	_, err := l.store.RerunTree(l.ctx(), q.sources[0].id, store.RerunOptions{
+		FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: tree.Allow{tree.FindingAbsentInput},
+	}, operator())
 	if errors.Is(err, store.ErrRerunRefused) || errors.Is(err, store.ErrNotFound) {
 		l.logf("refused: %v", err)
 		return false
@@ -259,6 +261,7 @@ func (l *scheduleLedger) rerunMany() bool {
 	q := l.askRerun(runs[len(runs)-4:]...)
 	b, err := l.store.StartRerunBulk(l.ctx(), store.RerunBulkSpec{
 		Where: []string{"schedule=" + l.def.Name, fmt.Sprint("id>=", int64(q.sources[0].id))}, FromKey: q.from, Skip: q.skipped(), Replace: q.replace,
+		Allow: tree.Allow{tree.FindingAbsentInput},
 	}, operator())
 	l.check(nil, err)
 	l.check(l.store.RunBulk(l.ctx(), b.ID, nil))

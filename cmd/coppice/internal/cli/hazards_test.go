@@ -129,7 +129,7 @@ func (h *hazardReport) arrange(hazard endstate.State) {
 	case "outdated_need":
 		h.complete("people")
 	case "skipped_dependency":
-		h.root = readJSON[view.Rerun](h.runWords(h.fill("tree rerun ROOT --replace --skip sum --yes --json"))).Tree
+		h.root = readJSON[view.Rerun](h.runWords(h.fill("tree rerun ROOT --replace --skip sum --allow absent_input --yes --json"))).Tree
 		h.release()
 		h.jobs.Kill(h.worker, "report", 1)
 	case "other_params":

@@ -414,7 +414,7 @@ func TestAPlanAfterTheSkipOfAnUndecidedStepSaysOnlyThatItWillAsk(t *testing.T) {
 	d := newPayroll(t, payrollPipeline)
 	d.write("crash", "pay\n")
 	d.runAndServe(backfillPayday)
-	d.runAndServe(backfillPayday + " --skip pay")
+	d.runAndServe(backfillPayday + " --skip pay --allow absent_input")
 	plan := d.runWords(backfillPayday + " --dry-run")
 	assert.Contains(t, plan.out+plan.err, "will wait as a dead letter for your decision")
 	assert.NotContains(t, plan.out+plan.err, "without the result")

@@ -103,7 +103,7 @@ func TestARepairSaysThatTheResultWhichASkippedOnceOnlyStepPassedOnHasExpired(t *
 	d := newLinkedPipelines(t, steps, nil, "2025-01-01")
 	d.do(backfillPayday)
 	d.expireHistory()
-	assert.Contains(t, d.do(d.rerunPayday()+" --from sum --downstream --dry-run"), "would run without the result of pay (expired)")
+	assert.Contains(t, d.do(d.rerunPayday()+" --from sum --downstream --dry-run --allow absent_input"), "would run without the result of pay (expired)")
 }
 
 func TestTheAdviceAfterAStepWasRenamedRunsItsSuccessor(t *testing.T) {
@@ -121,7 +121,7 @@ func TestTheAdviceAfterAStepWasRenamedRunsItsSuccessor(t *testing.T) {
 	const advice = "schedule backfill q --period 2025-01-01 --rerun --downstream"
 	require.Equal(t, advice+" --dry-run", strings.Join(d.onlyProblem().Command, " "))
 
-	d.do("schedule backfill q --period 2025-01-01 --downstream --skip sum --yes")
+	d.do("schedule backfill q --period 2025-01-01 --downstream --skip sum --allow absent_input --yes")
 	d.ran("count send")
 	assert.NotContains(t, d.onlyProblem().Text, "tree rerun", "which would be refused")
 

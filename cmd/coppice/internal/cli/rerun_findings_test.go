@@ -19,7 +19,7 @@ func TestRerunPrintsEachFindingOnceAndCanBeStrict(t *testing.T) {
 	root := f.start("orders", 1).String()
 	f.drain("orders")
 	for _, selection := range []string{root, "--where schedule=orders", root + " --downstream"} {
-		command := "tree rerun --skip extract " + selection
+		command := "tree rerun --skip extract --allow absent_input " + selection
 		plan := f.runWords(command + " --dry-run")
 		require.Equal(t, 1, strings.Count(plan.ok()+plan.err, "without the result"), plan.out)
 		f.runWords(command+" --strict --yes").fails(exitFailed, "without the result of extract")

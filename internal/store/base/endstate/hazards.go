@@ -16,7 +16,7 @@ given_up               warn   no      warn   no          warn        no        w
 interrupted            warn   warn    warn   warn        warn        warn      warn     warn
 outdated_dependency    warn   warn    warn   warn        warn        -         -        -
 outdated_need          warn   warn    warn   warn        warn        warn      warn     warn
-skipped_dependency     warn   warn    warn   warn        warn        -         -        -
+skipped_dependency     warn   warn    no     no          no          -         -        -
 other_params           warn   warn    warn   warn        warn        warn      warn     warn
 waiting_run            -      -       no     no          no          warn      warn     warn
 requested              warn   warn    warn   warn        warn        -         warn     warn
@@ -58,7 +58,7 @@ func Hazards() ([]Hazard, []Operation) {
 		row("interrupted", tree.FindingInterrupted, "was interrupted"),
 		row("outdated_dependency", tree.FindingOutdatedInput, "follows an outdated step"),
 		row("outdated_need", tree.FindingOutdatedInput, "needs an outdated step"),
-		row("skipped_dependency", tree.FindingAbsentInput, "follows a skipped step"),
+		row("skipped_dependency", tree.FindingAbsentInput, "follows a skipped step that may have a result"),
 		row("other_params", tree.FindingDoneElsewhere, "was done with other params"),
 		row("waiting_run", tree.FindingPending, "has a run that waits for needs"),
 		row("requested", tree.FindingPending, "waits for its turn in a backfill"),

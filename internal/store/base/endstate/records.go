@@ -192,19 +192,21 @@ type Replacement struct {
 	From             tree.ID // the job of the old tree from which the new one starts; 0: the root
 	Repeated, Reused int     // jobs
 	UndoReused       bool    // the new tree starts its undo job, even if it reuses work
+	Allow            tree.Allow
 }
 
 // supersedeSQL audits the rerun of tree $1 from job $3 as tree $2, for both trees. The trigger tree_rerun then writes the table
 // reruns, as it does for older releases. It locks the row of the original there.
 const supersedeSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 	SELECT root, job, 'rerun', $4::text, $5::text, $6::text,
-		json_strip_nulls(json_build_object(link, other, 'jobs', $7::integer, 'reused', $8::integer, 'undo_reused', nullif($9::boolean, false)))
+		json_strip_nulls(json_build_object(link, other, 'jobs', $7::integer, 'reused', $8::integer, 'undo_reused', nullif($9::boolean, false),
+			'allow', string_to_array(nullif($10::text, ''), ', ')))
 	FROM (VALUES ($1::bigint, $3::bigint, 'to', $2::bigint), ($2::bigint, $2::bigint, 'from', $1::bigint)) AS r(root, job, link, other)`
 
 // Supersede records that a new tree takes the place of an old one, and of all its other runs.
 func Supersede(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Replacement, by jobsql.By) error {
 	return db.ExecTx(ctx, tx, supersedeSQL, int64(r.Old), int64(r.New), int64(cmp.Or(r.From, r.Old)), r.Queue, by.Actor, pgdb.OrNull(by.Reason),
-		int32(r.Repeated), int32(r.Reused), r.UndoReused)
+		int32(r.Repeated), int32(r.Reused), r.UndoReused, r.Allow.String())
 }
 
 // isNeeded is true if a tree or one of its failure jobs is stored.

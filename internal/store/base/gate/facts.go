@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -41,6 +42,9 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 		c.completeSteps()
 	}
 	if err := r.readOnce(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.readWithoutResult(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.readExpiredNeeds(ctx); err != nil {
@@ -116,9 +120,11 @@ func (s schedule) withDefinition(document string) schedule {
 	s.steps = StepsOf(plan, 0)
 	s.needs = map[string][]tree.Need{}
 	s.once = map[string]bool{"": plan.Specs[0].Once}
+	s.optional = map[string]bool{}
 	for i := range plan.Specs {
 		if spec := &plan.Specs[i]; spec.Parent == 0 {
 			s.needs[cmp.Or(spec.ChildKey, spec.Kind)] = spec.Needs()
+			s.optional[spec.ChildKey] = spec.Meta[reserved.Optional] != ""
 			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}
 	}

@@ -213,11 +213,7 @@ func (c *runCase) absentInputs() (found []tree.Finding) {
 				"%s would run without the result of %s (%s)", c.name(steps...), list(inputs), why))
 		}
 	}
-	report("skipped", func(input string) bool {
-		was := own.step(input)
-		wasSkipped := was.State == period.Skipped && was.ByOperator && !c.isStoppedByOnce(input) // which has a finding of its own
-		return c.actions[input] == Skip || (c.actions[input] == Reuse && wasSkipped)
-	})
+	report("skipped", c.isSkipped)
 	report("expired", func(input string) bool { return c.actions[input] == Expired })
 	for _, s := range c.running() {
 		if needed := c.expiredNeeds[s.Name]; len(needed) > 0 {

@@ -5,7 +5,7 @@
 // those periods (facts.go), and a pure function compares the two (findings.go). The code that starts a run takes an [Assessed] value,
 // so a new path cannot forget to ask.
 //
-// The gate only warns, unless the caller is strict. What a path refuses or leaves out is in the table of package endstate.
+// The gate only warns, unless the caller is strict or an input is absent (absent.go). What a path refuses or leaves out is in the table of package endstate.
 package gate
 
 import (
@@ -98,6 +98,7 @@ type Assessed struct {
 	findings  [][]tree.Finding      // of each intent
 	overruled [][]standing.Decision // likewise
 	unchanged [][]string            // likewise: the steps that it would run, if they were not once-only
+	stops     [][]string            // likewise: the steps that would lack an input
 }
 
 // Assess compares intents with the work that stands. They are judged as one action: an outdated step that one of them repeats is no
@@ -113,6 +114,7 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 		a.findings[c.index] = c.findings()
 		a.overruled[c.index] = c.overruled
 		a.unchanged[c.index] = c.unchanged()
+		a.stops[c.index] = c.stops()
 	}
 	return a, nil
 }
@@ -122,7 +124,10 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 // when it was asked for, and whose turn has now come.
 func Accepted(intents ...Intent) Assessed {
 	n := len(intents)
-	return Assessed{intents: slices.Clone(intents), findings: make([][]tree.Finding, n), overruled: make([][]standing.Decision, n), unchanged: make([][]string, n)}
+	return Assessed{
+		intents: slices.Clone(intents), findings: make([][]tree.Finding, n), overruled: make([][]standing.Decision, n),
+		unchanged: make([][]string, n), stops: make([][]string, n),
+	}
 }
 
 // Start records the tree that tx has inserted for the one intent. At the commit, it becomes the current tree of its period.
@@ -135,7 +140,7 @@ func (a Assessed) Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r period.R
 
 // Of returns the part for the intent with an index.
 func (a Assessed) Of(i int) Assessed {
-	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.unchanged[i : i+1]}
+	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.unchanged[i : i+1], a.stops[i : i+1]}
 }
 
 // Overruled returns the decisions behind the findings with the code decided, for the paths that refuse some kinds.

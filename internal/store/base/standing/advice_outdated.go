@@ -222,9 +222,10 @@ func (p *Problem) RunsToCheck() []tree.ID {
 
 // Refusal is what the planner says of a run that a plain repair would leave out.
 type Refusal struct {
-	Skip     []string // with these steps skipped, it would be repaired after all
-	Renamed  bool     // one of its steps seems to have a new name, so only a run of the current steps does that work
-	OnceOnly bool     // the repair would repeat once-only effects
+	Skip        []string // with these steps skipped, it would be repaired after all
+	Renamed     bool     // one of its steps seems to have a new name, so only a run of the current steps does that work
+	OnceOnly    bool     // the repair would repeat once-only effects
+	AbsentInput bool     // a step would run without a result
 }
 
 // Refused replaces the command of a problem whose repair would change nothing. r is about the run of its source.
@@ -236,6 +237,8 @@ func (p *Problem) Refused(r Refusal) {
 		current := RepairFrom(p.Source.Schedule, p.Source.Period)
 		current.Rerun = true
 		p.Advice = Advice{current, []string{"--dry-run"}}
+	case r.AbsentInput:
+		p.Advice = Advice{repair, []string{"--allow=absent_input", "--dry-run"}}
 	case r.Skip != nil:
 		p.Advice = Advice{Remedy: repair}
 	case r.OnceOnly:

@@ -56,7 +56,9 @@ func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
 			f.Schedule = cmp.Or(p.Upstream, f.Schedule)
 		}
 		if outlook, refused := o.check(ctx, p.RunsToCheck()); refused {
-			p.Refused(standing.Refusal{Skip: outlook.Skip, Renamed: outlook.Renamed, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly})
+			p.Refused(standing.Refusal{
+				Skip: outlook.Skip, Renamed: outlook.Renamed, AbsentInput: outlook.AbsentInput, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly,
+			})
 			f.Options = ""
 			f.Fact = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", event(p), f.Steps.Text, p.Source, outlook.Refusal.Detail)
 		}

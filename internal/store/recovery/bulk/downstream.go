@@ -44,7 +44,7 @@ func (p RerunSpec) CheckDownstream() error {
 	case p.Where != nil:
 		return p.Check()
 	default:
-		err = skipstep.CheckKeys(p.Skip)
+		err = cmp.Or(skipstep.CheckKeys(p.Skip), p.Allow.Check())
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", jobsql.ErrBadFilter, err)

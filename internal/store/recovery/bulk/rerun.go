@@ -53,7 +53,7 @@ func (p RerunSpec) Check() error {
 	if err == nil && p.Canary != nil {
 		err = p.Canary.withDefaults().check()
 	}
-	if skipErr := skipstep.CheckKeys(p.Skip); err == nil && skipErr != nil {
+	if skipErr := cmp.Or(skipstep.CheckKeys(p.Skip), p.Allow.Check()); err == nil && skipErr != nil {
 		err = fmt.Errorf("%w: %w", jobsql.ErrBadFilter, skipErr)
 	}
 	return cmp.Or(err, checkPace(p.Pace), control.CheckTerms(control.JobFilter{Queues: p.Queues}), jobsql.CheckSearchTerm("key", p.FromKey))
@@ -72,6 +72,7 @@ type RerunBulk struct {
 	Unevaluated    int64           `json:"unevaluated,omitempty"`
 	Skip           []string        `json:"skip,omitempty"`
 	Repeat         []string        `json:"repeat,omitempty"`
+	Allow          tree.Allow      `json:"allow,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
 	Downstream     bool            `json:"downstream,omitempty"`
 
@@ -82,7 +83,7 @@ type RerunBulk struct {
 func (r *RerunBulk) options() rerun.Options {
 	return rerun.Options{
 		FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Repeat: r.Repeat,
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Repeat: r.Repeat, Allow: r.Allow,
 	}
 }
 

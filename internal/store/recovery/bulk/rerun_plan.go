@@ -60,7 +60,7 @@ func (p *RerunPlan) parameters() *RerunBulk {
 	return &RerunBulk{
 		Where: s.Where, Queues: s.Queues, FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused,
 		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated, Skip: s.Skip, Replace: s.Replace,
-		Downstream: p.downstream != nil, Repeat: s.Repeat,
+		Downstream: p.downstream != nil, Repeat: s.Repeat, Allow: s.Allow,
 	}
 }
 

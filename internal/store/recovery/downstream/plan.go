@@ -228,11 +228,22 @@ func (p *planner) checkRuns(ctx context.Context) error {
 
 // checkRun returns the refusal of a run whose steps are decided, or its dry run if it needs one.
 func (r *reader) checkRun(ctx context.Context, run *run) (rerun.Result, error) {
-	if err := cmp.Or(run.check(r.Options), run.checkFailedSkips()); err != nil || !run.needsDryRun() {
+	if err := cmp.Or(run.check(r.Options), run.checkFailedSkips()); err != nil {
 		return rerun.Result{}, err
+	}
+	if slices.ContainsFunc(run.steps, (*step).mayGiveNoResult) {
+		if err := rerun.CheckInputs(ctx, r.db, r.tx, run.intent(), r.Options.Allow); err != nil {
+			return rerun.Result{}, err
+		}
+	}
+	if !run.needsDryRun() {
+		return rerun.Result{}, nil
 	}
 	return r.insert(ctx, run, 0, jobsql.By{})
 }
+
+// mayGiveNoResult reports whether the steps after this one could lack its result in the new tree.
+func (s *step) mayGiveNoResult() bool { return s.Skipped || s.WasSkipped() || (s.isOnce() && s.Runs()) }
 
 // leaveOut reports whether err is a refusal, and if so lists the run.
 func (p *planner) leaveOut(l LeftOut, err error) bool {
@@ -312,7 +323,7 @@ func (p *planner) warnOfRun(r *run) {
 		case s.Why == rerun.WhyInput && s.Superseded:
 			p.warn(r, "further steps run because repeated steps read their results, and another tree of the period has run them since")
 		case s.Why == rerun.WhyInput:
-			p.warn(r, "further steps run because repeated steps read their results, which are not stored; skip one to go without its result")
+			p.warn(r, "further steps run because repeated steps read their results, which are not stored; to go without one, skip it and allow absent_input")
 		case s.WasSkipped() && r.scope != newRun && !r.needsDryRun(): // a dry run says so too
 			p.warn(r, "the step "+r.schedule+":"+s.Name+" runs although the old tree skipped it, unless it is skipped again")
 		case s.waived:

@@ -9,6 +9,7 @@
 //   - findings.go: what it tells the gate, and what that finds
 //   - removed_steps.go: the steps that a schedule has lost since
 //   - skip.go, replace.go: the options of those names
+//   - absent.go: the refusal to run a step without its input
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
@@ -60,6 +61,7 @@ type Options struct {
 	Repeat  []string // keys or kinds of once-only jobs that run although their work has happened
 	Replace bool     // end what is left of the old tree
 	Strict  bool     // refuse if there is a finding
+	Allow   tree.Allow
 
 	// A bulk rerun or a repair refuses these two things unless they are accepted. A single rerun only warns of them.
 	Again, RepeatOnceOnly bool
@@ -96,6 +98,9 @@ type Result struct {
 func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) (out Result, err error) {
 	if err := by.Check(); err != nil && !o.DryRun {
 		return out, err
+	}
+	if err := o.Allow.Check(); err != nil {
+		return out, fmt.Errorf("%w: %w", jobsql.ErrBadFilter, err)
 	}
 	named, err := jobsql.ReadJob(ctx, db, id)
 	if err != nil {
@@ -172,7 +177,10 @@ func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Optio
 	if err != nil {
 		return nil, err
 	}
-	return d, d.plan(ctx, from)
+	if err := d.plan(ctx, from); err != nil {
+		return nil, err
+	}
+	return d, d.checkInputs(ctx)
 }
 
 // read reads the old tree, and returns the job that the options name.
@@ -295,6 +303,7 @@ func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []t
 		return err
 	}
 	r := endstate.Replacement{New: out.Tree, Queue: queue, From: out.From, Repeated: out.Repeated, Reused: out.Reused, UndoReused: d.UndoReused}
+	r.Allow = d.Allow
 	for _, r.Old = range earlier {
 		if err := endstate.Supersede(ctx, d.db, d.tx, r, by); err != nil {
 			return err

@@ -12,6 +12,7 @@ import { Card } from "../ui/layout";
 import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Bar, State } from "../ui/state";
 import { Names, Time } from "../ui/values";
+import { useAbsentInput } from "./absent-input";
 import { Notes, useDownstream } from "./downstream";
 import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, type Step } from "./step-input";
@@ -84,6 +85,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
   const param = periodParam(schedule);
   const unit = unitOf(schedule);
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
+  const absent = useAbsentInput();
   const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: skip.join(", "), pace: "", rerun });
   const named = parsePeriods(form.periods);
   const request = {
@@ -92,6 +94,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
     from: form.from.trim() || undefined,
     to: form.to.trim() || undefined,
     skip: parseList(form.skip),
+    allow: absent.allow,
     pace: form.pace.trim() || undefined,
   };
   const selected = request.from || request.missing || request.periods;
@@ -151,6 +154,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
             {skip.length === 0 && skipInput}
             <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
           </div>
+          {skipInput && absent.check}
         </>
       }
     >

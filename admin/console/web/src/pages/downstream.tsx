@@ -10,6 +10,7 @@ import { Notice } from "../ui/layout";
 import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { Table, type Column } from "../ui/table";
 import { Names } from "../ui/values";
+import { useAbsentInput } from "./absent-input";
 import { RepairGraph } from "./pipeline-graph";
 import { stepsDone, useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput } from "./step-input";
@@ -222,15 +223,21 @@ export function useDownstream<R extends object>(
 /** Repeats the steps that are outdated in some periods of a schedule or in one tree, and all that is downstream of them. */
 export function RepeatOutdatedDialog({ remedy: { schedule: name, periods, tree, from, rerun, skip } }: { remedy: Schema["Remedy"] }) {
   const [form, bind] = useForm({ skip: skip?.join(", ") ?? "" });
+  const absent = useAbsentInput();
   const { dialog, steps } = useDownstream(
-    { skip: parseList(form.skip) },
+    { skip: parseList(form.skip), allow: absent.allow },
     (body, signal) =>
       tree
         ? send("post", "/trees/rerun/downstream", { ...body, tree, from }, { signal })
         : send("post", "/schedules/{name}/backfill/downstream", { ...body, periods, rerun }, { params: { name }, signal }),
     true,
   );
-  const skipInput = <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />;
+  const skipInput = (
+    <>
+      <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />
+      {absent.check}
+    </>
+  );
   return (
     dialog && (
       <PlanDialog title="Repeat outdated steps" {...dialog} options={skip && skipInput} rareOptions={!skip && skipInput}>

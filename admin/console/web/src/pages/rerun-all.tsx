@@ -7,6 +7,7 @@ import { Check, Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
 import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { TreeLink } from "../ui/values";
+import { useAbsentInput } from "./absent-input";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
 import { Replaced, useDownstream } from "./downstream";
@@ -95,15 +96,18 @@ export function RerunAllDialog({ where }: { where: string[] }) {
   });
   const [rollout, bindRollout] = useForm({ rate: "", canary: noCanary });
   const from = form.from.trim() || undefined;
-  const request = { ...form, where, from, skip: parseList(form.skip), undo_reused: form.undo_reused && Boolean(from) };
+  const absent = useAbsentInput();
+  const { allow } = absent;
+  const request = { ...form, where, from, allow, skip: parseList(form.skip), undo_reused: form.undo_reused && Boolean(from) };
   const preview = usePreview(request, (signal) => send("post", "/trees/rerun", { ...request, dry_run: true }, { signal }));
   const plan = preview.data;
   const steps = useSteps(plan?.trees[0]?.source ?? plan?.refusals[0]?.id);
   const { skip, again, allow_undone, undo_reused } = request;
   const downstream = useDownstream(
-    { where, from, skip, again, allow_undone, undo_reused, rate: rollout.rate.trim() || undefined },
+    { where, from, skip, allow, again, allow_undone, undo_reused, rate: rollout.rate.trim() || undefined },
     (body, signal) => send("post", "/trees/rerun/downstream", body, { signal }),
   );
+  const isStopped = Boolean(allow ?? plan?.refused_by.absent_input);
   const scheduled = plan?.outdates || plan?.trees.some(({ period }) => period);
   const run = async (reason?: string): Promise<Outcome> => {
     const pace = { rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) };
@@ -127,6 +131,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
               !(downstream.dialog && name === "repeat_once_only") &&
               (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
           )}
+          {isStopped && absent.check}
           {!downstream.dialog && <CanaryFields {...bindRollout("canary")} />}
         </>
       }
@@ -136,6 +141,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
             <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
             <Field label="Rate" placeholder="No limit, or 30/min" hint="Trees are rerun oldest first." {...bindRollout("rate")} />
           </div>
+          {!isStopped && absent.check}
           {from && (
             <Check
               label="Undo everything if a new tree fails"

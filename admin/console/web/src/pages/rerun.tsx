@@ -14,6 +14,7 @@ import { Check, useForm } from "../ui/form";
 import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
+import { useAbsentInput } from "./absent-input";
 import { Replaced, useDownstream } from "./downstream";
 import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, useSteps } from "./step-input";
@@ -58,13 +59,14 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const params = { id: job.tree };
   const [form, bind] = useForm({ allow_undone: false, undo_reused: false, replace: root.place === "live", skip: "" });
   const once = useRepeatOnce();
-  const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat };
+  const absent = useAbsentInput();
+  const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat, allow: absent.allow };
   const steps = useSteps(job.tree);
   const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
   const hasUndo = "coppice.on_failure_undoes" in ((root.meta ?? {}) as Record<string, string>);
   const preview = usePreview(request, (signal) => send("post", "/trees/{id}/rerun", { ...request, dry_run: true }, { params, signal }));
-  const { allow_undone, undo_reused, skip } = request;
-  const downstream = useDownstream({ tree: job.tree, from, skip, allow_undone, undo_reused }, (body, signal) =>
+  const { allow_undone, undo_reused, skip, allow } = request;
+  const downstream = useDownstream({ tree: job.tree, from, skip, allow, allow_undone, undo_reused }, (body, signal) =>
     send("post", "/trees/rerun/downstream", body, { signal }),
   );
   const replaces = downstream.dialog ? root.place !== "history" : form.replace;
@@ -97,6 +99,7 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
         (canSkip || canUndo) && (
           <>
             {canSkip && <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />}
+            {canSkip && absent.check}
             {canUndo && (
               <Check
                 label="Undo everything if the new tree fails"

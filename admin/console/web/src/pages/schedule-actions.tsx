@@ -12,6 +12,7 @@ import { Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
 import { Findings, Headline, PlanDialog } from "../ui/plan";
 import { Names } from "../ui/values";
+import { useAbsentInput } from "./absent-input";
 import { BackfillDialog } from "./backfill";
 import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
@@ -69,12 +70,18 @@ function TriggerDialog({ schedule }: Props) {
   const [values, bindParam] = useForm(defaultsOf(schedule));
   const required = declared.filter((param) => param.default == null);
   const complete = required.every((param) => values[param.name]);
+  const { allow, check } = useAbsentInput();
   // Defaults are not sent, because the server may have concealed them.
   const trigger = (defaults: Record<string, string>, body: { dry_run?: boolean; reason?: string }, signal?: AbortSignal) => {
     const given = Object.fromEntries(Object.entries(values).filter(([param, value]) => value !== defaults[param]));
-    return send("post", "/schedules/{name}/trigger", { ...body, overlap: form.overlap, params: given }, { params: { name }, signal });
+    return send(
+      "post",
+      "/schedules/{name}/trigger",
+      { ...body, overlap: form.overlap, params: given, allow },
+      { params: { name }, signal },
+    );
   };
-  const preview = usePreview([form.overlap, values], async (signal) =>
+  const preview = usePreview([form.overlap, values, allow], async (signal) =>
     complete ? trigger(defaultsOf(schedule), { dry_run: true }, signal) : null,
   );
   const run = async (reason?: string): Promise<Outcome> => {
@@ -117,6 +124,7 @@ function TriggerDialog({ schedule }: Props) {
       run={run}
       preview={preview}
       parts={parts}
+      options={(allow ?? preview.error?.message.includes("absent_input")) && check}
     >
       <Description text={schedule.description} />
       {declared.map((param, i) => (

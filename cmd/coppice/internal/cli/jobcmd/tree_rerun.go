@@ -30,7 +30,8 @@ Use this for work that completed wrongly. For work that failed, use "coppice dlq
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID
 and a key, write id:7 or key:7.
 
---skip leaves a step out of this run. The steps after it run without its result.
+--skip leaves a step out of this run. A step that would then lack its result
+stops the rerun, unless you add --allow absent_input.
 --replace cancels what is left of a stalled tree, without starting its failure job. Otherwise the
 old tree is unchanged, but from then on a retry by filter skips its dead letters.
 
@@ -114,6 +115,7 @@ or was cancelled halfway. Once-only effects need --repeat-once-only.`,
 	cmd.Flags().BoolVar(&request.UndoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd, &request)
+	app.AddAllowFlag(cmd.Flags(), &request.Allow, "with the `code` absent_input, let steps run without a skipped or expired result")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")

@@ -189,6 +189,7 @@ operator has dismissed. With --strict, it then starts nothing.`,
 	cmd.Flags().StringArrayVar(&values, "param", nil, "value of a declared param, as `NAME=VALUE`; repeatable")
 	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "show the findings, without changing anything")
+	app.AddAllowFlag(cmd.Flags(), &options.Allow, "with the `code` absent_input, let steps run without an expired result")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	return cmd

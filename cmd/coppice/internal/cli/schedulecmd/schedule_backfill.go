@@ -15,10 +15,12 @@ import (
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillFlags are the flags of "schedule backfill".
 type backfillFlags struct {
+	allow                          string
 	from, to, pace                 string
 	rerun, missing, dryRun, cancel bool
 
@@ -28,6 +30,7 @@ type backfillFlags struct {
 func scheduleBackfill(a *app.App) *cobra.Command {
 	var f backfillFlags
 	var periods, skip, repeat []string
+	var allow tree.Allow
 	cmd := &cobra.Command{
 		Use:   "backfill NAME",
 		Short: "Run a schedule's past ticks",
@@ -57,7 +60,7 @@ shows the progress.
 		Args: app.Operands("NAME"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
-			case f.cancel && (f != backfillFlags{cancel: true} || len(periods)+len(skip)+len(repeat) > 0):
+			case f.cancel && (f != backfillFlags{cancel: true} || len(periods)+len(skip)+len(repeat)+len(allow) > 0):
 				return app.Usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
 			case !f.cancel && f.from == "" && !f.missing && len(periods) == 0:
 				return app.Usage(cmd, "--from is required, unless you pass --missing or --period")
@@ -73,6 +76,7 @@ shows the progress.
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
 			if !f.cancel {
 				form := ops.BackfillForm{From: f.from, To: f.to, Pace: f.pace, Periods: periods, Skip: skip, Missing: f.missing, Rerun: f.rerun}
+				f.allow = allow.String()
 				form.Repeat = repeat
 				return startBackfill(a, cmd, target, form, f)
 			}
@@ -103,6 +107,7 @@ shows the progress.
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
+	app.AddAllowFlag(cmd.Flags(), &allow, "with the `code` absent_input, let steps run without a skipped or expired result")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "missing", "period", "rerun", "downstream", "dry-run")
@@ -119,6 +124,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	if err != nil {
 		return err
 	}
+	options.Allow = f.allow
 	if f.downstream {
 		s := &ops.Session{Store: target.store, By: a.Flags.By, DryRun: f.dryRun}
 		request := ops.BackfillDownstream(target.Name, options)

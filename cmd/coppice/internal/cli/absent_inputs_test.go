@@ -1,0 +1,88 @@
+//go:build unix
+
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+)
+
+// loadSteps has a step that reads a result, and steps that follow a silent and an optional one.
+const loadSteps = `  extract: {script: echo rows}
+  load: {after: extract, script: 'sh do "load-$extract"'}
+  mail: {script: "true"}
+  hint: {optional: true, script: echo hint}
+  tidy: {after: [mail, hint], script: sh do tidy}
+`
+
+func TestNoPathRunsAStepWithoutASkippedResult(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newPayroll(t, yearlyPeriodsHeader+loadSteps)
+	d.runWords(backfillPayday+" --skip mail").fails(exitFailed, "without the result of mail") // nothing is known about it yet
+	d.runAndServe(triggerPayday)
+	d.ran("load-rows tidy")
+	for _, command := range []func() string{
+		d.rerunPayday,
+		func() string { return backfillPayday },
+		func() string { return d.rerunPayday() + " --downstream" },
+		func() string { return backfillPayday + " --downstream" },
+		func() string { return "tree rerun --yes --again --where schedule=p" },
+	} {
+		got := d.runWords(command() + " --skip extract")
+		assert.NotZero(t, got.code, command())
+		assert.Contains(t, got.out+got.err, "would run without the result of extract (skipped)", command())
+		assert.Contains(t, got.out+got.err, "allow absent_input")
+		assert.Empty(t, d.column("SELECT id FROM {s}.jobs"))
+		d.runWords(command() + " --dry-run --skip mail --skip hint").ok()
+		d.runWords(command() + " --dry-run --skip extract --skip load").ok()
+		d.runWords(command() + " --dry-run --skip extract --allow absent_input").ok()
+	}
+	d.runAndServe("schedule backfill p --period 2024-01-01 --yes --skip mail") // another period has shown that it has no result
+	d.ran("load-rows tidy")
+
+	rerun := func() string { return "tree rerun --yes " + d.column("SELECT max(root_id) FROM {s}.periods") }
+	d.runAndServe(rerun() + " --skip extract --allow absent_input")
+	d.ran("load- tidy")
+	assert.Contains(t, d.column("SELECT detail::text FROM {s}.audit WHERE action = 'rerun'"), "absent_input")
+	d.runWords(rerun()+" --from load").fails(exitFailed, "without the result of extract")
+	d.runAndServe(rerun() + " --from extract")
+	d.ran("load-rows")
+}
+
+func TestARerunOutsideSchedulesStopsForASkippedResult(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "name: p\nsteps:\n"+loadSteps)
+	d.write("tree.json", `{"kind": "coppice.group", "children": [{"kind": "job", "key": "extract", "args": "rows"}, {"kind": "job", "key": "mail"},
+		{"kind": "job", "key": "load", "after": ["extract"]}, {"kind": "job", "key": "tidy", "after": ["mail"]}]}`)
+	serve := func() { d.run("work", "--until-idle", "--kind", "job", "--", "sh", "-c", "grep rows || :").ok() }
+	rerun := func() string { return "tree rerun --yes " + d.column("SELECT max(root_id) FROM {s}.history") }
+	d.run("tree", "insert", d.path("tree.json")).ok()
+	serve()
+	d.runWords(rerun()+" --skip extract").fails(exitFailed, "(load) would run without the result of")
+	d.runWords(rerun() + " --skip mail").ok()
+	serve()
+	d.runWords(rerun() + " --from tidy --dry-run").ok()
+	d.runWords(rerun() + " --skip extract --allow absent_input").ok()
+	serve()
+	d.runWords(rerun()+" --from load").fails(exitFailed, "(load) would run without the result of")
+}
+
+func TestAnExpiredResultOfAOnceOnlyStepStopsItsReaders(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(triggerPayday)
+	d.ran("book-pay load pay")
+	d.expireHistory()
+	for _, command := range []string{triggerPayday, backfillPayday, backfillPayday + " --downstream"} {
+		got := d.runWords(command)
+		assert.NotZero(t, got.code, command)
+		assert.Contains(t, got.out+got.err, "would run without the result of pay (expired)", command)
+		assert.Empty(t, d.column("SELECT id FROM {s}.jobs"))
+	}
+	d.runAndServe(triggerPayday + " --allow absent_input")
+	d.ran("book- load")
+}
