@@ -51,7 +51,8 @@ type attempt struct {
 	stderr    tail
 	fannedOut bool
 
-	leftNoFiles bool // it succeeded, and its directory is empty
+	leftNoFiles   bool  // it succeeded, and its directory is empty
+	checkpointErr error // why its last checkpoint is not recorded
 }
 
 func (a *attempt) warn(ctx context.Context, message string, attrs ...slog.Attr) {

@@ -57,13 +57,20 @@ func (a *attempt) reportProgress(ctx context.Context, done <-chan struct{}) {
 		case <-done:
 			last = true
 		}
-		latest, err := latestProgress(readEnd(filepath.Join(a.dir, progressFile), progressWindow), last)
+		text := readEnd(filepath.Join(a.dir, progressFile), progressWindow)
+		latest, err := latestProgress(text, last)
+		isLost := err != nil && endsWithInvalidCheckpoint(text)
 		if found := a.secrets.Check(latest.Checkpoint); found != nil {
-			latest.Checkpoint = nil
+			latest.Checkpoint, isLost = nil, true
 			err = fmt.Errorf("the checkpoint: %w", found)
 		}
 		latest.Checkpoint = external.Redact(ctx, latest.Checkpoint)
-		if err = errors.Join(err, a.saveProgress(writing, &saved, latest)); err != nil && !warned && ctx.Err() == nil {
+		err = errors.Join(err, a.saveProgress(writing, &saved, latest))
+		isUnsaved := latest.Checkpoint != nil && !bytes.Equal(latest.Checkpoint, saved.Checkpoint)
+		if last && (isLost || isUnsaved) {
+			a.checkpointErr = err
+		}
+		if err != nil && !warned && ctx.Err() == nil {
 			warned = true
 			a.warn(ctx, "coppice: could not record a line of COPPICE_PROGRESS_FILE", slog.String("error", err.Error()))
 		}

@@ -115,6 +115,7 @@ func (r *Runner) Handler(c *Command) external.Handler {
 			})
 		}
 		result, err := a.outcome(ctx, ended)
+		err = a.checkLosses(err)
 		if engine.Failed(err) || len(result) > tree.MaxResultBytes {
 			a.logOutput()
 		}
