@@ -13,6 +13,8 @@ type InsertOptions struct {
 	DryRun bool
 	// Strict inserts nothing if there is a finding, or if a job would be left out as a duplicate. A dry run does not check dedup keys.
 	Strict bool
+	// Allow with [tree.FindingAbsentInput] lets steps run without the expired result of a once-only step. Otherwise the run is invalid.
+	Allow tree.Allow
 }
 
 // InsertResult is the result of [Store.InsertWith].
@@ -28,7 +30,7 @@ func (r InsertResult) Findings() []tree.Finding { return r.findings.All() }
 // InsertWith is [Store.Insert] for a plan that may be the run of a pipeline file. If the run's params name a period of the file's
 // schedule, it is first compared with that period's other runs. Other trees have no findings. Errors: also [tree.ErrStrict].
 func (s *Store) InsertWith(ctx context.Context, plan *tree.Plan, o InsertOptions) (r InsertResult, err error) {
-	if r.findings, err = enqueue.Preview(ctx, s.db, plan, o.Strict); err != nil || o.DryRun {
+	if r.findings, err = enqueue.Preview(ctx, s.db, plan, o.Strict, o.Allow); err != nil || o.DryRun {
 		return r, err
 	}
 	insert := enqueue.Insert

@@ -66,6 +66,8 @@ type insertInput[Document any] struct {
 	DryRun bool `query:"dry_run" doc:"Only return the findings about the run of a pipeline file. All IDs are 0."`
 	Strict bool `query:"strict" doc:"Insert nothing if there is a finding, or if a job would be left out as a duplicate."`
 
+	Allow []tree.FindingCode `query:"allow" doc:"With absent_input, steps may run without the expired result of a once-only step."`
+
 	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
 }
@@ -73,7 +75,7 @@ type insertInput[Document any] struct {
 func (in *insertInput[Document]) insertion(body []byte, parse func([]byte) (*tree.Plan, error), path func(string) string) *insertion {
 	return &insertion{
 		tenant: in.Tenant, key: in.Key, trace: tracemeta.Trace{Parent: in.TraceParent, State: in.TraceState},
-		body: body, parse: parse, path: path, dryRun: in.DryRun, strict: in.Strict,
+		body: body, parse: parse, path: path, dryRun: in.DryRun, strict: in.Strict, allow: in.Allow,
 	}
 }
 
@@ -111,6 +113,7 @@ type insertion struct {
 	plan   *tree.Plan
 
 	dryRun, strict bool
+	allow          tree.Allow
 }
 
 // takePlan returns the plan, ready to be written, and forgets it, because the largest plan and its encoded response do not
@@ -200,7 +203,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		}
 	}
 	// A strict insert checks in its transaction instead, or a repeat with the same key would be refused because of its own run.
-	findings, err := enqueue.Preview(ctx, c.db, in.plan, in.strict && in.dryRun)
+	findings, err := enqueue.Preview(ctx, c.db, in.plan, in.strict && in.dryRun, in.allow)
 	if err != nil {
 		return out, err
 	}

@@ -77,12 +77,15 @@ func TestAnExpiredResultOfAOnceOnlyStepStopsItsReaders(t *testing.T) {
 	d.runAndServe(triggerPayday)
 	d.ran("book-pay load pay")
 	d.expireHistory()
-	for _, command := range []string{triggerPayday, backfillPayday, backfillPayday + " --downstream"} {
+	insert := "tree insert " + d.path("p.yaml") + " --param day=2025-01-01"
+	for _, command := range []string{triggerPayday, insert, backfillPayday, backfillPayday + " --downstream"} {
 		got := d.runWords(command)
 		assert.NotZero(t, got.code, command)
 		assert.Contains(t, got.out+got.err, "would run without the result of pay (expired)", command)
 		assert.Empty(t, d.column("SELECT id FROM {s}.jobs"))
 	}
-	d.runAndServe(triggerPayday + " --allow absent_input")
-	d.ran("book- load")
+	for _, command := range []string{triggerPayday, insert} {
+		assert.Contains(t, d.runAndServe(command+" --allow absent_input"), "without the result of pay")
+		d.ran("book- load")
+	}
 }

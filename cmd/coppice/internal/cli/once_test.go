@@ -64,7 +64,7 @@ func TestNoPathRepeatsAOnceOnlyStep(t *testing.T) {
 	d.ran("book-pay load")
 
 	d.expireHistory()
-	d.runAndServe(backfillPayday)
+	d.runAndServe(backfillPayday + " --allow absent_input")
 	assert.NotContains(t, strings.Fields(d.read("ran")), "pay", "the record outlasts the history")
 	d.write("ran", "")
 

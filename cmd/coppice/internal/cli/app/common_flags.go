@@ -19,6 +19,7 @@ type CommonFlags struct {
 	Reveal              bool
 	JSON                bool
 	Strict              bool
+	Allow               tree.Allow
 	Yes                 bool
 	Verbose             bool     // all examples of a plan
 	By                  store.By // the actor and reason for the audit log

@@ -30,6 +30,7 @@ type insertFlags struct {
 
 func addInsertFlags(a *app.App, cmd *cobra.Command, f *insertFlags) {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the input and show it as JSON, without connecting")
+	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "with the `code` absent_input, let steps run without an expired result")
 	f.tenant.Declare(cmd)
 	f.wait.declare(cmd)
 	a.AddJSONFlag(cmd)
@@ -66,7 +67,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 	if err != nil {
 		return err
 	}
-	findings, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, a.Flags.Strict)
+	findings, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, a.Flags.Strict, a.Flags.Allow)
 	if err != nil {
 		return err
 	}
