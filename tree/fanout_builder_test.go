@@ -94,7 +94,7 @@ func TestBuilderDefersAChildWithARepeatedDedupKey(t *testing.T) {
 	require.ErrorContains(t, err, "child[4]: node", "a deferred child is counted once")
 
 	b = tree.FanOutBuilder{}
-	add(tree.FitAdded, tree.New(page{}, tree.Dedup("a")).Add(skip("a")))
+	add(tree.FitAdded, tree.New(page{}, tree.Dedup("a")).Add(tree.New(page{}, tree.Dedup("a"))))
 	_, err = b.Plan()
 	require.ErrorContains(t, err, "only one live job holds a key")
 }

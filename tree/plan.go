@@ -80,7 +80,7 @@ func (p *Plan) fill(maxNodes int, nodes []*Node) (*Plan, error) {
 	if err := p.walk(maxNodes, 0, nodes); err != nil {
 		return nil, err
 	}
-	if err := p.check(); err != nil {
+	if err := cmp.Or(p.check(), p.checkOnceRows()); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -249,7 +249,8 @@ func (p *Plan) Without(omit []int) (out *Plan, kept []int) {
 }
 
 // checkDedupKeys rejects a tree node that has the dedup key of an earlier node, which would hold the key when the tree
-// is inserted. A later job outside a tree is just a duplicate, which is allowed.
+// is inserted. A later job outside a tree is just a duplicate, which is allowed. So is a child that [Skip] leaves out, and a second
+// job for the same once-only work.
 func (p *Plan) checkDedupKeys() error {
 	var taken map[string]int
 	for i := range p.Specs {
@@ -265,11 +266,22 @@ func (p *Plan) checkDedupKeys() error {
 			taken[key] = i
 			continue
 		}
-		if p.InTree(i) {
+		s := &p.Specs[i]
+		isChild := p.FanOut || s.Parent >= 0
+		isSameWork := s.OnceFor > 0 && p.Specs[first].OnceFor > 0
+		isSkipped := s.OnDuplicate == Skip && (s.Parent < 0 || !p.Specs[s.Parent].requires(s))
+		yields := isChild && (isSkipped || isSameWork)
+		if p.InTree(i) && !yields {
 			return p.invalid(i, "dedup key", fmt.Sprintf("%q is the key of %s too; only one live job holds a key", key, p.Path(first)))
 		}
 	}
 	return nil
+}
+
+// requires reports whether a parent cannot run without a child, which [Skip] then does not leave out.
+func (s *Spec) requires(child *Spec) bool {
+	toleratesNone := s.OnDead != Proceed && s.Tolerate == 0 && s.TolerateRatio == 0
+	return s.OnMissing() == MissingCancel || (toleratesNone && child.Kind == SignalKind)
 }
 
 // Path is the position of spec i as errors show it: "root", "root[2]" for the third of several roots, or

@@ -73,6 +73,9 @@ const (
 	// ScheduleZone is the time zone that the schedule had when the run started. It is absent for UTC.
 	ScheduleZone = "coppice.schedule_zone"
 
+	// OnceWork is, in the root of a local run, the identity of its once-only work, as JSON.
+	OnceWork = "coppice.once_work"
+
 	// RerunOf is, in the root of a rerun, the id of the old root.
 	RerunOf = "coppice.rerun_of"
 	// ReusedFrom is the id of the job whose outcome a rerun has copied.

@@ -166,6 +166,7 @@ $$ DECLARE
   omitted boolean[] := array_fill(false, ARRAY[cardinality(batch)]);
   skipped integer[] := array_fill(0, ARRAY[cardinality(batch)]); -- of each job's children
   rest jobs[] := '{}';
+  freed text[] := '{}'; -- the keys of the removed rows, which a later job of the tree may take
 BEGIN
   id := job.id;
   outcome := 'inserted';
@@ -185,11 +186,21 @@ BEGIN
 
   FOR i IN 1..cardinality(batch) LOOP
     job := batch[i];
+    IF held[i] AND job.dedup_key = ANY (freed) AND NOT omitted[parents[i]] THEN
+      held[i] := cardinality(_insert_rows(ARRAY[job])) = 0;
+    END IF;
     IF i > 1 AND omitted[parents[i]] THEN
       omitted[i] := true;
       IF job.dedup_key IS NOT NULL AND NOT held[i] THEN
         DELETE FROM jobs j WHERE j.id = job.id;
+        freed := array_append(freed, job.dedup_key);
       END IF;
+    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL
+      AND NOT EXISTS (SELECT FROM jobs j WHERE j.dedup_key = job.dedup_key COLLATE "C" AND j.once_key IS NULL)
+    THEN -- the check at its start knows the work by that key anyway
+      job.dedup_key := NULL;
+      job.dedup_ms := NULL;
+      batch[i] := job;
     ELSIF held[i] AND policies[i] <> 'skip' THEN
       holder := (_holder(job.dedup_key)).id;
       path := _path(parents, ordinals, i, 'dedup_key');

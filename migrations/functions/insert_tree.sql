@@ -102,6 +102,7 @@ $$ DECLARE
   clash record;
   field text;
   written record;
+  has_once_rows boolean := false;
   blocked boolean := false;
   checked record;
 BEGIN
@@ -115,6 +116,7 @@ BEGIN
       blocked := blocked OR parsed.inherited ? 'coppice.after';
       policies[i] := parsed.on_duplicate;
       job := parsed.job;
+      has_once_rows := has_once_rows OR (i > 1 AND job.once_ms = 0) IS TRUE;
       job.id := nextval('job_ids');
       ids[i] := job.id;
       IF i = 1 THEN
@@ -135,8 +137,10 @@ BEGIN
           min(j.ordinality::integer) OVER (PARTITION BY j.parent_id, j.child_key) AS first
         FROM unnest(batch) WITH ORDINALITY AS j WHERE j.child_key IS NOT NULL
         UNION ALL
-        SELECT 'dedup_key', j.dedup_key, j.ordinality::integer, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key)
-        FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        SELECT 'dedup_key', d.dedup_key, d.n, d.first FROM (
+          SELECT j.dedup_key, j.once_key, j.ordinality::integer AS n, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key) AS first
+          FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        ) AS d WHERE policies[d.n] IS DISTINCT FROM 'skip' AND num_nulls(d.once_key, (batch[d.first]).once_key) > 0
       ) AS k WHERE k.n > k.first ORDER BY k.field <> 'key', k.n LIMIT 1;
       IF FOUND THEN
         current := clash.n;
@@ -151,6 +155,22 @@ BEGIN
       current := checked.current;
       IF checked.problem IS NOT NULL THEN
         PERFORM _refuse('after', checked.problem);
+      END IF;
+    END IF;
+    IF has_once_rows THEN -- as Plan.checkOnceRows
+      SELECT * INTO clash FROM (
+        SELECT r.n, min(r.n) OVER (PARTITION BY coalesce(r.step_key, r.step_kind), r.kind, r.args::jsonb::text) AS first FROM (
+          SELECT b.*, first_value(b.child_key) OVER branch AS step_key, first_value(b.kind) OVER branch AS step_kind FROM (
+            SELECT j.ordinality::integer AS n, j.kind, j.args, j.child_key, j.once_ms,
+              max(j.ordinality) FILTER (WHERE j.parent_id = j.root_id) OVER (ORDER BY j.ordinality) AS step
+            FROM unnest(batch) WITH ORDINALITY AS j
+          ) AS b WINDOW branch AS (PARTITION BY b.step ORDER BY b.n)
+        ) AS r WHERE r.once_ms = 0 AND (r.n > r.step OR r.child_key IS NULL)
+      ) AS k WHERE k.n > k.first ORDER BY k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse('once', format('it has the kind and args of %s, so only one of them would run; remove one, or add an ID that tells them apart',
+          _path(parents, ordinals, clash.first, '')));
       END IF;
     END IF;
   EXCEPTION WHEN invalid_parameter_value OR untranslatable_character OR character_not_in_repertoire THEN

@@ -64,6 +64,9 @@ func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
 	if slices.ContainsFunc(d.jobs, again) && rapid.IntRange(0, 3).Draw(t, "twice") > 0 {
 		job.Key = "" // most such plans would be rejected at once
 	}
+	if slices.ContainsFunc(d.jobs, again) && spec.onHeld == tree.Skip && (parent >= 0 || d.children) {
+		job.Key = "" // it would yield to a job of its own plan, whose id the model does not know yet
+	}
 	width := -1 // a leaf
 	if depth > 0 && rapid.Bool().Draw(t, "finalizes") {
 		width = rapid.IntRange(0, 3).Draw(t, "kids")

@@ -3,8 +3,12 @@ package sqlinsert_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestOnceOnlyJobsAreTreatedAsInGo(t *testing.T) {
@@ -27,4 +31,28 @@ func TestOnceOnlyJobsAreTreatedAsInGo(t *testing.T) {
 		c.compareTree(`{"kind": "a", ` + fields + `}`)
 	}
 	require.Equal(t, map[string]int{"inserted": len(accepted), "invalid": len(refused), "replaced": 1}, c.outcomes)
+}
+
+func TestSiblingsForTheSameWorkAreTreatedAsInGo(t *testing.T) {
+	t.Parallel()
+	c := withHolders(t)
+	c.MustInsert(tree.New(storetest.Task{}, tree.Dedup("paying"), tree.OnceFor(time.Hour)))
+	const (
+		pay  = `{"kind": "c", "once_for": "1h", "dedup_key": "k"}`
+		skip = `{"kind": "c", "dedup_key": "k", "on_duplicate": "skip"}`
+		row  = `{"kind": "c", "once": true, "args": {"a": 1, "b": 2}}`
+	)
+	step := func(key, children string) string {
+		return `{"kind": "s", "key": "` + key + `", "children": [` + children + `]}`
+	}
+	accepted := []string{
+		pay + "," + pay, skip + "," + skip, pay + "," + skip, `{"kind": "c", "once_for": "1h", "dedup_key": "paying"}`,
+		`{"kind": "s", "dedup_key": "ready", "on_duplicate": "skip", "children": [` + skip + `]},` + skip,
+		step("a", row) + "," + step("b", row), `{"kind": "c", "key": "a", "once": true}, {"kind": "c", "key": "b", "once": true}`,
+	}
+	invalid := []string{skip + "," + pay, row + "," + row, step("a", row+`, {"kind": "c", "once": true, "key": "2", "args": {"b": 2, "a": 1}}`)}
+	for _, children := range slices.Concat(accepted, invalid, []string{`{"kind": "c", "once_for": "1h", "dedup_key": "ready"}`}) {
+		c.compareTree(`{"kind": "a", "children": [` + children + `]}`)
+	}
+	require.Equal(t, map[string]int{"inserted": len(accepted), "invalid": len(invalid), "held": 1}, c.outcomes)
 }

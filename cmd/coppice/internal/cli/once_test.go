@@ -244,19 +244,9 @@ func TestALocalRunRemembersItsOnceOnlySteps(t *testing.T) {
 	d.ran("book-pay load")
 }
 
-func TestOnceWarnsWhereItForgets(t *testing.T) {
+func TestOnceWarnsOfAPipelineWithoutPeriods(t *testing.T) {
 	t.Parallel()
-	const forgets = "remembered by name"
 	d := newPayroll(t, payrollPipeline)
-	d.addStep("added")
-	assert.NotContains(t, d.serveFile().err, forgets)
-
-	d.write("p.yaml", strings.NewReplacer("pay:", "transfer:", "after: pay", "after: transfer", "$pay", "$transfer").Replace(payrollPipeline))
-	assert.Contains(t, d.serveFile().err, "transfer seems to replace the once-only step pay")
-	assert.NotContains(t, d.serveFile().err, forgets)
-	d.edit("name: p", "name: q")
-	assert.Contains(t, d.serveFile().err, "q seems to replace p, which has the once-only step transfer")
-
 	assert.NotContains(t, d.start("--dry-run").err, "new work")
 	assert.NotContains(t, d.start("--dry-run").err, "several ticks")
 	d.edit("params: {day: {date: 0d}}\n", "")
@@ -333,17 +323,6 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
 		})
 	}
-}
-
-func TestOnceWarnsOfTicksThatShareADate(t *testing.T) {
-	t.Parallel()
-	d := newPayroll(t, payrollPipeline)
-	d.runAndServe(backfillPayday)
-	d.ran("book-pay load pay")
-	d.edit("0 0 1 1 *", "0 0,12 1 1 *")
-	assert.Contains(t, d.serveFile().err, "several ticks have the same day")
-	got := d.runWords(backfillPayday + " --dry-run")
-	assert.Contains(t, got.out+got.err, "p:pay for 2025-01-01 is once-only, but runs in a further tick")
 }
 
 func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {

@@ -100,18 +100,7 @@ func (c *runCase) prospect(steps []string) once.Prospect {
 
 // onceOnly returns the findings about once-only work.
 func (c *runCase) onceOnly() []tree.Finding {
-	return slices.Concat(c.stepsNotRun(), c.rowsNotRun(), c.onceInLaterTick())
-}
-
-// onceInLaterTick warns that a backfill does once-only work again for the same date. Each tick is a period of its own, but a plan names
-// only the date, so its finding about the first tick would read as a promise for all of them.
-func (c *runCase) onceInLaterTick() []tree.Finding {
-	steps := c.runningThat(c.isOnce)
-	if c.Path != Backfill || c.Period.Position == 0 || len(steps) == 0 {
-		return nil
-	}
-	return []tree.Finding{c.finding(tree.FindingDoneElsewhere, c.selected(), steps, tree.Remedy{},
-		"%s is once-only, but runs in a further tick with that value, because each tick is separate work", c.name(steps...))}
+	return slices.Concat(c.stepsNotRun(), c.rowsNotRun())
 }
 
 // rowsNotRun says which steps have a row that will ask, or rows that will be skipped without their results.

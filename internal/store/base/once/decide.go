@@ -5,7 +5,8 @@
 // that is the only check:
 //
 //   - work.go says which work a job does.
-//   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one.
+//   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one, and
+//     other_names.go whether the work may be on record under another name.
 //   - decide.go, a pure function, says whether the job runs.
 //   - start.go is the transaction around them. complete.go records what an operator has done by hand.
 //   - plans.go gives the same answer to a plan in advance, and records that an operator wants a repeat.
@@ -64,6 +65,8 @@ const (
 	rowLacking                     // the asking job is a new row, and its run lacks this row of an earlier one
 	undoStarted                    // an undo job may have reversed a completion
 	rowRan                         // the asking job finalizes a step, and this row has done its work
+	keyKept                        // it has completed with the same dedup key, and keeps that, but no completion of the work is on record
+	renamed                        // it has done or begun work that this may be under another name
 	unrecorded                     // the asking job's own run has no record, so nothing can be known
 )
 
@@ -72,6 +75,7 @@ type event struct {
 	kind      eventKind
 	job, tree tree.ID
 	at        time.Time
+	name      string // of renamed work
 
 	// These are about a completion.
 	noResult    bool // it is known to have had none
@@ -157,7 +161,7 @@ func (e event) String() string {
 	case unchecked:
 		return fmt.Sprintf("job %d started it before the step was once-only, and did not complete", e.job)
 	case doneElsewhere:
-		return fmt.Sprintf("job %d has done it in tree %d, and one of the two runs has other params or came before its period was over", e.job, e.tree)
+		return fmt.Sprintf("job %d has done it in tree %d, in a run for the same period that may or may not be the same work", e.job, e.tree)
 	case stepCompleted:
 		return fmt.Sprintf("its step has completed in tree %d, which is not known to have had this row", e.tree)
 	case rowLacking:
@@ -166,6 +170,10 @@ func (e event) String() string {
 		return fmt.Sprintf("it has completed, but the undo job of tree %d may have reversed that", e.tree)
 	case rowRan:
 		return fmt.Sprintf("the step has completed before, but its row %d has run since", e.job)
+	case keyKept:
+		return fmt.Sprintf("job %d has completed with its dedup key", e.job)
+	case renamed:
+		return fmt.Sprintf("job %d has done or begun %s, and this may be the same work under another name", e.job, e.name)
 	case unrecorded, running:
 	}
 	return "its run is not on record, because the job was detached or its schedule was deleted"

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,6 +47,9 @@ func Foresee(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p Prospect) (answers 
 	if err := readPastSteps(ctx, db, tx, jobs); err != nil {
 		return nil, err
 	}
+	if err := readOtherNames(ctx, db, tx, jobs); err != nil {
+		return nil, err
+	}
 	if p.InPlace {
 		if err := readOwnSteps(ctx, db, tx, own, jobs); err != nil {
 			return nil, err
@@ -67,6 +71,15 @@ func Foresee(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p Prospect) (answers 
 		answers[i].ResultLost = a.Verdict == Skip && !slices.Contains(stored, int64(a.cause.job)) && !jobs[i].hadNoResult(a.cause)
 	}
 	return answers, err
+}
+
+// IdentityOf returns the identity of a stored tree's work. It takes no locks.
+func IdentityOf(ctx context.Context, db *pgdb.DB, root tree.ID) (standing.Identity, error) {
+	r, err := readRun(ctx, db, db.Autocommit(), root)
+	if err != nil {
+		return standing.Identity{}, err
+	}
+	return r.identity, nil
 }
 
 // ownStepsSQL reads the live and dead root $1, and its steps. It uses the primary keys and the indexes of trees, without locks.

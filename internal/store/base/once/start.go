@@ -175,11 +175,17 @@ func (s *starter) lockAndRead(ctx context.Context, jobs []*job) (_ []*job, locke
 	if err := pgdb.Queue(ctx, s.tx, s.db.SQL(lockWorkSQL), workArgs(jobs), pgdb.ScanEach([]any{&n}, func() { locked[jobs[n-1]] = true })); err != nil {
 		return nil, nil, err
 	}
+	if err := queueKeptKeys(ctx, s.db, s.tx, jobs); err != nil {
+		return nil, nil, err
+	}
 	if err := readRecords(ctx, s.db, s.tx, jobs); err != nil {
 		return nil, nil, err
 	}
 	rest := pgdb.Without(jobs, func(j *job) bool { return j.hasRecord && !locked[j] })
 	if err := readPastSteps(ctx, s.db, s.tx, rest); err != nil {
+		return nil, nil, err
+	}
+	if err := readOtherNames(ctx, s.db, s.tx, rest); err != nil {
 		return nil, nil, err
 	}
 	if err := readLackingRows(ctx, s.db, s.tx, rest); err != nil {

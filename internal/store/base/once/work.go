@@ -2,11 +2,13 @@ package once
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/aliases"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -53,6 +55,7 @@ type run struct {
 
 	schedule standing.Schedule
 	identity standing.Identity
+	tree     tree.ID // 0: a plan asks about a new one
 	original tree.ID // the tree itself, unless it is a rerun
 	isLost   bool    // it is from a schedule, but has no record
 	readable bool    // its identity is known
@@ -123,20 +126,25 @@ func runTargets(r *period.Run) []any {
 // runSQL reads the tree $1. A failure job has the metadata of its tree's schedule, but is no run. It uses the primary keys and history_id,
 // without locks.
 const runSQL = `SELECT ` + runColumns + `, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint), $1::bigint),
-		coalesce(j.kind, ''), coalesce(j.queue, ''), j.args, j.is_scheduled IS TRUE
+		coalesce(j.kind, ''), coalesce(j.queue, ''), j.args, j.is_scheduled IS TRUE, j.own_identity
 	FROM (SELECT) one LEFT JOIN (SELECT * FROM {s}.period_runs WHERE root_id = $1::bigint OFFSET 0) r ON true
-	LEFT JOIN (SELECT kind, queue, args, ` + jobsql.RootMayHaveSchedule + ` AND ` + jobsql.RootIsNoFailureJob + ` AS is_scheduled FROM (
+	LEFT JOIN (SELECT kind, queue, args, ` + jobsql.RootMayHaveSchedule + ` AND ` + jobsql.RootIsNoFailureJob + ` AS is_scheduled,
+		CASE WHEN starts_with(queue, '` + jobsql.LocalRunPrefix + `') THEN meta ->> '` + reserved.OnceWork + `' END AS own_identity FROM (
 		SELECT kind, queue, args, meta FROM {s}.jobs WHERE id = $1::bigint
 		UNION ALL SELECT kind, queue, args, meta FROM {s}.dead_jobs WHERE id = $1::bigint
 		UNION ALL SELECT kind, queue, args, meta FROM {s}.history WHERE id = $1::bigint LIMIT 1) r) j ON true`
 
 func readRun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID) (r *run, err error) {
-	r = &run{readable: true}
+	r = &run{tree: id, readable: true}
 	var root tree.Spec
 	var isScheduled bool
-	targets := append(runTargets(&r.Run), (*int64)(&r.original), &root.Kind, &root.Queue, (*[]byte)(&root.Args), &isScheduled)
+	var ownIdentity []byte
+	targets := append(runTargets(&r.Run), (*int64)(&r.original), &root.Kind, &root.Queue, (*[]byte)(&root.Args), &isScheduled, &ownIdentity)
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(runSQL), []any{int64(id)}, pgdb.ScanTxRow(targets...)); err != nil {
 		return nil, err
+	}
+	if ownIdentity != nil && json.Unmarshal(ownIdentity, &r.identity) == nil {
+		return r, nil
 	}
 	r.isLost = isScheduled && r.Schedule == ""
 	if r.mayBeUndeclared(root) {

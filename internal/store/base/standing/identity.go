@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -23,13 +22,11 @@ type Identity struct {
 	Run      string // tells apart the runs with that value
 }
 
-const tickRun = "tick "
+// MayBe reports whether two different identities may still stand for the same work. So do two ticks that share a date.
+func (a Identity) MayBe(b Identity) bool { return a.Schedule == b.Schedule && a.Period == b.Period }
 
-// MayBe reports whether two different identities may still stand for the same work. Two ticks that share a date never do.
-func (a Identity) MayBe(b Identity) bool {
-	areTicks := strings.HasPrefix(a.Run, tickRun) && strings.HasPrefix(b.Run, tickRun)
-	return a.Schedule == b.Schedule && a.Period == b.Period && !areTicks
-}
+// LocalRun begins the Run of an identity from "coppice run", whose periods have no records.
+const LocalRun = "local "
 
 // Identify returns the identity of a run whose root has some args, of which required is the part from [Schedule.RequiredArgs]. They matter
 // only if [Schedule.UsesArgs]. Its tick is when it was asked for.
@@ -37,7 +34,7 @@ func (a Identity) MayBe(b Identity) bool {
 // With a required param such as invoice=7, each caller names its own work. The other params do not: if the file gains verbose=no, invoice 7
 // must not become new work.
 func (s Schedule) Identify(r period.Run, args, required Args) Identity {
-	id := Identity{Schedule: r.Schedule, Period: r.Value, Run: fmt.Sprint(tickRun, r.Position)}
+	id := Identity{Schedule: r.Schedule, Period: r.Value, Run: fmt.Sprint("tick ", r.Position)}
 	switch {
 	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, params.Param.Required):
 		id.Period += " " + required.Hash()

@@ -32,8 +32,8 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 	computed("meta", `n.meta::json`, unless(nil, (*newJob).meta), sparse("meta", "text", (*newJob).meta)).
 		replacedBy(jobsql.MetaKeeping()).
 		inChild(childMeta()),
-	nullable("dedup_key", "text", func(j *newJob) *string { return pgdb.OrNull(j.DedupKey) }).notReplaced(),
-	nullable("dedup_ms", "bigint", func(j *newJob) *int64 { return orNullMillis(j.DedupFor) }),
+	nullable("dedup_key", "text", (*newJob).dedupKey).notReplaced(),
+	nullable("dedup_ms", "bigint", (*newJob).dedupMillis),
 	nullable("once_ms", "bigint", (*newJob).onceMillis),
 	nullable("once_key", "text", (*newJob).onceKey),
 

@@ -219,10 +219,13 @@ func (k *keyedInsert) choose() (jobs []newJob) {
 			continue
 		}
 		ids := in.omitSkipped()
+		first := len(jobs)
 		jobs = appendJobs(jobs, in.made, ids, in.link)
 		for i, id := range ids {
-			if key := in.made.Specs[i].DedupKey; key != "" && n+1 < len(k.batch) {
-				held[key] = holder{id: tree.ID(id)}
+			j := &jobs[first+i]
+			j.keyless = in.keyless[id]
+			if j.dedupKey() != nil && n+1 < len(k.batch) {
+				held[j.DedupKey] = holder{id: tree.ID(id), once: j.OnceFor > 0}
 			}
 		}
 	}
@@ -230,12 +233,20 @@ func (k *keyedInsert) choose() (jobs []newJob) {
 	return jobs
 }
 
-// yield marks the tree nodes whose keys are held as skipped, with their descendants, or else refuses the plan.
+// yield marks the tree nodes whose keys are held as skipped, with their descendants, or else refuses the plan. A key may also be held by an
+// earlier node of the plan.
+//
+// A once-only child goes without its key instead, because the check at its start knows the work by that key anyway. Suppose that a payout
+// lists an order that was paid last week. Its job is inserted like the others, is skipped, and gives its parent the earlier result.
 func (in *insertion) yield(held map[string]holder) {
 	in.reset()
+	own := map[string]holder{}
 	for i := range in.plan.Specs {
 		s := &in.plan.Specs[i]
 		h, isHeld := held[s.DedupKey]
+		if !isHeld {
+			h, isHeld = own[s.DedupKey]
+		}
 		isHeld = isHeld && in.plan.InTree(i)
 		switch {
 		case isHeld && in.maySkip(i):
@@ -243,9 +254,16 @@ func (in *insertion) yield(held map[string]holder) {
 			in.out[i].Skipped = true
 		case s.Parent >= 0 && in.out[s.Parent].Skipped:
 			in.out[i] = Inserted{Skipped: true}
+		case isHeld && s.OnceFor > 0 && h.isKnownAtStart():
+			if in.keyless == nil {
+				in.keyless = map[int64]bool{}
+			}
+			in.keyless[in.ids[i]] = true
 		case isHeld:
 			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
 			return
+		case s.DedupKey != "" && len(in.plan.Specs) > 1:
+			own[s.DedupKey] = holder{id: tree.ID(in.ids[i]), once: s.OnceFor > 0}
 		}
 	}
 }
@@ -324,9 +342,9 @@ func (in *insertion) maySkip(i int) bool {
 var holdersSQL = `WITH live AS (SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
 		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `,
 		CASE WHEN parent_id IS NOT NULL AND ` + jobsql.RequiresChildren(`(SELECT meta FROM {s}.jobs WHERE id = j.parent_id)`) + ` THEN kind ELSE '' END,
-		current_setting('synchronous_standby_names') <> '', false
+		current_setting('synchronous_standby_names') <> '', false, once_key IS NOT NULL
 	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[]))
-	SELECT dedup_key, job_id, false, false, false, '', current_setting('synchronous_standby_names') <> '', true
+	SELECT dedup_key, job_id, false, false, false, '', current_setting('synchronous_standby_names') <> '', true, false
 	FROM {s}.completed_holders($1::text[]) WHERE (SELECT count(*) FROM live) < cardinality($1::text[])
 	UNION ALL SELECT * FROM live`
 
@@ -337,8 +355,12 @@ type holder struct {
 	stalled     bool
 	completed   bool
 	replaceable bool
+	once        bool   // it is live, and once-only under its key
 	onlyBy      string // its kind, if its parent requires it: no other kind replaces it
 }
+
+// isKnownAtStart reports whether the check of another once-only job for its key will take it into account.
+func (h holder) isKnownAtStart() bool { return h.once || h.completed }
 
 // duplicate is the result for a spec whose key it holds.
 func (h holder) duplicate() Inserted {
@@ -357,7 +379,7 @@ func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string
 	var h holder
 	var synchronous bool
 	found, known := make(map[string]holder, len(keys)), hasStandby(k.db)
-	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous, &h.completed},
+	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous, &h.completed, &h.once},
 		func() { found[key] = h })
 	for part := range slices.Chunk(keys, chunkRows) {
 		lookUp := func(tx pgdb.Tx) error {

@@ -19,12 +19,16 @@ type insertion struct {
 	out     []Inserted // one for each spec of plan
 	made    *tree.Plan // plan without the skipped specs
 	refusal error      // if set, nothing of the plan is written
+
+	keyless map[int64]bool // the ids of once-only children that are written without their dedup keys, which are held
 }
 
 func (in *insertion) refused() bool { return in.refusal != nil }
 
 // reset gives the insertion the results of a plan that is written in full.
-func (in *insertion) reset() { in.out, in.made, in.refusal = newResults(in.ids), in.plan, nil }
+func (in *insertion) reset() {
+	in.out, in.made, in.refusal, in.keyless = newResults(in.ids), in.plan, nil, nil
+}
 
 // newID returns the id of a spec that was inserted, and 0 for one that was left out.
 func (in *insertion) newID(i int) tree.ID {

@@ -37,6 +37,8 @@ type newJob struct {
 	ids   []int64 // one for each spec of the plan
 	link  *parentLink
 	clock *copyClock // only for COPY
+
+	keyless bool // it does not take its dedup key
 }
 
 // appendJobs appends the specs of a plan. The jobs of one INSERT may come from several plans.
@@ -118,6 +120,20 @@ func (j *newJob) keepMillis() *int64 {
 		return nil
 	}
 	return new(pgdb.MillisUp(*j.KeepFor))
+}
+
+func (j *newJob) dedupKey() *string {
+	if j.keyless {
+		return nil
+	}
+	return pgdb.OrNull(j.DedupKey)
+}
+
+func (j *newJob) dedupMillis() *int64 {
+	if j.keyless {
+		return nil
+	}
+	return orNullMillis(j.DedupFor)
 }
 
 // onceMillis is 0 for a step or a row, whose work is remembered for as long as its period.

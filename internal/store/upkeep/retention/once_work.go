@@ -7,15 +7,18 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 )
 
 // purgeOnceWorkSQL examines the first $1 rows that are due, deletes those that nothing needs, and counts both. A row is needed while the job
 // that began its work is live, dead or dismissed. That of a step is also needed while its period or run is on record, or its tree could be rerun.
+// That of a local run is kept for a year, like the run itself.
 // Each further look comes after a quarter of the row's age, so that a year of records costs little. It uses once_work_due, the primary keys,
 // history_id, period_runs_period and reruns_original. It locks the rows that it examines, with SKIP LOCKED.
 const purgeOnceWorkSQL = `WITH due AS MATERIALIZED (
 	SELECT place, (SELECT true FROM {s}.jobs WHERE id = w.begun_by UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = w.begun_by
 		UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE id = w.begun_by
+		UNION ALL SELECT true WHERE starts_with(w.run, '` + standing.LocalRun + `') AND greatest(w.done_at, w.begun_at) > now() - interval '365 days'
 		UNION ALL SELECT true FROM {s}.periods WHERE schedule = w.schedule AND starts_at = w.starts_at
 		UNION ALL SELECT true FROM {s}.period_runs WHERE schedule = w.schedule AND starts_at = w.starts_at
 		UNION ALL SELECT true FROM {s}.period_runs WHERE root_id = w.original_id

@@ -215,6 +215,13 @@ func (l *loading) share(shared *program.Command) {
 	}
 	for _, file := range l.pipelines {
 		l.warnings = append(l.warnings, file.WarningsWith(shared.Env)...)
+		for _, mistake := range file.Mistakes {
+			if l.flags.dryRun {
+				l.fail(file.Path, mistake)
+			} else {
+				l.warnings = append(l.warnings, fmt.Sprintf("%s: %v", file.Path, mistake))
+			}
+		}
 		l.secretVariables = append(l.secretVariables, file.SecretVariables(shared.Env)...)
 		file.Env = shared.Env
 		file.FatalCodes = shared.FatalCodes

@@ -44,9 +44,6 @@ func (r *workRun) noticeRenames(ctx context.Context, db *pgdb.DB, config, previo
 			}
 		}
 	}
-	if err == nil {
-		err = r.warnOfForgottenWork(ctx, db, config.pipelines)
-	}
 	if err != nil && isNodeDown(ctx, db, err) {
 		r.Hint("warning: a pipeline that was renamed may have lost its pause: %v", err)
 		return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
@@ -95,7 +96,11 @@ func (r *Run) Begin(ctx context.Context) error {
 		if r.isOtherRun(rec) { // it is over, and its tolerated dead letters are not for this run to delete
 			rec.Tree = 0
 		}
-		earlier, *rec = 0, record{Tree: rec.Tree, name: rec.name, stored: rec.stored}
+		work, err := r.onceWork(ctx, rec)
+		if err != nil {
+			return err
+		}
+		earlier, *rec = 0, record{Tree: rec.Tree, Once: work, name: rec.name, stored: rec.stored}
 	}
 	r.recordHost()
 	r.recordParams()
@@ -189,6 +194,9 @@ func (r *Run) replace(ctx context.Context) error {
 	root.Meta = map[string]string{backlog.LocalRunCommand: r.Repeat}
 	if r.Name == "" && r.FileName != "" {
 		root.Meta[backlog.LocalRunFile] = r.FileName
+	}
+	if r.record.Once != nil {
+		root.Meta[reserved.OnceWork] = string(encode(r.record.Once))
 	}
 	for _, step := range root.Children {
 		if done := r.record.Steps[*step.Key].Done; done != 0 {

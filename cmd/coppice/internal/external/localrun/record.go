@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -45,6 +46,8 @@ type record struct {
 	Identity string `json:"identity,omitempty"`  // a digest of [Run.Identity]
 	Origin   string `json:"origin,omitempty"`    // the host on which the run began
 	LastHost string `json:"last_host,omitempty"` // the host of the last invocation
+
+	Once *standing.Identity `json:"once,omitempty"` // of its once-only work; nil: that of its first tree
 
 	name, stored string
 }

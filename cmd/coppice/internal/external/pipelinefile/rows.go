@@ -13,6 +13,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -47,7 +49,24 @@ func (f *File) Rows(ctx context.Context, s *workconfig.Step, values workconfig.V
 			return nil, fmt.Errorf("line %d of the rows: %w", row.Line, err)
 		}
 	}
+	if s.Job.Once {
+		return rows, checkDistinct(rows)
+	}
 	return rows, nil
+}
+
+// checkDistinct refuses identical rows of a once-only step, of which only the first would run.
+func checkDistinct(rows []tabular.Row) error {
+	lines := make(map[string]int, len(rows))
+	for _, row := range rows {
+		hash := standing.ArgsOf(payload.Cipher{}, "", row.Args).Hash()
+		if first, ok := lines[hash]; ok {
+			return fmt.Errorf("lines %d and %d of the rows are identical, and a once-only step would run only one of them; "+
+				"remove one, or add an ID that tells them apart", first, row.Line)
+		}
+		lines[hash] = row.Line
+	}
+	return nil
 }
 
 func checkSecrets(rows []tabular.Row, secrets *secret.Masker) error {

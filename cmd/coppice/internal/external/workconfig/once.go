@@ -7,17 +7,17 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 )
 
-// warnOfOnce checks a once-only step. It happens once in each period, which promises less than its author expects if every run is a period
+// checkOnce checks a once-only step. It happens once in each period, which promises less than its author expects if every run is a period
 // of its own, or if one date has several.
-func (l *pipelineLoader) warnOfOnce(s *Step) {
+func (l *pipelineLoader) checkOnce(s *Step, v value) {
 	if _, hasPeriod := params.Period(l.Params); !hasPeriod {
 		l.warnf(s.at, `the pipeline has no date or time param, so "once" covers only the retries and reruns of one run; `+
 			`each tick, trigger or insert is new work; add a param that names the work, such as "day: {date: -1d}"`)
 		return
 	}
 	if ticks := l.timetable(); ticks.Calendar != nil && sharesValues(ticks.Calendar) {
-		l.warnf(s.at, `several ticks have the same %[1]s, and each is a period of its own, so "once" lets the step run in each of them; `+
-			`use a cron with one tick for each %[1]s, or make that param a time that differs between the ticks`, ticks.Param())
+		l.Mistakes = append(l.Mistakes, v.errorf(`several ticks have the same %[1]s, so "once" stops the step in all but the first of them; `+
+			`use a cron with one tick for each %[1]s, or make that param a time, as in "%[1]s: {time: 0h}"`, ticks.Param()))
 	}
 }
 

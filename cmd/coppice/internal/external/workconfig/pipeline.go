@@ -37,6 +37,9 @@ type Pipeline struct {
 	Steps     []*Step        // in the order of the file
 	OnFailure *Step          // may be nil
 
+	// Mistakes fail the check of the file. They do not keep a worker from starting, because the pipeline may be in service.
+	Mistakes []error
+
 	Description string // may be empty
 	Path        string // of the file; absolute
 	Digest      string // of its text, apart from the name and line endings

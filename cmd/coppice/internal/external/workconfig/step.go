@@ -168,7 +168,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 		return v.errorf(`"once" cannot protect the children that a program adds; list them with "each" instead`)
 	}
 	if s.Job.Once {
-		l.warnOfOnce(s)
+		l.checkOnce(s, v)
 	}
 	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
 	r.check(&command)
