@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/reserved"
@@ -31,6 +32,7 @@ const (
 	eventReadFailed     = "a read of the worker failed"
 	eventExpired        = "jobs expired"
 	eventAdviceFollowed = "a suggested command ran"
+	eventParamMissing   = "the file lacked a param of the run"
 )
 
 // deployedLedger is what the programs have recorded, and what the operator has asked for. It takes from the database which jobs
@@ -175,6 +177,8 @@ func (d *deployment) enterChange(old, j *storedJob, by *commandLine) {
 	case j.isLive() && by != nil:
 		delete(d.started, j.name)
 	case !j.isDead() || d.started[j.name] || by != nil:
+	case d.file.defaults[optionalParam] == "" && strings.Contains(j.Error, `the run has the param "`+optionalParam):
+		d.count(eventParamMissing)
 	case d.trees[j.Root].detached: // the operator detaches only what a refusal has told them to
 		d.breachf(adviceWorks, "%v was detached as suggested, and cannot run: %s", j, j.Error)
 	default:

@@ -51,7 +51,7 @@ func runDeployment(tr *trial) {
 	for _, a := range actions {
 		d.events.expect(a.name)
 	}
-	for _, event := range []string{eventFailureJob, eventInterrupted, eventReadFailed, eventExpired, eventAdviceFollowed} {
+	for _, event := range []string{eventFailureJob, eventInterrupted, eventReadFailed, eventExpired, eventAdviceFollowed, eventParamMissing} {
 		d.events.expect(event)
 	}
 	d.pause()

@@ -74,6 +74,9 @@ func (f *File) readerOf(kind, variable string) string {
 	if s := f.StepOf(kind); s != nil {
 		return s.ReaderOf(variable)
 	}
+	if f.OnFailure != nil && f.OnFailure.Kind.Name == kind {
+		return f.OnFailure.ReaderOf(variable)
+	}
 	if i := slices.IndexFunc(f.Kinds, func(k *workconfig.Kind) bool { return k.Name == kind }); i >= 0 {
 		return f.Kinds[i].ReaderOf(variable)
 	}
