@@ -39,13 +39,14 @@ function isFatal(error: unknown): boolean {
   return parts.some((one) => one instanceof Fatal || (isFromAny(one) && inner(one).length > 0 && inner(one).every(isFatal)));
 }
 
-/** Returns the Fatal, Skip or the like that an error is or wraps. One that records no failure must not hide another error. */
+/** Returns the Fatal, Skip or the like that an error is or wraps. One that records no failure must not hide an error or another outcome. */
 export function unwrap(error: unknown): unknown {
   try {
     const leaves = flatten(error, isOutcome).filter((one) => isOutcome(one) || inner(one).length === 0);
     const fatal = leaves.find((one) => one instanceof Fatal);
     if (fatal && isFatal(error)) return fatal;
-    const clear = !fatal && leaves.every(isOutcome) && leaves.filter((one) => one instanceof FanOut).length < 2;
+    const isOne = leaves.length === 1 || [Cancel, Snooze, Skip].some((type) => leaves.every((one) => one instanceof type));
+    const clear = !fatal && isOne;
     const allowed = clear ? outcomes : [RetryAfter];
     return allowed.map((type) => leaves.find((one) => one instanceof type)).find(Boolean);
   } catch {

@@ -183,6 +183,9 @@ class Attempt(Claim):
         error = errors[0]
         if error is not raised and isinstance(error, (Cancel, FanOut, Fatal, RetryAfter, Snooze)):
             self.policy.suggest(f"a {type(error).__name__} in a group of errors decides the outcome of {self}", "a group is retried")
+        if _would_drop_another(error, errors):
+            error = RuntimeError("a group has several outcomes, of which only one could apply")
+            errors.insert(0, error)
         if isinstance(error, Skip):
             return {"outcome": "skip", "error": describe(error) if error.args and error.args[0] else ""}
         if self.reason == "cancelled":
@@ -212,3 +215,10 @@ class Attempt(Claim):
         if not self.stale:
             log.warning("coppice: %s failed in attempt %d: %s", self, self.facts["attempt"], text)
         return {**fields, "error": text, "stack": stack(raised)}
+
+
+def _would_drop_another(deciding: BaseException, errors: list[BaseException]) -> bool:
+    """Reports whether an outcome that records no failure would hide another, or the children of a second fan-out."""
+    if isinstance(deciding, FanOut):
+        return any(other is not deciding for other in errors)
+    return any(isinstance(deciding, kind) and not isinstance(other, kind) for kind in (Cancel, Skip, Snooze) for other in errors)
