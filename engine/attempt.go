@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/holding"
@@ -42,6 +43,7 @@ type jobAttempt struct {
 	gate        *startGate // nil: its handler has no gate, or the job has several attempts
 	interrupted bool       // the worker stopped it after the gate, which uses the attempt
 	once        onceState
+	called      atomic.Bool // it has got past middleware, its guard and the wait for a batch, so its work may have begun
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

@@ -224,6 +224,7 @@ func (b *batchRunner) run(members []*batchMember) {
 	contexts, circuits := make([]context.Context, len(members)), map[string]*circuit.Call{}
 	for i, m := range members {
 		contexts[i], m.shared = m.attempt.ctx, len(members) > 1
+		m.attempt.called.Store(true)
 		if m.timer != nil {
 			m.timer.Reset(m.timeout)
 		}

@@ -93,6 +93,13 @@ func (d driver) Settled(batch []settle.Outcome, result *settle.Result) { d.w.set
 // Interrupt implements [bridge.Worker].
 func (d driver) Interrupt(cause error) { d.w.env.held.LoseAll(cause) }
 
+// CountAsCalled implements [bridge.Worker].
+func (driver) CountAsCalled(ctx context.Context) {
+	if job := JobFrom(ctx); job != nil && job.attempt != nil {
+		job.attempt.called.Store(true)
+	}
+}
+
 // ApplyDirectives implements [bridge.Worker].
 func (d driver) ApplyDirectives(ctx context.Context) { d.w.env.applyDirectives(ctx) }
 

@@ -43,7 +43,7 @@ const (
 //
 // If the attempt ends in any other way, it is unknown whether the step took effect, and the job goes to the dead-letter
 // queue as [tree.ReasonEffectInFlight] instead of being retried. That includes errors of any kind (even [Snooze],
-// [Cancel] and [FanOut]), panics, timeouts, a shutdown and the death of the worker. There are two exceptions: if f
+// [Skip], [Cancel] and [FanOut]), panics, timeouts, a shutdown and the death of the worker. There are two exceptions: if f
 // returns [NotDone], the step did not happen and the job is retried as usual; and if the handler returns nil, the job
 // completes.
 //
@@ -81,7 +81,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 		return result, nil
 	}
 	result, err = f(ctx)
-	if err != nil && find[notDoneError](err) == nil {
+	if err != nil && !saysNotDone(err, isNotDone) {
 		return result, err
 	}
 	var raw []byte
@@ -108,16 +108,19 @@ func (j *JobInfo) Effect(ctx context.Context, class EffectClass, name string, f 
 	return err
 }
 
-// NotDone marks the error of a [Once] step that certainly did not happen, as when the server refused the
-// connection, so that the step may be tried again. It can be combined with other errors that control the
-// job, such as [RetryAfter]. The handler of a once-only job ([tree.Once], [tree.OnceFor]) needs it only for a timeout or a cancellation.
+// NotDone marks an error after which once-only work has certainly not happened, as when the server refused the connection, so that
+// the work may be tried again. It is for a [Once] step, and for the handler of a once-only job ([tree.Once], [tree.OnceFor]), where
+// an error without it makes a dead letter that waits for an operator's decision. In other jobs it has no effect.
+//
+// It may wrap [RetryAfter] or [Fatal], and may itself be wrapped. It does not count if it is joined with an error that lacks it.
+// A once-only job that returns the NotDone of one of its steps says that nothing has happened outside its steps.
 func NotDone(err error) error { return &notDoneError{err} }
 
 type notDoneError struct{ err error }
 
 func (e *notDoneError) Error() string {
 	if e.err == nil {
-		return "the step was not done"
+		return "the work was not done"
 	}
 	return e.err.Error()
 }

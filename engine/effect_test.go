@@ -33,6 +33,8 @@ func TestAttemptThatEndsDuringAStepIsNotRetried(t *testing.T) {
 		{"retry after", tree.OutcomeError, fails(engine.RetryAfter(0, errBoom))},
 		{"snooze", tree.OutcomeError, fails(engine.Snooze(0))},
 		{"cancel", tree.OutcomeError, fails(engine.Cancel(errBoom))},
+		{"skip", tree.OutcomeError, fails(engine.Skip("nothing is due"))},
+		{"joined", tree.OutcomeError, fails(errors.Join(engine.NotDone(nil), errBoom))},
 		{"fan-out", tree.OutcomeError, fails(engine.FanOut(tree.New(task{99})))},
 		{"panic", tree.OutcomePanic, func(context.Context) error { panic("p") }},
 		{"goexit", tree.OutcomePanic, func(context.Context) error { runtime.Goexit(); return nil }},

@@ -40,6 +40,9 @@ func untyped[A tree.Args, R any](
 				return nil, err
 			}
 		}
+		if a := info.attempt; a.batch == nil { // a job of a batch first waits for its call
+			a.called.Store(true)
+		}
 		result, err := f(ctx, job, kids)
 		if err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,8 +24,7 @@ type onceState uint8
 const (
 	notOnce    onceState = iota // also a once-only job without a marker
 	onceAsking                  // it is not called, because its work may have happened
-	onceMarked                  // it has the marker, or may have, and its handler has not been called
-	onceCalled                  // its handler was called
+	onceMarked                  // it has the marker, or may have
 )
 
 // onceRequest returns what to ask about an attempt, or nil if there is nothing to check. The step of a pipeline file that has rows does no
@@ -70,54 +70,58 @@ func (r *runner) admitOnce(ctx context.Context, a *jobAttempt, request once.Requ
 	}
 }
 
-// concludeOnce removes the marker of an attempt that has certainly not done its work. Otherwise it makes a failure end the job.
+// concludeOnce removes the marker of an attempt that has certainly not done its work. Otherwise it makes any end but a completion
+// a failure, which ends the job.
 func (a *jobAttempt) concludeOnce() {
-	if a.once == notOnce || a.once == onceAsking {
-		return
-	}
-	if a.inFlight == "" && a.didNoWork() {
-		marked := a.once
+	var err error
+	if a.once == onceMarked && a.inFlight == "" && a.didNoWork() {
 		a.once = notOnce
-		err := a.info.recordStepEnd(reserved.OnceEffect, nil, false, nil, "coppice: once-only work did not happen, but may be recorded as started")
+		err = a.info.recordStepEnd(reserved.OnceEffect, nil, false, nil, "coppice: once-only work did not happen, but may be recorded as started")
 		if err == nil || a.skipped == "" { // the database turns any other outcome into a dead letter
 			return
 		}
-		a.once = marked
-		a.err = err // a skipped job with the marker would count as a completion
+		a.once = onceMarked
+	}
+	if a.skipped != "" && a.mayHaveHappened() { // a skipped job would count as a completion
+		a.err = cmp.Or(err, errors.New("its handler skipped it: "+a.skipped))
+		a.skipped = ""
 	}
 }
 
-// didNoWork reports whether the handler never began, or has itself said that its work did not happen. An error that follows a timeout or a
-// cancellation says nothing, since the request to the bank may have gone out.
+// didNoWork reports whether the handler never began, or has itself said that its work did not happen. No other error says so, since
+// no list of the errors that can follow a request is complete.
 func (a *jobAttempt) didNoWork() bool {
-	c := find[controlError](a.err)
+	c := controlOf(a.returned)
 	switch {
-	case a.once == onceMarked, a.declined != holding.Ignore, a.gate != nil && !a.gate.passed:
+	case !a.called.Load(), a.declined != holding.Ignore:
 		return true
-	case a.panicked, walk(a.err, isMissingBatchResult):
+	case a.panicked, c != nil && c.action == actFanOut:
 		return false
-	case a.err == nil:
-		return a.skipped != ""
-	case find[notDoneError](a.err) != nil, c != nil && c.action == actRelease:
-		return true
-	case a.cause != nil, c != nil && c.action == actFanOut:
-		return false
+	case a.cause != nil, // a decision may be a reaction to the interruption, after the request has gone out
+		find[startgate.UnclearError](a.returned) != nil:
+		return saysNotDone(a.returned, isNotDone)
 	}
-	return find[badResultError](a.err) == nil && find[badFanOutError](a.err) == nil && !walk(a.err, isInterruption)
+	return saysNotDone(a.returned, func(err error) bool { return isNotDone(err) || declinesWork(err) })
 }
 
-// isMissingBatchResult reports whether a batch handler has returned without a word about the job, whose work it may well have done.
-func isMissingBatchResult(err error) bool {
-	return err == errNoBatchResult //nolint:errorlint // walk visits the chain
+// saysNotDone reports whether an error is or wraps one that says so, and is not joined with any other failure. Of
+// errors.Join(NotDone(first), second), the second request may have arrived.
+func saysNotDone(err error, says func(error) bool) bool {
+	return walk(err, says) && covered(err, func(e error) bool {
+		c, isControl := any(e).(*controlError)
+		return says(e) || isControl && c.err == nil
+	})
 }
 
-// isInterruption reports whether an error is a timeout, such as that of the handler's own HTTP client, or the crash of a program.
-func isInterruption(err error) bool {
-	if _, crashed := err.(*startgate.CrashError); crashed { //nolint:errorlint // walk visits the chain
-		return true
-	}
-	timeout, ok := err.(interface{ Timeout() bool })
-	return ok && timeout.Timeout()
+func isNotDone(err error) bool {
+	_, ok := any(err).(*notDoneError)
+	return ok
+}
+
+// declinesWork reports whether err is [Skip], [Snooze] or [Cancel].
+func declinesWork(err error) bool {
+	c, ok := any(err).(*controlError)
+	return ok && (c.action == actSkip || c.action == actSnooze || c.action == actCancel)
 }
 
 // mayHaveHappened reports whether an attempt has failed with its marker, or with a once-only effect in flight.
@@ -128,10 +132,10 @@ func (a *jobAttempt) onceError(text string) string {
 	if a.once == onceAsking {
 		return text
 	}
-	if c := find[controlError](a.err); c != nil && c.action == actFanOut {
+	if c := controlOf(a.err); c != nil && c.action == actFanOut {
 		return once.FannedOut
 	}
-	return once.Interrupted(text)
+	return once.Unclear(text)
 }
 
 // inFlightText returns the value of jobs.effect while some of the handler's effects are in flight.

@@ -2,7 +2,9 @@ package engine_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync/atomic"
 	"testing"
@@ -35,6 +37,11 @@ func TestOnceOnlyJobThatMayHaveHappenedIsNotRepeated(t *testing.T) {
 		text    string
 		handler func(ctx context.Context) (any, error)
 	}{
+		{"may have happened: boom", func(context.Context) (any, error) { return nil, errBoom }},
+		{"boom", func(context.Context) (any, error) { return nil, engine.Fatal(errBoom) }},
+		{"boom", func(context.Context) (any, error) { return nil, engine.RetryAfter(0, errBoom) }},
+		{"boom", func(context.Context) (any, error) { return nil, errors.Join(engine.NotDone(io.EOF), errBoom) }},
+		{"boom", func(context.Context) (any, error) { return nil, errors.Join(engine.Snooze(0), errBoom) }},
 		{"panic: p", func(context.Context) (any, error) { panic("p") }},
 		{"i/o timeout", func(context.Context) (any, error) { return nil, fmt.Errorf("post: %w", os.ErrDeadlineExceeded) }},
 		{"cannot fan out", func(context.Context) (any, error) { return nil, engine.FanOut(tree.New(task{99})) }},
@@ -77,17 +84,20 @@ func TestOnceOnlyJobThatMayHaveHappenedIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestOnceOnlyJobThatReportsAFailureRunsAgain(t *testing.T) {
+func TestOnceOnlyJobThatSaysNotDoneRunsAgain(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	ways := []struct {
 		err   error
 		state tree.State
 	}{
-		{errBoom, tree.Completed},
+		{engine.NotDone(engine.RetryAfter(0, errBoom)), tree.Completed},
+		{fmt.Errorf("pay: %w", errors.Join(engine.NotDone(errBoom), engine.NotDone(io.EOF))), tree.Completed},
+		{errors.Join(engine.NotDone(errBoom), engine.RetryAfter(0, nil)), tree.Completed},
 		{engine.Snooze(0), tree.Completed},
 		{engine.NotDone(context.DeadlineExceeded), tree.Completed},
-		{engine.Fatal(errBoom), tree.Dead},
+		{engine.NotDone(engine.Fatal(errBoom)), tree.Dead},
+		{engine.Fatal(engine.NotDone(errBoom)), tree.Dead},
 		{engine.Cancel(errBoom), tree.Cancelled},
 		{engine.Skip("nothing is due"), tree.Completed},
 	}
@@ -142,7 +152,7 @@ func TestOnceOnlyJobsInTransactionsAndBatches(t *testing.T) {
 			if form == "batch" {
 				engine.MustWorkBatch(k.reg, engine.BatchConfig{Size: 10}, func(_ context.Context, jobs []*engine.Job[task]) (engine.BatchResults[int], error) {
 					if calls.Add(1) == 1 {
-						return nil, errBoom
+						return nil, engine.NotDone(errBoom)
 					}
 					return engine.BatchResults[int]{jobs[0].ID: {Value: 7}}, nil
 				})
@@ -152,7 +162,7 @@ func TestOnceOnlyJobsInTransactionsAndBatches(t *testing.T) {
 						if err := engine.CompleteTx(ctx, tx, 7); err != nil || calls.Add(1) > 1 {
 							return err
 						}
-						return errBoom // which rolls back
+						return engine.NotDone(errBoom) // which rolls back
 					})
 				})
 			}

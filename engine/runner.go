@@ -106,9 +106,6 @@ func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
 		a.declined = holding.Release
 		return false
 	}
-	if a.once == onceMarked {
-		a.once = onceCalled
-	}
 	if a.handler.options.Gate != nil {
 		ctx = startgate.WithKeys(ctx, startgate.Keys(a.claim.Keys))
 		ctx = startgate.WithFile(ctx, a.handler.options.Gate.File)

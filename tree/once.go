@@ -13,10 +13,11 @@ import (
 //
 // A worker checks the job when it starts. Of the jobs for the same work, one runs at a time:
 //
-//   - If the work has not happened, the job runs. A handler that returns an error has said that it did not happen.
+//   - If the work has not happened, the job runs. A handler says that it did not happen with engine.NotDone, or with
+//     engine.Skip, engine.Snooze or engine.Cancel if its context has not ended.
 //   - If it has completed, the job ends as skipped, with the result of the job that did it.
-//   - If it may have happened, the job becomes a dead letter with [ReasonEffectInFlight]. That is so after a timeout, a panic, a
-//     shutdown, a cancellation or the loss of a worker. An operator decides, by completing that job or retrying it by its id.
+//   - If it may have happened, the job becomes a dead letter with [ReasonEffectInFlight]. That is so after any other error, a
+//     panic or the loss of a worker. An operator decides, by completing that job or retrying it by its id.
 //
 // The job cannot have children or fan out, so set the option on the children instead. Only upgraded workers make the check, and a
 // database that is restored from a backup may have forgotten a completion.

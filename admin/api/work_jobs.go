@@ -108,14 +108,16 @@ type attemptOutcome struct {
 	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out,undecodable" doc:"How it failed."`
 	Delay    treedoc.Duration        `json:"delay,omitempty" doc:"For snooze, and for retry instead of the backoff."`
 	Logged   bool                    `json:"logged,omitempty" doc:"The attempt has written a log, so it counts as incomplete until that arrives."`
-	NotDone  bool                    `json:"not_done,omitempty" doc:"The work of a once-only job certainly did not happen, so it may run again."`
+
+	NothingDone bool `json:"nothing_done,omitempty" doc:"The handler of a once-only job has said that its work did not happen, or was not called."`
+	NotDone     bool `json:"not_done,omitempty" deprecated:"true" doc:"Ignored, because workers have sent it with every error."`
 }
 
 // report checks an item. decodeErr is the error from decoding it.
 func (o *attemptOutcome) report(decodeErr error) work.Report {
 	r := work.Report{
 		Fence: jobsql.Fence{ID: o.ID}, Outcome: o.Outcome, Result: valueOrNil(o.Result), Children: valueOrNil(o.Children.data),
-		Error: o.Error, Stack: o.Stack, Failure: o.Failure, Logged: o.Logged, NotDone: o.NotDone, Invalid: decodeErr,
+		Error: o.Error, Stack: o.Stack, Failure: o.Failure, Logged: o.Logged, NothingDone: o.NothingDone, Invalid: decodeErr,
 	}
 	if o.Claim != nil {
 		r.Seq = *o.Claim
@@ -133,8 +135,8 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 		r.Invalid = errors.New("children: required with the outcome fan_out, and allowed with no other")
 	case o.Error != "" && (o.Outcome == work.Complete || o.Outcome == work.FanOut):
 		r.Invalid = errors.New("error: a failure needs the outcome retry or fatal")
-	case o.NotDone && (o.Outcome == work.Complete || o.Outcome == work.FanOut):
-		r.Invalid = errors.New("not_done: the outcomes complete and fan_out mean that the handler did its work")
+	case o.NothingDone && (o.Outcome == work.Complete || o.Outcome == work.FanOut):
+		r.Invalid = errors.New("nothing_done: the outcomes complete and fan_out mean that the handler did its work")
 	case !allowsFailure(o.Outcome, o.Failure):
 		r.Invalid = errors.New("failure: expected error, timeout or panic, or with the outcome fatal, bad_result, bad_fan_out or undecodable")
 	case o.Delay == "" && o.Outcome == work.Snooze:

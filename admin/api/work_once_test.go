@@ -39,21 +39,21 @@ func TestARemoteOnceOnlyJobRunsAgainOnlyIfItsWorkerSaysNotDone(t *testing.T) {
 		state  tree.State
 	}{
 		"retry": {[]any{"delay", 60}, tree.Scheduled}, "snooze": {[]any{"delay", 60}, tree.Scheduled},
-		"fatal": {nil, tree.Dead}, "cancel": {nil, tree.Cancelled}, "release": {nil, tree.Ready},
+		"fatal": {nil, tree.Dead}, "cancel": {nil, tree.Cancelled}, "release": {nil, tree.Ready}, "skip": {nil, tree.Completed},
 	} {
 		w, id := newRemoteWorker(t, outcome, f), f.insertPayment(outcome, outcome)
 		job := w.claimOne()
 		require.True(t, job.Once)
 		for _, status := range []string{"recorded", "already_recorded"} {
-			require.Equal(t, []string{status}, w.settle(ending(job, outcome, c.fields...)), outcome)
+			require.Equal(t, []string{status}, w.settle(ending(job, outcome, append(c.fields, "not_done", true)...)), outcome)
 		}
-		f.requireUndecided(id, "it was interrupted")
+		f.requireUndecided(id, "may have happened")
 		next := f.insertPayment(outcome, outcome)
 		require.Empty(t, w.claim(10))
 		f.requireUndecided(next, fmt.Sprintf("job %d was interrupted", id))
 
 		id = f.insertPayment(outcome, "declined "+outcome)
-		require.Equal(t, []string{"recorded"}, w.settle(ending(w.claimOne(), outcome, append(c.fields, "not_done", true)...)))
+		require.Equal(t, []string{"recorded"}, w.settle(ending(w.claimOne(), outcome, append(c.fields, "nothing_done", true)...)))
 		f.RequireState(c.state, id)
 		require.Empty(t, f.MustJob(id).Effect, outcome)
 		if c.state != tree.Scheduled {
@@ -73,7 +73,7 @@ func TestTheEndsOfARemoteOnceOnlyJob(t *testing.T) {
 		return w.claimOne()
 	}
 	job := begin("timeout")
-	require.Equal(t, []string{"invalid"}, w.settle(ending(job, "complete", "not_done", true)))
+	require.Equal(t, []string{"invalid"}, w.settle(ending(job, "complete", "nothing_done", true)))
 	w.settle(ending(job, "retry", "failure", "timeout", "error", "timed out"))
 	f.requireUndecided(job.ID, "may have happened: timed out")
 
@@ -83,16 +83,16 @@ func TestTheEndsOfARemoteOnceOnlyJob(t *testing.T) {
 
 	job = begin("in an effect")
 	decode[object](w.beginStep(job, "charge"))
-	w.settle(ending(job, "retry", "not_done", true))
+	w.settle(ending(job, "retry", "nothing_done", true))
 	f.requireUndecided(job.ID, `the step "charge"`)
 
 	job = begin("after an effect")
 	decode[object](w.beginStep(job, "charge"))
 	decode[object](w.endStep(job, "charge", true, 1))
 	w.settle(ending(job, "release"))
-	f.requireUndecided(job.ID, "it was interrupted")
+	f.requireUndecided(job.ID, "may have happened")
 
-	w.settle(ending(begin("skipped"), "skip"))
+	w.settle(ending(begin("skipped"), "skip", "nothing_done", true))
 	job = begin("skipped")
 	decode[object](w.do(http.MethodDelete, "", nil))
 	f.requireUndecided(job.ID, "may have happened")
@@ -142,7 +142,7 @@ func TestANewOnceAppliesToAnEncryptedRunThatARemoteWorkerHasYetToClaim(t *testin
 	job := w.claimOne()
 	require.True(t, job.Once)
 	w.settle(ending(job, "release"))
-	f.requireUndecided(job.ID, "it was interrupted")
+	f.requireUndecided(job.ID, "may have happened")
 }
 
 func TestADeferredOnceOnlyJobIsCheckedAtItsReportedStart(t *testing.T) {

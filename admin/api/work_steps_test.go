@@ -72,7 +72,7 @@ func TestARemoteAttemptThatEndsInAStepIsADeadLetter(t *testing.T) {
 	}
 	for outcome, fields := range map[string][]any{
 		"retry": {"failure", "timeout"}, "fatal": nil, "snooze": {"delay", 1}, "cancel": nil, "release": nil,
-		"fan_out": {"children", []object{{"kind": "task", "queue": "q"}}},
+		"fan_out": {"children", []object{{"kind": "task", "queue": "q"}}}, "skip": nil,
 	} {
 		job := inStep()
 		for _, status := range []string{"recorded", "already_recorded"} {
@@ -81,12 +81,10 @@ func TestARemoteAttemptThatEndsInAStepIsADeadLetter(t *testing.T) {
 		require.Equal(t, tree.ReasonEffectInFlight, f.MustJob(job.ID).Reason, outcome)
 		require.Contains(t, f.MustJob(job.ID).Error, `the step "charge"`, outcome)
 	}
-	for _, outcome := range []string{"complete", "skip"} {
-		job := inStep()
-		w.settle(ending(job, outcome))
-		f.RequireState(tree.Completed, job.ID)
-	}
 	job := inStep()
+	w.settle(ending(job, "complete"))
+	f.RequireState(tree.Completed, job.ID)
+	job = inStep()
 	decode[object](w.do(http.MethodDelete, "", nil))
 	require.Equal(t, tree.ReasonEffectInFlight, f.MustJob(job.ID).Reason)
 }

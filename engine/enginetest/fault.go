@@ -32,7 +32,8 @@ const (
 )
 
 // Fail makes an attempt return err instead of calling the handler. Middleware sees it as the handler's error. It may be
-// one that controls the job, such as engine.Fatal or engine.Snooze.
+// one that controls the job, such as engine.Fatal or engine.Snooze. A once-only job runs again only after an error that
+// says that its work did not happen, such as engine.NotDone.
 func Fail(err error) Fault { return Fault{effect: fails, err: err, times: 1} }
 
 // Interrupt calls the handler with a context that has ended with the cause, such as engine.ErrTimeout or

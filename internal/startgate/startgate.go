@@ -109,11 +109,11 @@ type WorkerError struct{ Err error }
 func (e *WorkerError) Error() string { return e.Err.Error() }
 func (e *WorkerError) Unwrap() error { return e.Err }
 
-// CrashError marks the error of a program that was killed, and so could not report how far it had got.
-type CrashError struct{ Err error }
+// UnclearError marks an outcome that does not say whether once-only work has happened, although that of a handler would.
+type UnclearError struct{ Err error }
 
-func (e *CrashError) Error() string { return e.Err.Error() }
-func (e *CrashError) Unwrap() error { return e.Err }
+func (e *UnclearError) Error() string { return e.Err.Error() }
+func (e *UnclearError) Unwrap() error { return e.Err }
 
 // LastingError is part of a worker's health while it keeps failing to start the jobs of a kind.
 type LastingError struct {

@@ -44,7 +44,7 @@ type ClaimedJob struct {
 	Key         string            `json:"key,omitempty"` // names it among its siblings
 	Group       string            `json:"group,omitempty"`
 	OnLost      tree.LostPolicy   `json:"on_lost,omitempty"` // if present, settle a crash as fatal
-	Once        bool              `json:"once,omitempty"`    // it is once-only, so a failure or a release needs not_done
+	Once        bool              `json:"once,omitempty"`    // it is once-only, so any outcome but complete needs nothing_done
 	Priority    int               `json:"priority,omitempty"`
 	Tags        []string          `json:"tags,omitempty"`
 	Meta        map[string]string `json:"meta,omitempty"`

@@ -5,7 +5,8 @@
 
 -- Keeps the key of a running job that has left, if it has completed. Without history, a job that cancels itself is audited, and one
 -- that was asked to stop counts as stopped. It uses the primary keys, history_id and audit_tree, and locks the key's expired row.
--- It also records the end of a once-only job.
+-- It also records the end of a once-only job. One that has completed an effect has done a part of its work, whatever it says of the rest.
+-- That uses once_work_begun, and locks the row that the job has begun.
 CREATE FUNCTION coppice.keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
@@ -17,6 +18,10 @@ BEGIN
   IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
     RETURN NULL;
   ELSIF OLD.once_ms IS NOT NULL THEN
+    IF OLD.steps IS NOT NULL AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
+      UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+      WHERE begun_by = OLD.id AND interrupted_at IS NULL;
+    END IF;
     setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
   IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN

@@ -11,12 +11,6 @@ from coppice._claim import current
 from coppice._outcomes import Reason
 
 
-def caused_by(cause: BaseException) -> Exception:
-    error = coppice.RetryAfter(0, "the bank failed")
-    error.__cause__ = cause
-    return error
-
-
 def fail_after(reason: Reason) -> Exception:
     attempt = current.get()
     assert attempt
@@ -32,20 +26,48 @@ class OnceTest(Case):
     def assert_undecided(self, id: int) -> None:
         self.assertEqual(self.raised(coppice.JobDeadError, self.wait, id).reason, "effect_in_flight")
 
-    def test_a_reported_failure_is_tried_again(self) -> None:
-        errors = {"error": ValueError("declined"), "snooze": coppice.Snooze(0), "not done": coppice.NotDone(TimeoutError())}
+    def test_work_that_was_not_done_is_tried_again(self) -> None:
+        errors = {
+            "snooze": coppice.Snooze(0),
+            "message": coppice.NotDone("refused"),
+            "timeout": coppice.NotDone(TimeoutError()),
+            "delay": coppice.NotDone(coppice.RetryAfter(0)),
+        }
         self.start(self.worker(lambda job: errors.pop(job.args, "paid")))
         for name in list(errors):
             self.assertEqual(self.wait(self.pay(name)), "paid")
 
+    def test_not_done_may_be_fatal(self) -> None:
+        self.start(self.worker(lambda job: coppice.NotDone(coppice.Fatal("declined"))))
+        dead = self.raised(coppice.JobDeadError, self.wait, self.pay("declined"))
+        self.assertEqual([dead.reason, dead.error], ["fatal", "declined"])
+
+    def test_args_that_do_not_fit_leave_no_question(self) -> None:
+        def handler(job: coppice.Job[int]) -> None:
+            pass
+
+        self.start(self.worker(handler))
+        self.assertEqual(self.raised(coppice.JobDeadError, self.wait, self.pay("text")).reason, "undecodable")
+
+    def test_a_job_may_pass_on_that_its_step_was_not_done(self) -> None:
+        def charge(attempt: int) -> int:
+            if attempt == 1:
+                raise coppice.NotDone(ConnectionRefusedError())
+            return attempt
+
+        self.start(self.worker(lambda job: job.once("charge", lambda: charge(job.attempt))))
+        self.assertEqual(self.wait(self.pay("step")), 2)
+
     def test_an_unclear_end_is_not_tried_again(self) -> None:
         ends: dict[str, Callable[[], object]] = {
-            "own timeout": TimeoutError,
-            "wrapped timeout": lambda: caused_by(TimeoutError()),
+            "error": ConnectionResetError,
+            "delay": lambda: coppice.RetryAfter(0),
+            "fatal": coppice.Fatal,
             "exit": SystemExit,
             "unsendable result": object,
             "lost lease": lambda: fail_after("lost"),
             "snooze at shutdown": lambda: fail_after("shutdown") and coppice.Snooze(0),
+            "skip at shutdown": lambda: fail_after("shutdown") and coppice.Skip(),
         }
         self.start(self.worker(lambda job: ends.pop(job.args, str)()))
         for name in list(ends):

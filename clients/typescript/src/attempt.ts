@@ -2,11 +2,11 @@ import { createChildren, createJob, readInputs } from "./arguments.js";
 import { Claim } from "./claim.js";
 import { context } from "./context.js";
 import type { Duration } from "./document.js";
-import { clean, describe, isInterruption, isNotDone, unwrap } from "./failures.js";
+import { clean, describe, isNotDone, unwrap } from "./failures.js";
 import type { AnyHandler, Finalizer, Job } from "./job.js";
 import { encode } from "./json.js";
 import type { LogStatus } from "./logs.js";
-import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
+import { Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze } from "./outcomes.js";
 import { compatibilityOption } from "./policy.js";
 import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
@@ -19,6 +19,8 @@ export type Fields = { outcome: string } & Record<string, unknown>;
 export const cleanupTime = 1;
 /** Beyond these seconds a deadline stays, so that a hung handler times out on a busy worker too. */
 const maxPostponed = 120;
+
+const stillRunning = "; the attempt may still be running, so make sure that it has ended before you decide";
 
 /** The failure of an outcome that cannot be sent. */
 const unsent: Record<string, string> = { complete: "bad_result", fan_out: "bad_fan_out" };
@@ -42,8 +44,8 @@ export class Attempt extends Claim {
   sent = false;
   /** The server has refused an outcome. */
   refused = false;
-  /** Its error is not the handler's own, so the work may have happened. */
-  unclear = false;
+  /** Its inputs could not be read, so its handler is not called. */
+  uncalled = false;
   /** What the handler started may still be running. */
   abandoned = false;
   /** The slots that it blocks if it hangs. */
@@ -123,13 +125,14 @@ export class Attempt extends Claim {
   /** Sets the outcome for an error. */
   fail(error: unknown, failure?: "panic"): void {
     const fields = this.#failure(error, failure);
-    if (!failure && fields.outcome !== "fan_out" && this.#saysNotDone(error)) fields.not_done = true;
+    if (!failure && fields.outcome !== "fan_out" && this.#saysNotDone(error)) fields.nothing_done = true;
+    else if (this.#mayStillWork() && typeof fields.error === "string") fields.error += stillRunning;
     this.conclude(fields);
   }
 
   /** Gives back a job whose handler was not called, and will not be. */
   releaseUnstarted(): void {
-    this.conclude({ outcome: "release", not_done: this.facts.once });
+    this.conclude({ outcome: "release", nothing_done: this.facts.once });
   }
 
   conclude(fields: Fields): void {
@@ -156,7 +159,11 @@ export class Attempt extends Claim {
 
   protected invoke(handler: AnyHandler): unknown {
     const call = (inputs: Job["inputs"]) => (handler as Finalizer)((this.job = createJob(this, inputs)), createChildren(this));
-    return this.hasInputs ? readInputs(this).then(call) : call({});
+    const fail = (error: unknown) => {
+      this.uncalled = true;
+      throw error;
+    };
+    return this.hasInputs ? readInputs(this).then(call, fail) : call({});
   }
 
   async #call(handler: AnyHandler): Promise<void> {
@@ -206,21 +213,30 @@ export class Attempt extends Claim {
     context.run(this, () => this.controller().abort(reason));
   }
 
-  /** Reports whether an error shows that once-only work did not happen. After an interruption, the request may have gone out. */
+  /** Reports whether once-only work may go on in this process after the attempt has ended. */
+  #mayStillWork(): boolean {
+    return this.abandoned && this.policy.mode !== "isolated" && Boolean(this.facts.once || this.#steps?.inFlight);
+  }
+
+  /**
+   * Reports whether an error shows that once-only work did not happen. After an interruption, a Skip, Snooze or Cancel may be a
+   * reaction to it, and the request may have gone out.
+   */
   #saysNotDone(error: unknown): boolean {
-    if (!this.facts.once || this.unclear) return false;
+    if (!this.facts.once) return false;
     try {
-      return isNotDone(error) || !(this.reason ?? isInterruption(error));
+      return this.uncalled || isNotDone(error, this.reason ? [] : [Skip, Snooze, Cancel]);
     } catch {
       return false; // the error cannot be read
     }
   }
 
   #failure(thrown: unknown, failure?: "panic"): Fields {
-    const error = this.policy.mode === "legacy" ? thrown : unwrap(thrown);
+    const isMarked = thrown instanceof NotDone;
+    const error = this.policy.mode === "legacy" && !isMarked ? thrown : unwrap(thrown);
     if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
-    if (error !== thrown && error instanceof Error) this.policy.noteUnwrapped(this.transport.logger, this.label, error);
+    if (error !== thrown && !isMarked && error instanceof Error) this.policy.noteUnwrapped(this.transport.logger, this.label, error);
     if (error instanceof FanOut) {
       const trace = this.#span && activeSpan(); // otherwise the server passes on the job's own context
       return { outcome: "fan_out", children: trace ? traced(error.children, trace) : error.children };

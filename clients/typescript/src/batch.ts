@@ -65,10 +65,7 @@ export class Batch extends Attempt {
   override conclude({ outcome, result }: Fields): void {
     if (outcome !== "complete") for (const member of this.#passed) member.conclude({ outcome });
     else if (types.isMap(result)) for (const member of this.#passed) assign(member, result);
-    else {
-      for (const member of this.#passed) member.unclear = true;
-      return this.fail("a batch handler returns a Map from job id to outcome");
-    }
+    else return this.fail("a batch handler returns a Map from job id to outcome");
     super.conclude({ outcome });
   }
 
@@ -85,6 +82,7 @@ export class Batch extends Attempt {
         this.signal.throwIfAborted();
         this.#passed.delete(member);
         this.#wanted.delete(member);
+        member.uncalled = true;
         member.fail(error);
       }
     }
@@ -94,7 +92,6 @@ export class Batch extends Attempt {
 
 function assign(member: Attempt, outcomes: ReadonlyMap<unknown, unknown>): void {
   const result = outcomes.get(member.facts.id);
-  member.unclear = !outcomes.has(member.facts.id) || types.isPromise(result);
   if (!outcomes.has(member.facts.id)) member.fail("the batch handler returned no outcome for this job");
   else if (result instanceof Error || types.isNativeError(result)) member.fail(result);
   else if (types.isPromise(result)) member.fail("the batch handler returned a promise for this job; await it first");

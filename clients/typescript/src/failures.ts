@@ -54,17 +54,11 @@ export function unwrap(error: unknown): unknown {
   }
 }
 
-/** Reports whether an error is or wraps a NotDone, and has no part whose effect is unknown. */
-export function isNotDone(error: unknown): boolean {
-  const marked = (one: unknown) => one instanceof NotDone;
+/** Reports whether an error is or wraps a NotDone or one of `others`, and has no part whose effect is unknown. */
+export function isNotDone(error: unknown, others: readonly (new (...args: never[]) => Error)[] = []): boolean {
+  const marked = (one: unknown) => one instanceof NotDone || others.some((type) => one instanceof type);
   const all = flatten(error, marked);
   return all.some(marked) && all.every((one) => marked(one) || inner(one).length > 0);
-}
-
-/** Reports whether an error is or wraps a timeout or an abort. Libraries share no class for these. */
-export function isInterruption(error: unknown): boolean {
-  const names = (one: Error & { code?: unknown }) => `${one.name} ${one.constructor.name} ${String(one.code)}`;
-  return flatten(error).some((one) => isError(one) && /time_?d?_?out|abort|interrupted/i.test(names(one)));
 }
 
 /** Returns the messages and stacks of an error and those inside it. It omits their other properties, which may hold secrets. */

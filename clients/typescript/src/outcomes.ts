@@ -47,8 +47,8 @@ export class FanOut extends Error {
 }
 
 /**
- * Thrown by a once-only step that certainly did not happen, so that it may run again. Its cause may be a RetryAfter or the like.
- * The handler of a once-only job throws it to say the same of its whole work, which it needs only after a timeout or an interruption.
+ * Says that the work of a once-only job or step certainly did not happen, so that it may run again. After any other error, the job asks.
+ * Its cause may be a RetryAfter or a Fatal. A job that passes on the NotDone of a step says that nothing has happened outside its steps.
  */
 export class NotDone extends Error {
   override name = "NotDone";

@@ -15,6 +15,10 @@ export class Steps {
 
   constructor(readonly attempt: Claim) {}
 
+  get inFlight(): boolean {
+    return this.#begun.size > 0;
+  }
+
   async once<Value>(name: string, step: () => Value): Promise<Awaited<Value>> {
     if (typeof name !== "string" || typeof step !== "function") throw new TypeError("once takes a name and a function");
     if (this.attempt.batch) throw new Error("a batch handler cannot run once-only steps; use an ordinary handler");

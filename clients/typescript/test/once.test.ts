@@ -1,7 +1,7 @@
 import { deepEqual, rejects } from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import { NotDone, RetryAfter, Snooze } from "@coppicehq/client";
+import { Fatal, NotDone, RetryAfter, Skip, Snooze } from "@coppicehq/client";
 import { aborted, setUp } from "./support.js";
 
 function withPayments(t: TestContext) {
@@ -13,10 +13,10 @@ function withPayments(t: TestContext) {
 const undecided = { reason: "effect_in_flight" };
 const timeout = () => new DOMException("no response", "TimeoutError");
 
-test("a once-only job that reports a failure is tried again", async (t) => {
+test("a once-only job whose work was not done is tried again", async (t) => {
   const { fields, insert, start, wait, worker } = withPayments(t);
   const errors = new Map<unknown, Error>([
-    ["error", new Error("declined")],
+    ["delay", new NotDone("busy", { cause: new RetryAfter(0) })],
     ["snooze", new Snooze(0)],
     ["not done", new NotDone("not sent", { cause: timeout() })],
   ]);
@@ -26,18 +26,28 @@ test("a once-only job that reports a failure is tried again", async (t) => {
     return error ?? "paid";
   };
   start(worker((job) => next(job.args)));
-  for (const name of ["error", "snooze", "not done"]) deepEqual(await wait(await insert(fields(name))), "paid");
+  for (const name of ["delay", "snooze", "not done"]) deepEqual(await wait(await insert(fields(name))), "paid");
+  errors.set("declined", new NotDone("declined", { cause: new Fatal() }));
+  await rejects(wait(await insert(fields("declined"))), { reason: "fatal" });
 });
 
 test("a once-only job with an unclear end is not tried again", async (t) => {
   const { fields, insert, start, wait, worker } = withPayments(t);
   const ends: Record<string, (signal: AbortSignal) => unknown> = {
-    "own timeout": timeout,
-    "wrapped timeout": () => new Error("fetch failed", { cause: Object.assign(new Error("read"), { code: "ETIMEDOUT" }) }),
+    error: () => new Error("socket hang up"),
+    fatal: () => new Fatal(),
+    "one of two": () => new AggregateError([new NotDone(), new Error("reset")]),
+    "skip after the job's timeout": async (signal) => (await aborted(signal), new Skip()),
     "delay after the job's timeout": async (signal) => (await aborted(signal), new RetryAfter(0)),
   };
   start(worker((job) => (job.attempt === 1 ? ends[job.args as string]!(job.signal) : "paid twice")));
   for (const name of Object.keys(ends)) await rejects(wait(await insert({ ...fields(name), timeout: 1 })), undecided, name);
+});
+
+test("the question says that an abandoned handler may still be running", async (t) => {
+  const { fields, insert, start, wait, worker } = withPayments(t);
+  start(worker(() => new Promise(() => {})));
+  await rejects(wait(await insert({ ...fields("hangs"), timeout: 0.1 })), { ...undecided, error: /may still be running/ });
 });
 
 test("a once-only job without an outcome from its batch call is not tried again", async (t) => {

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Worker drives a worker that is never started, one attempt at a time. Only Interrupt and ApplyDirectives may be called
-// during Run.
+// Worker drives a worker that is never started, one attempt at a time. Only Interrupt, CountAsCalled and ApplyDirectives may
+// be called during Run.
 type Worker interface {
 	// Kinds returns the kinds that have a Work handler and those that have a Finalize handler, sorted.
 	Kinds() (work, finalize []string)
@@ -35,6 +35,8 @@ type Worker interface {
 	Settled([]settle.Outcome, *settle.Result)
 	// Interrupt ends the context of the running handler.
 	Interrupt(cause error)
+	// CountAsCalled makes the attempt whose context is ctx end as if its handler had been called.
+	CountAsCalled(ctx context.Context)
 	// ApplyDirectives interrupts the running handler if its job was asked to stop, or was taken from the worker.
 	ApplyDirectives(ctx context.Context)
 	// FlushHooks waits for the client's queued hooks.

@@ -15,6 +15,7 @@ import (
 const startsFile = "starts"
 
 // stepProgram is what every step runs. It writes down what it was given, and waits on a pipe for its exit code and its result.
+// One that fails has not done its work, and says so.
 const stepProgram = `pipe="pipe.$COPPICE_JOB_ID.$COPPICE_FENCING_TOKEN"
 mkfifo "$pipe"
 exec 3<> "$pipe"
@@ -26,6 +27,7 @@ printf '{"job": %s, "pipe": "%s", "attempt": %s, "undoes": %s, "period": "%s", "
 	"$COPPICE_JOB_ID" "$pipe" "$COPPICE_ATTEMPT" "${COPPICE_FAILED_TREE:-0}" "$period" "$mode" "$label" "${inputs:-null}" >> ` + startsFile + `
 read -r code result <&3
 echo "$result"
+[ "$code" = 0 ] || echo not_done > "$COPPICE_OUTCOME_FILE"
 exit "$code"
 `
 

@@ -58,15 +58,15 @@ func runService(url string) error {
 	return svc.Run(context.Background())
 }
 
-// pay returns an error only if the bank has refused, since an error says that the payment did not happen.
+// pay knows that this bank has not paid if it answers with an error.
 func pay(_ context.Context, job *engine.Job[payment]) error {
-	response, err := http.Get(os.Getenv(bankEnv) + fmt.Sprintf(pathFormat, os.Getpid(), job.Args.Order))
+	response, err := http.Post(os.Getenv(bankEnv)+fmt.Sprintf(pathFormat, os.Getpid(), job.Args.Order), "", nil)
 	if err != nil {
-		panic(err)
+		return err
 	}
 	_ = response.Body.Close() // it is empty
 	if response.StatusCode != http.StatusOK {
-		return engine.Fatal(errors.New(response.Status))
+		return engine.NotDone(engine.Fatal(errors.New(response.Status)))
 	}
 	return nil
 }

@@ -58,15 +58,12 @@ func (s *Service) startReported(ctx context.Context, w *remote.Worker, jobs []jo
 	return append(started, pgdb.Without(unchecked, func(f jobsql.Fence) bool { return !mayRun[f] })...), err
 }
 
-// saysNotDone reports whether the worker knows that the work did not happen. The outcome alone cannot tell: a worker that has lost its
-// lease interrupts a payment and reports an ordinary retry. So a client that knows nothing of once-only jobs never causes a repeat.
-func (r *Report) saysNotDone() bool { return r.NotDone || r.Outcome == Skip }
-
-// removeMarkers lets the once-only jobs whose work did not happen end like any others.
+// removeMarkers lets the once-only jobs whose work did not happen end like any others. The outcome alone cannot tell, not even a skip:
+// it may be a handler's reaction to an interruption that only its worker knows of.
 func (t *settlement) removeMarkers(ctx context.Context) error {
 	for i := range t.jobs {
 		j := &t.jobs[i]
-		if j.InFlight != reserved.OnceEffect || t.reports[i].Invalid != nil || !t.reports[i].saysNotDone() {
+		if j.InFlight != reserved.OnceEffect || t.reports[i].Invalid != nil || !t.reports[i].NothingDone {
 			continue
 		}
 		if _, err := attempt.EndStep(ctx, t.db, t.worker.ID, j.Fence, reserved.OnceEffect, attempt.Tracked, false, nil); err != nil {

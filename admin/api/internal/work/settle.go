@@ -60,7 +60,7 @@ type Report struct {
 	Failure      tree.Outcome // "": an error
 	Delay        *time.Duration
 	Logged       bool
-	NotDone      bool // the work of a once-only job certainly did not happen
+	NothingDone  bool // the work of a once-only job certainly did not happen
 }
 
 // fatalCause returns the cause of a fatal report, and the reason of its dead letter.
@@ -156,7 +156,7 @@ func errorText(err error) string { return tree.CleanText(err.Error(), 1_000) }
 func (t *settlement) outcome(i int) settle.Outcome {
 	r, c := &t.reports[i], &t.jobs[i].Claim
 	a := failure.Attempt{Error: r.Error, Stack: r.Stack, Outcome: r.Failure}
-	if steps := t.jobs[i].InFlight; steps != "" && r.Outcome != Complete && r.Outcome != Skip {
+	if steps := t.jobs[i].InFlight; steps != "" && r.Outcome != Complete {
 		a.Cause = failure.InStep
 		switch named, _ := jobsql.CutOnceEffect(steps); {
 		case named != "":
@@ -164,7 +164,7 @@ func (t *settlement) outcome(i int) settle.Outcome {
 		case r.Outcome == FanOut:
 			a.Error = once.FannedOut
 		default:
-			a.Error = once.Interrupted(cmp.Or(r.Error, "its worker reported "+r.Outcome))
+			a.Error = once.Unclear(cmp.Or(r.Error, "its worker reported "+r.Outcome))
 		}
 		return t.classify(c, &a)
 	}
@@ -365,6 +365,8 @@ func leadsTo(r *Report, t remote.Trace) bool {
 	outcome, requeued := r.Outcome, t.State == tree.Ready || t.State == tree.Scheduled
 	failed := requeued && t.Failed || t.Reason == tree.ReasonAttemptsSpent || t.Reason == tree.ReasonAgeSpent
 	switch {
+	case outcome == Skip && t.Reason == tree.ReasonEffectInFlight:
+		return true
 	case outcome == Complete, outcome == Skip:
 		return t.State == tree.Completed || t.Reason == tree.ReasonBadResult
 	case t.Stopped, t.Reason == tree.ReasonEffectInFlight:

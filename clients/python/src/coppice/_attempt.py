@@ -16,7 +16,7 @@ from typing import Any
 
 from . import _trace
 from ._claim import Claim, current
-from ._failures import clean, describe, is_interruption, stack, unwrap
+from ._failures import clean, describe, members, stack, unwrap
 from ._http import log
 from ._job import Children, Job
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze
@@ -33,7 +33,6 @@ class Attempt(Claim):
     cancelled = False  # the handler has ended with CancelledError
     outcome: bytes | None = None  # the item to settle
     refused = False  # the server has refused an outcome
-    unclear = False  # its error is not the handler's own, so the work may have happened
     if_unsent: str | None = None
     log_status = "interrupted"  # until the handler has ended
     weight = 1  # the slots that it blocks if it hangs
@@ -91,7 +90,11 @@ class Attempt(Claim):
     def _argument(self, handler: Callable[..., object]) -> Any:
         job: Job = Job(self)
         if self._has_inputs():
-            job.inputs = {row["key"]: row["result"] for page in self.pages("inputs", "results") for row in page}
+            try:
+                job.inputs = {row["key"]: row["result"] for page in self.pages("inputs", "results") for row in page}
+            except BaseException as error:
+                self.not_done.append(error)
+                raise
         return job
 
     def _invoke(self, handler: Callable[..., object], argument: Any) -> object:
@@ -141,21 +144,24 @@ class Attempt(Claim):
                 context = _trace.current()
                 fields["children"] = [_trace.add(child, context) for child in fields["children"]]
             if isinstance(value, BaseException) and outcome != "fan_out" and self._says_not_done(value):
-                fields["not_done"] = True
+                fields["nothing_done"] = True
             return self.item(**fields)
         except BaseException as error:
             what = {"complete": "result", "fan_out": "children"}.get(outcome, "outcome")
             return self.fatal(f"the {what} cannot be encoded as JSON: {describe(error)}")
 
     def _says_not_done(self, raised: BaseException) -> bool:
-        """Reports whether an error shows that once-only work did not happen. After an interruption, the request may have gone out."""
-        if not self.facts.get("once") or self.unclear:
-            return False
-        return all(isinstance(error, NotDone) or not (self.reason or is_interruption(error)) for error in unwrap(raised))
+        """Reports whether an error shows that once-only work did not happen.
+
+        After an interruption, a Skip, Snooze or Cancel may be a reaction to it, and the request may have gone out.
+        """
+        says = (NotDone, BadArgs) if self.reason else (NotDone, BadArgs, Skip, Snooze, Cancel)
+        known = set(map(id, self.not_done))
+        return bool(self.facts.get("once")) and all(isinstance(error, says) or id(error) in known for error in members(raised))
 
     def unstarted(self) -> bytes:
         """Returns the item to settle for a job whose handler was not called, and will not be."""
-        return self.item(outcome="release", not_done=True) if self.facts.get("once") else self.item(outcome="release")
+        return self.item(outcome="release", nothing_done=True) if self.facts.get("once") else self.item(outcome="release")
 
     def given_up(self) -> bytes:
         """Returns the item to settle for an interrupted handler that has not ended, with the place where it hangs."""
@@ -163,6 +169,8 @@ class Attempt(Claim):
         if "stack" in fields:
             frame = sys._current_frames().get(self._thread)
             fields["stack"] = clean("".join(traceback.format_stack(frame))) if frame else ""
+            if frame and (self.facts.get("once") or self.steps):
+                fields["error"] += "; the attempt may still be running, so make sure that it has ended before you decide"
         self.log_status = _LOG_STATUS[fields["outcome"]]
         return self.item(**fields)
 
@@ -179,9 +187,10 @@ class Attempt(Claim):
         return self.item(outcome="fatal", error=clean(error), failure=self.if_unsent or "error")
 
     def _failure(self, raised: BaseException) -> dict[str, Any]:
-        errors = [raised] if self.policy.legacy else unwrap(raised)
+        is_plain = self.policy.legacy and not isinstance(raised, NotDone)
+        errors = [raised] if is_plain else unwrap(raised)
         error = errors[0]
-        if error is not raised and isinstance(error, (Cancel, FanOut, Fatal, RetryAfter, Snooze)):
+        if error is not raised and not isinstance(raised, NotDone) and isinstance(error, (Cancel, FanOut, Fatal, RetryAfter, Snooze)):
             self.policy.suggest(f"a {type(error).__name__} in a group of errors decides the outcome of {self}", "a group is retried")
         if _would_drop_another(error, errors):
             error = RuntimeError("a group has several outcomes, of which only one could apply")

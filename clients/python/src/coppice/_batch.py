@@ -94,11 +94,7 @@ class Batch(Attempt):
                 raise TypeError(f"a batch handler returns a dict from job id to outcome, not {type(value).__name__}")
             outcomes = dict(value)
         except BaseException as error:
-            for member in self._members:
-                member.unclear = True
             return self._fail(error)
-        for member in self._members:
-            member.unclear = member.facts["id"] not in outcomes
         missing = CoppiceError("the batch handler returned no outcome for this job")
         return self._each(lambda member: member._encode(outcomes.get(member.facts["id"], missing)))
 

@@ -51,6 +51,7 @@ class Claim:
         self.handler_key: tuple[str, bool] = facts["kind"], facts.get("finalizer", False)
         self.timeout: float = facts.get("timeout", policy.timeout) or math.inf
         self.steps: dict[str, object] = {}  # the once-only steps that have begun and not ended
+        self.not_done: list[BaseException] = []  # errors that count as NotDone: those of steps, and those before the handler
         if "retry_within" in facts:
             self.retry_by = time.monotonic() + facts["retry_within"] - 1  # the outcome takes time to arrive
 

@@ -154,6 +154,4 @@ def _run_on_own_loop(attempt: Attempt, item: Coroutine[None, None, bytes]) -> by
     try:
         return asyncio.run(item)
     except BaseException as error:  # the handler has stopped the loop, or one of its tasks has raised SystemExit
-        for member in attempt.members:
-            member.unclear = True
         return attempt._encode(error)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import traceback
 
-from ._outcomes import Cancel, FanOut, Fatal, RetryAfter, Skip, Snooze
+from ._outcomes import Cancel, FanOut, Fatal, NotDone, RetryAfter, Skip, Snooze
 
 _CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Skip, Snooze)
 _MAX_TEXT = 16_384  # the server keeps no more of an error or a stack
 
 
-def unwrap(error: BaseException) -> list[BaseException]:
-    """Returns the errors in nested groups, the one that decides first. No other outcome hides a failure."""
+def members(error: BaseException) -> list[BaseException]:
+    """Returns the errors in nested groups, or else the error itself."""
     leaves, unread = [], [error]
     while unread:
         one = unread.pop()
@@ -19,21 +19,15 @@ def unwrap(error: BaseException) -> list[BaseException]:
             unread += reversed(getattr(one, "exceptions", ()))
         else:
             leaves.append(one)
-    return sorted(leaves or [error], key=lambda e: (not isinstance(e, Fatal), not isinstance(e, RetryAfter), isinstance(e, _CONTROLS)))
+    return leaves or [error]
 
 
-def is_interruption(error: BaseException) -> bool:
-    """Reports whether an error or one that led to it is a timeout, a cancellation or an exit. Libraries share no class for timeouts."""
-    seen: set[int] = set()
-    unread = [error]
-    while unread:
-        for one in unwrap(unread.pop()):
-            if not isinstance(one, Exception) or any("timeout" in base.__name__.lower() for base in type(one).__mro__):
-                return True
-            if id(one) not in seen:
-                seen.add(id(one))
-                unread += [cause for cause in (one.__cause__, one.__context__) if cause is not None]
-    return False
+def unwrap(error: BaseException) -> list[BaseException]:
+    """Returns the errors in nested groups and in NotDone, the one that decides first. No other outcome hides a failure."""
+    leaves = []
+    for one in members(error):
+        leaves += unwrap(one.error) if isinstance(one, NotDone) and isinstance(one.error, BaseException) else [one]
+    return sorted(leaves, key=lambda e: (not isinstance(e, Fatal), not isinstance(e, RetryAfter), isinstance(e, _CONTROLS)))
 
 
 def describe(error: BaseException) -> str:
@@ -42,7 +36,7 @@ def describe(error: BaseException) -> str:
         message = str(error)
     except BaseException:
         message = ""
-    return clean((message if isinstance(error, _CONTROLS) else f"{name}: {message}") if message else name)
+    return clean((message if isinstance(error, (*_CONTROLS, NotDone)) else f"{name}: {message}") if message else name)
 
 
 def stack(error: BaseException) -> str:

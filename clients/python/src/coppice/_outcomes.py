@@ -56,13 +56,14 @@ class FanOut(Exception):
 
 
 class NotDone(Exception):
-    """Raised in a once-only step that certainly had no effect, so that it may run again.
+    """Says that once-only work certainly did not happen, so that it may run again. After any other error, the job asks.
 
-    `job.once` then raises `error`, such as a RetryAfter, or a CoppiceError if that is a message.
-    The handler of a once-only job raises it to say the same of its whole work, which it needs only after a timeout or an interruption.
+    `error` is a message, or the error that decides what follows, such as a RetryAfter or a Fatal.
+    If a step raises it, `job.once` raises `error` instead, or a CoppiceError for a message. A once-only job whose handler lets that
+    error pass says that nothing has happened outside its steps.
     """
 
-    def __init__(self, error: BaseException | str = "the step was not done") -> None:
+    def __init__(self, error: BaseException | str = "the work was not done") -> None:
         super().__init__(error)
         self.error = error
 

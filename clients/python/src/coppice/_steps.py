@@ -32,7 +32,7 @@ class Step:
                     raise NotDone(TypeError(f"step {self._name!r} is asynchronous: use await job.once_async"))
             except NotDone as error:
                 self._withdraw()
-                raise _inner(error) from error.__cause__
+                raise self._inner(error) from error.__cause__
             self._record(value)
         return self._result
 
@@ -50,7 +50,7 @@ class Step:
                     value = await value
             except NotDone as error:
                 await _to_the_end(self._withdraw)
-                raise _inner(error) from error.__cause__
+                raise self._inner(error) from error.__cause__
             await _to_the_end(lambda: self._record(value))
         return self._result
 
@@ -100,10 +100,14 @@ class Step:
             except UnavailableError:  # the name stays taken: that try may arrive late, and would withdraw a new beginning
                 attempt.request("POST", "steps/end", body, last_tries=_END_RETRIES)
 
+    def _inner(self, error: NotDone) -> BaseException:
+        """Returns what to raise instead, since an enclosing step must not take the error for its own.
 
-def _inner(error: NotDone) -> BaseException:
-    """Returns what to raise instead, since an enclosing step must not take the error for its own."""
-    return error.error if isinstance(error.error, BaseException) else CoppiceError(error.error)
+        A once-only job does, if its handler lets the error pass.
+        """
+        inner = error.error if isinstance(error.error, BaseException) else CoppiceError(error.error)
+        self._attempt.not_done.append(inner)
+        return inner
 
 
 async def _to_the_end(function: Callable[[], None]) -> None:

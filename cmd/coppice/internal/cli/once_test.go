@@ -20,7 +20,7 @@ const payrollPipeline = yearlyPeriodsHeader + `  load: {command: [sh, do, load]}
 `
 
 const payRowsPipeline = yearlyPeriodsHeader + `  list: {script: cat people}
-  pay: {each: list, once: true, script: 'sh do "$1"; if grep -sqx "$1" crash; then kill -9 $$; fi'}
+  pay: {each: list, once: true, script: 'sh do "$1" || echo not_done > "$COPPICE_OUTCOME_FILE"; if grep -sqx "$1" crash; then kill -9 $$; fi'}
   book: {after: pay, command: [sh, do, book]}
 `
 
@@ -300,12 +300,12 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
     each: [ann, bob]
     once: true
     tolerate: 1
-    script: 'if [ $1 = bob ]; then (exit $(cat status)); fi; sh do $1'
+    script: 'if [ $1 = bob ]; then sh status; fi; sh do $1'
 `
 	for name, c := range map[string]struct{ status, decision, ran string }{
-		"it failed":               {"1", "", "bob"},
-		"it was killed, and paid": {"137", "dlq complete ID --result null --why paid --yes", ""},
-		"it was killed, not paid": {"137", "tree rerun 1 --from id:ID --repeat id:ID --yes", "bob"},
+		"it failed":               {`echo not_done > "$COPPICE_OUTCOME_FILE"; exit 1`, "", "bob"},
+		"it was killed, and paid": {"exit 137", "dlq complete ID --result null --why paid --yes", ""},
+		"it was killed, not paid": {"exit 137", "tree rerun 1 --from id:ID --repeat id:ID --yes", "bob"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -313,7 +313,7 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			d.write("status", c.status)
 			d.runAndServe(triggerPayday)
 			d.ran("ann")
-			d.write("status", "0")
+			d.write("status", "")
 			bob := d.column("SELECT id FROM {s}.dead_jobs")
 			if c.decision != "" {
 				d.runAndServe(strings.ReplaceAll(c.decision, "ID", bob))

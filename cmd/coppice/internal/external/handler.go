@@ -33,6 +33,7 @@ type Handler func(ctx context.Context, job *Job, kids *engine.Children) (json.Ra
 // Register makes h both the Work and the Finalize handler of a kind, so that a job with children always has one.
 func Register(reg *engine.Registry, kind string, h Handler, options ...engine.HandlerOption) error {
 	options = append([]engine.HandlerOption{engine.HandlerKind(kind)}, options...)
+	h = notDoneUntilPassed(h)
 	work := func(ctx context.Context, job *Job) (json.RawMessage, error) { return h(ctx, job, nil) }
 	if err := engine.Work(reg, work, options...); err != nil {
 		return err

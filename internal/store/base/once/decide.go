@@ -179,9 +179,9 @@ func (e event) String() string {
 	return "its run is not on record, because the job was detached or its schedule was deleted"
 }
 
-// Interrupted returns the error of a once-only job whose attempt has ended without saying whether its work happened.
-func Interrupted(cause string) string {
-	return "it was interrupted, so its once-only work may have happened: " + cause
+// Unclear returns the error of a once-only job whose attempt has ended without saying whether its work happened.
+func Unclear(cause string) string {
+	return "its once-only work may have happened: " + cause
 }
 
 // FannedOut is the error of a once-only job whose handler has returned children.

@@ -22,6 +22,7 @@ type record struct {
 	isInterrupted bool
 	isLive        bool // the job that began it
 	isRunning     bool // that job has not reported a failure
+	isPartlyDone  bool // that job is live, and has completed a once-only effect
 	doneBy        tree.ID
 	doneIn        tree.ID
 	doneAt        time.Time
@@ -32,32 +33,33 @@ type record struct {
 
 // recordsSQL reads the rows for the work $1 to $4 in all runs. It uses the primary keys, without locks.
 var recordsSQL = `SELECT u.n, w.run, coalesce(w.begun_by, 0), coalesce(w.interrupted_at, w.begun_at, 'epoch'), w.interrupted_at IS NOT NULL,
-		j.marked IS NOT NULL, j.marked IS TRUE,
+		j.marked IS NOT NULL, j.marked IS TRUE, j.has_effects IS TRUE,
 		CASE WHEN w.once_ms = 0 OR w.done_at + w.once_ms * interval '1 millisecond' > clock_timestamp() THEN coalesce(w.done_by, 0) ELSE 0 END,
 		coalesce(w.done_in, 0), coalesce(w.done_at, 'epoch'),
 		(SELECT undoes AND NOT retried AND job_id IS NOT NULL FROM {s}.failures WHERE root_id = w.done_in) IS TRUE,
 		coalesce(w.undo_in, 0), coalesce(w.undo_at, 'epoch')
 	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, item, n)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.once_work w WHERE (w.name, w.schedule, w.period, w.item) = (u.name, u.schedule, u.period, u.item) OFFSET 0) w
-	LEFT JOIN LATERAL (SELECT ` + jobsql.HasOnceEffect("j") + ` AS marked FROM {s}.jobs j WHERE j.id = w.begun_by OFFSET 0) j ON true`
+	LEFT JOIN LATERAL (SELECT ` + jobsql.HasOnceEffect("j") + ` AS marked, j.steps IS NOT NULL AS has_effects
+		FROM {s}.jobs j WHERE j.id = w.begun_by OFFSET 0) j ON true`
 
 // readRecords adds the events in once_work to the jobs.
 func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
 	var n int
 	var r record
 	targets := []any{
-		&n, &r.run, (*int64)(&r.begunBy), &r.begunAt, &r.isInterrupted, &r.isLive, &r.isRunning, (*int64)(&r.doneBy), (*int64)(&r.doneIn), &r.doneAt, &r.hasUndo,
-		(*int64)(&r.undoIn), &r.undoAt,
+		&n, &r.run, (*int64)(&r.begunBy), &r.begunAt, &r.isInterrupted, &r.isLive, &r.isRunning, &r.isPartlyDone,
+		(*int64)(&r.doneBy), (*int64)(&r.doneIn), &r.doneAt, &r.hasUndo, (*int64)(&r.undoIn), &r.undoAt,
 	}
 	return pgdb.QueryTx(ctx, tx, db.SQL(recordsSQL), workArgs(jobs)[:4], pgdb.ScanEach(targets, func() {
 		j := jobs[n-1]
 		j.hasRecord = j.hasRecord || r.run == j.work.Run
-		j.events = append(j.events, r.events(j.work.Identity)...)
+		j.events = append(j.events, r.events(j.ID, j.work.Identity)...)
 	}))
 }
 
 // events says what the row means to a job in a run with some identity.
-func (r record) events(own standing.Identity) (found []event) {
+func (r record) events(id tree.ID, own standing.Identity) (found []event) {
 	other := own
 	other.Run = r.run
 	if other != own && !own.MayBe(other) {
@@ -65,9 +67,10 @@ func (r record) events(own standing.Identity) (found []event) {
 	}
 	switch {
 	case r.begunBy == 0:
+	case r.isPartlyDone && r.begunBy == id: // only this job has the results of those effects, and so can go on without repeating them
 	case r.isInterrupted, !r.isLive: // without the first, the trigger did not fire
 		found = append(found, event{kind: interrupted, job: r.begunBy, at: r.begunAt})
-	case r.isRunning:
+	case r.isRunning, r.isPartlyDone:
 		found = append(found, event{kind: running, job: r.begunBy})
 	}
 	done := event{kind: completed, job: r.doneBy, tree: r.doneIn, at: r.doneAt}

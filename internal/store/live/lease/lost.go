@@ -55,15 +55,9 @@ func (l *loss) count(jobs []lostJob, full bool) {
 
 // outcomes decides what becomes of jobs.
 func (l *loss) outcomes(jobs []lostJob) []*settle.Outcome {
-	text := fmt.Sprintf("worker %d died: its lease ran out while it held the job", l.worker)
 	return pgdb.Column(jobs, func(j lostJob) *settle.Outcome {
 		o := &j.outcome
-		o.End, o.Outcome, o.Error = settle.Retry, tree.OutcomeLost, text
-		if named, isOnce := jobsql.CutOnceEffect(j.step); named != "" {
-			o.Error += fmt.Sprintf(", in the middle of the step %q", named)
-		} else if isOnce {
-			o.Error += ", so its once-only work may have happened"
-		}
+		o.End, o.Outcome, o.Error = settle.Retry, tree.OutcomeLost, l.errorOf(&j)
 		switch {
 		case j.terminating:
 			o.End = settle.Stopped
@@ -78,6 +72,27 @@ func (l *loss) outcomes(jobs []lostJob) []*settle.Outcome {
 		}
 		return o
 	})
+}
+
+// errorOf returns the error of a lost job. Without a lease, a worker that is frozen or cut off looks like a dead one. So the bank may have
+// no payment when an operator looks, and get it a minute later.
+func (l *loss) errorOf(j *lostJob) string {
+	if j.step == "" {
+		return fmt.Sprintf("worker %d died: its lease ran out while it held the job", l.worker)
+	}
+	return fmt.Sprintf("the lease of worker %d ran out", l.worker) + j.doubt()
+}
+
+// doubt returns the end of the error of a job whose once-only work or effect was in flight, or else "".
+func (j *lostJob) doubt() string {
+	const advice = "; the attempt may still be running, so make sure that it has ended before you decide"
+	switch named, isOnce := jobsql.CutOnceEffect(j.step); {
+	case named != "":
+		return fmt.Sprintf(", in the middle of the step %q", named) + advice
+	case isOnce:
+		return ", so its once-only work may have happened" + advice
+	}
+	return ""
 }
 
 // lockLost locks the rows that provisional outcomes need, then decides the outcome of each job that the worker still

@@ -96,7 +96,7 @@ func rescueJobTx(
 	}
 	o := outcomes[0]
 	if o.Outcome == tree.OutcomeLost {
-		o.Error = fmt.Sprintf("%s took it from worker %d", by.Actor, worker)
+		o.Error = fmt.Sprintf("%s took it from worker %d", by.Actor, worker) + jobs[0].doubt()
 		if by.Reason != "" {
 			o.Error += ": " + by.Reason
 		}

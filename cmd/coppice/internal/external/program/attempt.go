@@ -77,14 +77,11 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	if err := errors.Join(append(errs[:], ctx.Err())...); err != nil {
 		return exit{}, err
 	}
-	if err := startgate.Pass(ctx); err != nil {
+	if err := external.Pass(ctx); err != nil {
 		return exit{}, err
 	}
 	if err := a.slot.launcher.start(req, theirs); err != nil {
-		if IsMachineFault(err) || (a.command.HasMoved != nil && a.command.HasMoved()) {
-			err = &startgate.WorkerError{Err: err}
-		}
-		return exit{}, fmt.Errorf("start %s: %w", req.Path, err)
+		return exit{}, a.startError(req.Path, err)
 	}
 	startgate.Started(ctx)
 	closeAll(&theirs)

@@ -20,8 +20,6 @@ import (
 	"github.com/coppicehq/coppice/internal/startgate"
 )
 
-var errSupervisorEnded = errors.New("the program's supervisor process has ended")
-
 // launcher starts programs through a supervisor process, which kills them when the connection to the worker closes.
 type launcher struct {
 	dir     string

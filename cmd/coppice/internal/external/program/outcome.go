@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,12 +23,6 @@ import (
 // DefaultFatalCode is the exit code that dead-letters a job: EX_DATAERR of sysexits.h. No shell or common runtime uses
 // it for a crash.
 const DefaultFatalCode = 65
-
-// A shell whose command is killed by a signal exits with that signal's number plus 128.
-const (
-	killedCodes = 128
-	maxSignal   = 31
-)
 
 // outcome converts how a program ended, and the files that it wrote, to what a handler returns.
 func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, error) {
@@ -45,26 +38,14 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 		}
 		return nil, &stoppedError{a.failure(why).Error(), ctx.Err()}
 	case ended.Signal != "":
-		return nil, &startgate.CrashError{Err: a.failure("killed by " + ended.Signal)}
+		return nil, a.failure("killed by " + ended.Signal)
 	}
-	status := a.exitStatus(ended.Code)
-	switch err := a.chosenOutcome(status); {
+	switch err := a.chosenOutcome(ended.Code); {
 	case errors.Is(err, errComplete):
-		ended.Code = 0
 	case err != nil:
 		return nil, err
-	}
-	fatalCodes := a.command.FatalCodes
-	if fatalCodes == nil {
-		fatalCodes = []int{DefaultFatalCode}
-	}
-	switch {
-	case slices.Contains(fatalCodes, ended.Code):
-		return nil, engine.Fatal(a.failure(status))
-	case ended.Code > killedCodes && ended.Code <= killedCodes+maxSignal:
-		return nil, &startgate.CrashError{Err: a.failure(status)}
 	case ended.Code != 0:
-		return nil, a.failure(status)
+		return nil, a.exitFailure(ended.Code, "")
 	}
 	if err := a.fanOut(ctx); err != nil {
 		return nil, err
@@ -108,8 +89,24 @@ func (a *attempt) failure(summary string) error {
 // errComplete means that the program's exit code does not count.
 var errComplete = errors.New("the program chose to complete")
 
-// chosenOutcome returns the control error that the program wrote to its outcome file, or nil if it wrote none.
-func (a *attempt) chosenOutcome(status string) error {
+func (a *attempt) isFatal(code int) bool {
+	if a.command.FatalCodes == nil {
+		return code == DefaultFatalCode
+	}
+	return slices.Contains(a.command.FatalCodes, code)
+}
+
+// exitFailure returns the failure that an exit code stands for. reason may be empty.
+func (a *attempt) exitFailure(code int, reason string) error {
+	err := a.failure(cmp.Or(reason, a.exitStatus(code)))
+	if a.isFatal(code) {
+		return engine.Fatal(err)
+	}
+	return err
+}
+
+// chosenOutcome returns the error that the program wrote to its outcome file, or nil if it wrote none.
+func (a *attempt) chosenOutcome(code int) error {
 	var words []string
 	_, err := a.readFile(outcomeFile, maxStderrBytes, func(r io.ReadSeeker) error {
 		text, err := input.Text(r, maxStderrBytes)
@@ -119,36 +116,63 @@ func (a *attempt) chosenOutcome(status string) error {
 	if err == nil && len(words) == 0 {
 		return nil
 	}
+	var outcome error
 	if err == nil {
-		name, rest := strings.ToLower(words[0]), strings.Join(words[1:], " ")
-		delay, delayErr := input.DurationOrSeconds(rest)
-		switch {
-		case name == "complete" && rest == "":
-			return errComplete
-		case name == "complete":
-			err = errors.New("text follows complete, but the result is standard output")
-		case name == "fatal":
-			return engine.Fatal(a.failure(cmp.Or(rest, status)))
-		case name == "cancel":
-			return engine.Cancel(a.failure(cmp.Or(rest, "cancelled by its program")))
-		case name == "skip":
-			return engine.Skip(cmp.Or(rest, "skipped by its program"))
-		case name == "retry" && rest == "":
-			return a.failure(status)
-		case name != "retry" && name != "snooze":
-			err = fmt.Errorf("unknown outcome %q", tree.Clip(words[0], 60))
-		case delayErr != nil:
-			err = delayErr
-		case delay < 0:
-			err = errors.New("the delay is negative")
-		case name == "retry":
-			return engine.RetryAfter(delay, a.failure(status))
-		default:
-			return engine.Snooze(delay)
-		}
+		outcome, err = a.parseOutcome(words, code)
 	}
-	const forms = `"complete", "retry [DELAY]", "snooze DELAY", "skip [REASON]", "fatal [REASON]" or "cancel [REASON]"`
-	return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
+	if err != nil {
+		const forms = `"complete", "retry [DELAY]", "snooze DELAY", "skip [REASON]", "fatal [REASON]", "cancel [REASON]" or "not_done [REASON]"`
+		return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
+	}
+	return outcome
+}
+
+// parseOutcome returns what a handler returns for the words of an outcome file, or else what is wrong with them.
+func (a *attempt) parseOutcome(words []string, code int) (outcome, invalid error) {
+	name, rest := strings.ToLower(words[0]), strings.Join(words[1:], " ")
+	status := a.exitStatus(code)
+	delay, delayErr := input.DurationOrSeconds(rest)
+	switch {
+	case name == "not_done":
+		return a.parseNotDone(words[1:], code)
+	case name == "complete" && rest == "":
+		return errComplete, nil
+	case name == "complete":
+		return nil, errors.New("text follows complete, but the result is standard output")
+	case name == "fatal":
+		return engine.Fatal(a.failure(cmp.Or(rest, status))), nil
+	case name == "cancel":
+		return external.Cancel(a.failure(cmp.Or(rest, "cancelled by its program"))), nil
+	case name == "skip":
+		return engine.Skip(cmp.Or(rest, "skipped by its program")), nil
+	case name == "retry" && rest == "":
+		return a.failure(status), nil
+	case name != "retry" && name != "snooze":
+		return nil, fmt.Errorf("unknown outcome %q", tree.Clip(words[0], 60))
+	case delayErr != nil:
+		return nil, delayErr
+	case delay < 0:
+		return nil, errors.New("the delay is negative")
+	case name == "retry":
+		return engine.RetryAfter(delay, a.failure(status)), nil
+	}
+	return engine.Snooze(delay), nil
+}
+
+// parseNotDone is parseOutcome for the words after not_done: another outcome, a reason, or none.
+func (a *attempt) parseNotDone(words []string, code int) (outcome, invalid error) {
+	reason := strings.Join(words, " ")
+	switch first, _, _ := strings.Cut(strings.ToLower(reason), " "); first {
+	case "complete":
+		return nil, errors.New("complete contradicts not_done")
+	case "retry", "fatal", "cancel", "skip", "snooze":
+		outcome, invalid = a.parseOutcome(words, code)
+	case "":
+		outcome = a.exitFailure(code, "not done, with "+a.exitStatus(code))
+	default:
+		outcome = a.exitFailure(code, reason)
+	}
+	return engine.NotDone(outcome), invalid
 }
 
 // readFile passes read a file that the program may have written.

@@ -2,10 +2,29 @@ package program
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"syscall"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/startgate"
 )
+
+var errSupervisorEnded = errors.New("the program's supervisor process has ended")
+
+// startError returns the handler's error for that of a launcher. The program has not run, unless its supervisor has read the request
+// and ended without a reply.
+func (a *attempt) startError(path string, err error) error {
+	err = fmt.Errorf("start %s: %w", path, err)
+	if errors.Is(err, errSupervisorEnded) && !errors.As(err, new(*startgate.WorkerError)) {
+		return err
+	}
+	if IsMachineFault(err) || (a.command.HasMoved != nil && a.command.HasMoved()) {
+		err = &startgate.WorkerError{Err: err}
+	}
+	return engine.NotDone(err)
+}
 
 // IsMachineFault reports whether the system has refused a call for a reason that may pass, such as a lack of memory, processes,
 // descriptors or space. A missing or forbidden file is a mistake in the job instead.

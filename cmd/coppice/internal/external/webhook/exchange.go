@@ -17,14 +17,13 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/secret"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
 const (
-	// outcomeHeader selects another outcome than complete in a 2xx response. The body never does.
+	// outcomeHeader selects another outcome than complete in a 2xx response, or [outcomeNotDone] in any. The body never does.
 	outcomeHeader = "Coppice-Outcome"
 
 	// maxRequestTime bounds a request of a job that has no timeout.
@@ -58,19 +57,22 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 	requestCtx = httptrace.WithClientTrace(requestCtx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	request, err := e.newRequest(requestCtx, id, body)
 	if err != nil {
-		return nil, engine.Fatal(e.errorf("%w", err))
+		return nil, engine.NotDone(engine.Fatal(e.errorf("%w", err)))
 	}
 	// Unlike an http.Client, the transport follows no redirects and puts no URL in its errors.
 	response, err := e.transport.RoundTrip(request)
 	if err != nil && connected.Load() {
-		return nil, mayHaveWorked(e.interrupted(ctx, "no response", err))
-	}
-	if err != nil {
 		return nil, e.interrupted(ctx, "no response", err)
 	}
+	if err != nil {
+		return nil, engine.NotDone(e.interrupted(ctx, "no response", err))
+	}
 	defer response.Body.Close() //nolint:errcheck // the outcome is decided by then
-	if response.StatusCode/100 != 2 {
+	if response.StatusCode/100 != 2 || outcomeOf(response.Header) == outcomeNotDone {
 		defer time.AfterFunc(excerptTime, abort).Stop()
+		if saysNotDone(response) {
+			return nil, engine.NotDone(e.refusal(ctx, response))
+		}
 		return nil, e.refusal(ctx, response)
 	}
 	r := &reply{status: response.StatusCode, outcome: outcomeOf(response.Header), delay: retryAfter(response.Header, time.Now())}
@@ -83,20 +85,28 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 	switch {
 	case errors.Is(err, errCoding):
 		codings := e.quotable(ctx, strings.Join(codingsOf(response), ", "), false)
-		return nil, engine.Fatal(mayHaveWorked(e.errorf("the response has Content-Encoding %q, which was not requested; %w", codings, err)))
+		return nil, engine.Fatal(e.errorf("the response has Content-Encoding %q, which was not requested; %w", codings, err))
 	case errors.As(err, new(*bounded.Error)):
 		r.tooLarge, err = true, nil
 	case err == nil && looksCut(response, r):
 		err = errors.New("it has no Content-Length, and is not complete JSON")
 	}
 	if err != nil {
-		return nil, mayHaveWorked(e.interrupted(ctx, statusText(r.status)+", but the body was cut short", err))
+		return nil, e.interrupted(ctx, statusText(r.status)+", but the body was cut short", err)
 	}
 	return r, nil
 }
 
-// mayHaveWorked marks an error that is not the receiver's own report of a failure, so that a once-only job is not sent again.
-func mayHaveWorked(err error) error { return &startgate.CrashError{Err: err} }
+// statusClientClosed is what nginx and its relatives send or log for a request that was abandoned on its way.
+const statusClientClosed = 499
+
+// saysNotDone reports whether a failure shows that once-only work did not happen. A 5xx, a 408 or a 499 may come from a proxy that has
+// passed the request on, and a redirect may follow the work.
+func saysNotDone(response *http.Response) bool {
+	status := response.StatusCode
+	isRefused := status/100 == 4 && status != http.StatusRequestTimeout && status != statusClientClosed
+	return isRefused || outcomeOf(response.Header) == outcomeNotDone
+}
 
 func outcomeOf(header http.Header) string {
 	return strings.NewReplacer("-", "_", " ", "").Replace(strings.ToLower(strings.Join(header.Values(outcomeHeader), ",")))
@@ -130,11 +140,14 @@ func (c contextError) Error() string { return c.cause.Error() }
 
 func (c contextError) Unwrap() []error { return []error{c.cause, c.err} }
 
-// refusal returns the error for a status other than 2xx.
+// refusal returns the error for a status other than 2xx, or for [outcomeNotDone].
 func (e *Endpoint) refusal(ctx context.Context, response *http.Response) error {
 	status := response.StatusCode
 	text := statusText(status)
-	if status/100 == 3 {
+	switch status / 100 {
+	case 2:
+		text += ", but not done"
+	case 3:
 		text += " (redirects are not followed)"
 	}
 	if status != http.StatusSwitchingProtocols { // whose body is the bare connection, which no context interrupts
@@ -144,10 +157,8 @@ func (e *Endpoint) refusal(ctx context.Context, response *http.Response) error {
 		}
 	}
 	err := e.errorf("%s", text)
-	if status == http.StatusBadGateway || status == http.StatusGatewayTimeout { // a proxy does not know what the receiver has done
-		err = mayHaveWorked(err)
-	}
-	if !slices.Contains(e.retryStatuses, strconv.Itoa(status)) && !slices.Contains(e.retryStatuses, strconv.Itoa(status/100)+"xx") {
+	isRetried := slices.Contains(e.retryStatuses, strconv.Itoa(status)) || slices.Contains(e.retryStatuses, strconv.Itoa(status/100)+"xx")
+	if !isRetried && status/100 != 2 {
 		return engine.Fatal(err)
 	}
 	if delay := retryAfter(response.Header, time.Now()); delay > 0 {

@@ -20,7 +20,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
-	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -92,13 +91,6 @@ func TestABrokenResponseIsRetried(t *testing.T) {
 		})
 		attempt := r.call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
 		assert.Contains(t, attempt.Message, c.want, name)
-		assert.ErrorAs(t, attempt.Err, new(*startgate.CrashError), "a once-only job must not be sent again: %s", name)
-	}
-	refused := replying(t, http.StatusServiceUnavailable, "busy").call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
-	assert.NotErrorAs(t, refused.Err, new(*startgate.CrashError))
-	for _, status := range []int{http.StatusBadGateway, http.StatusGatewayTimeout} {
-		unknown := replying(t, status, "proxy").call(t, enginetest.Input{}).Require(t, engine.StatusRetrying)
-		assert.ErrorAs(t, unknown.Err, new(*startgate.CrashError), status)
 	}
 }
 

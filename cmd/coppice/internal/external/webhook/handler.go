@@ -27,6 +27,7 @@ const (
 	outcomeSnooze   = "snooze"
 	outcomeCancel   = "cancel"
 	outcomeSkip     = "skip"
+	outcomeNotDone  = "not_done"
 )
 
 // maxFanOutBytes limits the body of a fan-out.
@@ -158,7 +159,7 @@ func (e *Endpoint) send(ctx context.Context, m *message) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := startgate.Pass(ctx); err != nil {
+	if err := external.Pass(ctx); err != nil {
 		return nil, err
 	}
 	startgate.Started(ctx)
@@ -190,19 +191,19 @@ func (e *Endpoint) conclude(ctx context.Context, r *reply) (json.RawMessage, err
 		return nil, engine.FanOut(children...)
 	case outcomeSnooze:
 		if r.delay == 0 {
-			return nil, e.errorf("%s: snooze needs a Retry-After header with a time in the future", outcomeHeader)
+			return nil, engine.NotDone(e.errorf("%s: snooze needs a Retry-After header with a time in the future", outcomeHeader))
 		}
 		return nil, engine.Snooze(r.delay)
 	case outcomeSkip:
 		return nil, engine.Skip(e.quotable(ctx, string(r.body), false))
 	case outcomeCancel:
 		if reason := e.quotable(ctx, string(r.body), false); reason != "" {
-			return nil, engine.Cancel(errors.New(reason))
+			return nil, external.Cancel(errors.New(reason))
 		}
-		return nil, engine.Cancel(nil)
+		return nil, external.Cancel(nil)
 	}
-	return nil, engine.Fatal(mayHaveWorked(e.errorf("unknown %s %q; expected complete, fan_out, skip, snooze or cancel, and a status for a failure",
-		outcomeHeader, e.quotable(ctx, r.outcome, false))))
+	return nil, engine.Fatal(e.errorf("unknown %s %q; expected complete, fan_out, skip, snooze, cancel or not_done, and a status for a failure",
+		outcomeHeader, e.quotable(ctx, r.outcome, false)))
 }
 
 func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
