@@ -66,7 +66,9 @@ func TestChildWhosePaymentWasMadeIsSkippedWithItsResult(t *testing.T) {
 	p.requireTotal(p.fanOut(payment(1), payment(2)), 30, map[int]int{1: 1, 2: 1})
 	p.requireTotal(p.insert(tree.New(sum{}).Add(payment(2), payment(3))).ID, 50, map[int]int{1: 1, 2: 1, 3: 1})
 	p.requireTotal(p.fanOut(payment(4), payment(4)), 80, map[int]int{1: 1, 2: 1, 3: 1, 4: 1})
-	require.True(t, p.insert(payment(1)).Duplicate, "a job that stands alone is still not inserted")
+	require.True(t, p.insert(payment(1)).Duplicate, "a job that stands alone is not inserted")
+	_, err := p.Insert(t.Context(), tree.New(sum{}).Add(payment(2), payment(3)))
+	require.ErrorContains(t, err, "order:2", "nor is a tree whose payments are all made, since its parent would run again")
 }
 
 func TestChildWaitsForThePaymentThatAnotherJobIsMaking(t *testing.T) {
@@ -89,7 +91,7 @@ func TestChildAsksIfAJobThatWasNotOnceOnlyKeepsItsKey(t *testing.T) {
 	t.Parallel()
 	p := newPayout(t, func(int) {})
 	earlier := p.await(p.insert(tree.New(task{1}, tree.Dedup("order:1"), tree.DedupFor(time.Hour))).ID, tree.Completed)
-	receipt := p.insert(tree.New(sum{}).Add(payment(1)))
+	receipt := p.insert(tree.New(sum{}).Add(payment(1), payment(2)))
 	asking := p.await(receipt.IDs[1], tree.Dead)
 	require.Equal(t, tree.ReasonEffectInFlight, asking.Reason)
 	require.Contains(t, asking.Error, fmt.Sprintf("job %d has completed with its dedup key", earlier.ID))
@@ -111,4 +113,15 @@ func TestIdenticalOnceOnlyRowsFailTheFanOutBeforeAnyRuns(t *testing.T) {
 	parent := p.await(p.fanOut(row(1, "a"), row(2, "b"), row(1, "c")), tree.Dead)
 	require.Regexp(t, `child\[2\].*the kind and args of child\[0\]`, parent.Error)
 	p.requireTotal(p.fanOut(row(1, "a"), row(2, "b")), 30, map[int]int{1: 1, 2: 1})
+}
+
+func TestIdenticalOnceOnlyRowOfAnotherFanOutOfTheTreeAsks(t *testing.T) {
+	t.Parallel()
+	p := newPayout(t, func(int) {})
+	p.insert(tree.New(sum{}).Add(tree.New(sum{}), tree.New(sum{})))
+	p.lists <- []*tree.Node{tree.New(task{1}, tree.Once()), tree.New(task{2}, tree.Once())}
+	p.lists <- []*tree.Node{tree.New(task{1}, tree.Once())}
+	p.eventually(func() bool { return one[int](p.fixture, "SELECT count(*) FROM coppice.dead_jobs") > 0 }, "a row asks")
+	why := one[string](p.fixture, "SELECT error FROM coppice.dead_jobs")
+	require.Contains(t, why, "of this tree has completed with the same kind and args")
 }

@@ -19,12 +19,14 @@ import (
 //   - If it may have happened, the job becomes a dead letter with [ReasonEffectInFlight]. That is so after any other error, a
 //     panic or the loss of a worker. An operator decides, by completing that job or retrying it by its id.
 //
-// The job cannot have children or fan out, so set the option on the children instead. Only upgraded workers make the check, and a
-// database that is restored from a backup may have forgotten a completion.
+// The job cannot have children or fan out, so set the option on the children instead. A database that is restored from a backup may
+// have forgotten a completion.
 func Once() Option { return func(s *Spec) { s.Once = true } }
 
 // OnceFor is like [Once] for any job with a dedup key: among the jobs that have this option and that key, no other does the work
 // until d after one has completed. Unlike [DedupFor], this also holds for jobs that were retried or rerun, and so have lost their keys.
+//
+// A child whose work another job has done is skipped with that job's result. An inserted tree in which all such keys are held is a duplicate.
 //
 // It needs [Dedup], [DedupByArgs] or [DedupBy], and implies DedupFor(d). d is at most [MaxDuration]. Zero removes the option.
 func OnceFor(d time.Duration) Option { return func(s *Spec) { s.OnceFor = d } }

@@ -167,6 +167,7 @@ $$ DECLARE
   skipped integer[] := array_fill(0, ARRAY[cardinality(batch)]); -- of each job's children
   rest jobs[] := '{}';
   freed text[] := '{}'; -- the keys of the removed rows, which a later job of the tree may take
+  has_new_work boolean; -- a once-only job has got its key; otherwise the tree may be a repeated insert
 BEGIN
   id := job.id;
   outcome := 'inserted';
@@ -183,6 +184,7 @@ BEGIN
     SELECT bool_or(u.has_key) AND count(*) = 1
     FROM (SELECT j.id, j.dedup_key IS NOT NULL FROM unnest(batch) AS j UNION ALL SELECT unnest(taken), false) AS u(id, has_key)
     GROUP BY u.id ORDER BY u.id);
+  has_new_work := EXISTS (SELECT FROM unnest(keyed) AS j WHERE j.once_key IS NOT NULL AND j.id = ANY (taken));
 
   FOR i IN 1..cardinality(batch) LOOP
     job := batch[i];
@@ -195,7 +197,7 @@ BEGIN
         DELETE FROM jobs j WHERE j.id = job.id;
         freed := array_append(freed, job.dedup_key);
       END IF;
-    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL
+    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL AND has_new_work
       AND NOT EXISTS (SELECT FROM jobs j WHERE j.dedup_key = job.dedup_key COLLATE "C" AND j.once_key IS NULL)
     THEN -- the check at its start knows the work by that key anyway
       job.dedup_key := NULL;

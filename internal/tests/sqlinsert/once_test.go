@@ -40,19 +40,21 @@ func TestSiblingsForTheSameWorkAreTreatedAsInGo(t *testing.T) {
 	const (
 		pay  = `{"kind": "c", "once_for": "1h", "dedup_key": "k"}`
 		skip = `{"kind": "c", "dedup_key": "k", "on_duplicate": "skip"}`
+		paid = `{"kind": "c", "once_for": "1h", "dedup_key": "paying"}`
 		row  = `{"kind": "c", "once": true, "args": {"a": 1, "b": 2}}`
 	)
 	step := func(key, children string) string {
 		return `{"kind": "s", "key": "` + key + `", "children": [` + children + `]}`
 	}
 	accepted := []string{
-		pay + "," + pay, skip + "," + skip, pay + "," + skip, `{"kind": "c", "once_for": "1h", "dedup_key": "paying"}`,
+		pay + "," + pay, skip + "," + skip, pay + "," + skip, paid + "," + pay,
 		`{"kind": "s", "dedup_key": "ready", "on_duplicate": "skip", "children": [` + skip + `]},` + skip,
 		step("a", row) + "," + step("b", row), `{"kind": "c", "key": "a", "once": true}, {"kind": "c", "key": "b", "once": true}`,
 	}
 	invalid := []string{skip + "," + pay, row + "," + row, step("a", row+`, {"kind": "c", "once": true, "key": "2", "args": {"b": 2, "a": 1}}`)}
-	for _, children := range slices.Concat(accepted, invalid, []string{`{"kind": "c", "once_for": "1h", "dedup_key": "ready"}`}) {
+	held := []string{paid, pay + `, {"kind": "c", "once_for": "1h", "dedup_key": "ready"}`}
+	for _, children := range slices.Concat(accepted, invalid, held) {
 		c.compareTree(`{"kind": "a", "children": [` + children + `]}`)
 	}
-	require.Equal(t, map[string]int{"inserted": len(accepted), "invalid": len(invalid), "held": 1}, c.outcomes)
+	require.Equal(t, map[string]int{"inserted": len(accepted), "invalid": len(invalid), "held": len(held)}, c.outcomes)
 }

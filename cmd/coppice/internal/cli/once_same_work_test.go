@@ -83,6 +83,10 @@ func TestLocalRunOfADayPaysOnce(t *testing.T) {
 	d.ran("book-pay book-pay load load")
 	day("2024-01-01").ok()
 	d.ran("book-pay load pay")
+	day("2024-01-01", "--new", "--repeat", "load").fails(exitUsage, `no once-only step "load"`)
+	day("2024-01-01", "--repeat", "pay").fails(exitUsage, "needs --new")
+	day("2024-01-01", "--new", "--repeat", "pay").ok()
+	d.ran("book-pay load pay")
 
 	day("2025-01-01", "--env", "BANK=other").fails(exitFailed, "may have happened")
 	d.ran("load")
@@ -106,11 +110,26 @@ func TestNewLocalRunAsksAfterAnUndecidedPayment(t *testing.T) {
 			d.start("--new").fails(exitFailed, "may have happened")
 			d.ran("load")
 			require.Len(t, d.undecided(), 2)
-			assert.Equal(t, first[0], d.undecided()[0])
+			assert.Equal(t, first[0], d.undecided()[0], "the first question stays")
 
 			d.run("dlq", "retry", "--yes", d.undecided()[1]).ok()
 			d.start().ok()
 			d.ran("book-pay pay")
 		})
 	}
+}
+
+func TestLocalRunWithoutADayIsNewWorkBesideAnOldQuestion(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, `steps:
+  pay: {once: true, command: [sh, do, pay]}
+  tip: {once: true, optional: true, script: 'sh do tip; if grep -sqx tip crash; then kill -9 $$; fi'}
+`)
+	d.write("crash", "tip\n")
+	d.start()
+	d.ran("pay tip")
+	d.write("crash", "")
+	d.start().ok()
+	d.ran("pay tip")
+	assert.Len(t, d.undecided(), 1)
 }

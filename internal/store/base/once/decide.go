@@ -65,6 +65,7 @@ const (
 	rowLacking                     // the asking job is a new row, and its run lacks this row of an earlier one
 	undoStarted                    // an undo job may have reversed a completion
 	rowRan                         // the asking job finalizes a step, and this row has done its work
+	twin                           // the asking job is a row, and this identical one has completed in the same tree
 	keyKept                        // it has completed with the same dedup key, and keeps that, but no completion of the work is on record
 	renamed                        // it has done or begun work that this may be under another name
 	unrecorded                     // the asking job's own run has no record, so nothing can be known
@@ -170,6 +171,8 @@ func (e event) String() string {
 		return fmt.Sprintf("it has completed, but the undo job of tree %d may have reversed that", e.tree)
 	case rowRan:
 		return fmt.Sprintf("the step has completed before, but its row %d has run since", e.job)
+	case twin:
+		return fmt.Sprintf("job %d of this tree has completed with the same kind and args; if both are meant to run, give each an ID", e.job)
 	case keyKept:
 		return fmt.Sprintf("job %d has completed with its dedup key", e.job)
 	case renamed:

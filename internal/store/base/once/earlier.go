@@ -54,12 +54,13 @@ func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) erro
 	return pgdb.QueryTx(ctx, tx, db.SQL(recordsSQL), workArgs(jobs)[:4], pgdb.ScanEach(targets, func() {
 		j := jobs[n-1]
 		j.hasRecord = j.hasRecord || r.run == j.work.Run
-		j.events = append(j.events, r.events(j.ID, j.work.Identity)...)
+		j.events = append(j.events, r.events(j)...)
 	}))
 }
 
-// events says what the row means to a job in a run with some identity.
-func (r record) events(id tree.ID, own standing.Identity) (found []event) {
+// events says what the row means to a job.
+func (r record) events(j *job) (found []event) {
+	own := j.work.Identity
 	other := own
 	other.Run = r.run
 	if other != own && !own.MayBe(other) {
@@ -67,15 +68,18 @@ func (r record) events(id tree.ID, own standing.Identity) (found []event) {
 	}
 	switch {
 	case r.begunBy == 0:
-	case r.isPartlyDone && r.begunBy == id: // only this job has the results of those effects, and so can go on without repeating them
+	case r.isPartlyDone && r.begunBy == j.ID: // only this job has the results of those effects, and so can go on without repeating them
 	case r.isInterrupted, !r.isLive: // without the first, the trigger did not fire
 		found = append(found, event{kind: interrupted, job: r.begunBy, at: r.begunAt})
 	case r.isRunning, r.isPartlyDone:
 		found = append(found, event{kind: running, job: r.begunBy})
 	}
 	done := event{kind: completed, job: r.doneBy, tree: r.doneIn, at: r.doneAt}
-	if other != own {
+	switch {
+	case other != own:
 		done.kind = doneElsewhere
+	case j.work.item != "" && r.doneIn == j.root && r.doneBy != j.ID:
+		done.kind = twin
 	}
 	if r.doneBy != 0 {
 		found = append(found, done)

@@ -238,9 +238,10 @@ func (k *keyedInsert) choose() (jobs []newJob) {
 //
 // A once-only child goes without its key instead, because the check at its start knows the work by that key anyway. Suppose that a payout
 // lists an order that was paid last week. Its job is inserted like the others, is skipped, and gives its parent the earlier result.
+// But a tree in which all such work is taken is a repeated insert, whose other jobs must not run twice either.
 func (in *insertion) yield(held map[string]holder) {
 	in.reset()
-	own := map[string]holder{}
+	own, hasNewWork := map[string]holder{}, rootsWithNewWork(in.plan, held)
 	for i := range in.plan.Specs {
 		s := &in.plan.Specs[i]
 		h, isHeld := held[s.DedupKey]
@@ -254,7 +255,7 @@ func (in *insertion) yield(held map[string]holder) {
 			in.out[i].Skipped = true
 		case s.Parent >= 0 && in.out[s.Parent].Skipped:
 			in.out[i] = Inserted{Skipped: true}
-		case isHeld && s.OnceFor > 0 && h.isKnownAtStart():
+		case isHeld && s.OnceFor > 0 && h.isKnownAtStart() && (in.plan.FanOut || hasNewWork[s.Root]):
 			if in.keyless == nil {
 				in.keyless = map[int64]bool{}
 			}
@@ -266,6 +267,18 @@ func (in *insertion) yield(held map[string]holder) {
 			own[s.DedupKey] = holder{id: tree.ID(in.ids[i]), once: s.OnceFor > 0}
 		}
 	}
+}
+
+// rootsWithNewWork returns the roots of the trees that have a once-only job whose key is free.
+func rootsWithNewWork(p *tree.Plan, held map[string]holder) map[int]bool {
+	roots := map[int]bool{}
+	for i := range p.Specs {
+		if s := &p.Specs[i]; s.OnceFor > 0 {
+			_, isHeld := held[s.DedupKey]
+			roots[s.Root] = roots[s.Root] || !isHeld
+		}
+	}
+	return roots
 }
 
 // omitSkipped sets in.made, and returns the ids of its specs.

@@ -13,16 +13,18 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// hasPolicySQL is true if an operator has set what happens to a queue's dead letters. It uses queues_pkey, without locks.
-const hasPolicySQL = `SELECT EXISTS (SELECT FROM {s}.queues WHERE name = $1::text
-	AND (archive OR dead_retention IS NOT NULL OR dead_floor IS NOT NULL))`
+// mustStaySQL is true if an operator has set what happens to the dead letters of the queue $1, or has yet to decide about one of the tree $2.
+// It uses queues_pkey and dead_jobs_tree, without locks.
+const mustStaySQL = `SELECT EXISTS (SELECT FROM {s}.queues WHERE name = $1::text AND (archive OR dead_retention IS NOT NULL OR dead_floor IS NOT NULL))
+	OR EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.root_id = $2::bigint AND ` + Undecided + `)`
 
 // DeleteReplaced deletes the dead letters of a tree that a new one replaces, and returns how many stay. No operator has asked for
-// this delete, so it leaves those of a queue with a retention or an archive to the reaper. Locks: as [DeleteDead].
+// this delete, so it leaves those of a queue with a retention or an archive to the reaper, and all if one is [Undecided].
+// Locks: as [DeleteDead].
 func DeleteReplaced(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by jobsql.By) (left int64, err error) {
-	hasPolicy, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], hasPolicySQL, queue)
+	mustStay, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], mustStaySQL, queue, int64(root))
 	var ids []tree.ID
-	if err == nil && !hasPolicy {
+	if err == nil && !mustStay {
 		ids, err = endstate.JobsIn(ctx, db, db.Autocommit(), root, endstate.JobStatesWith(endstate.StartOver, endstate.Yes)...)
 	}
 	var skipped Skipped

@@ -83,7 +83,8 @@ func (s *session) reportFailure(ctx context.Context) error {
 		what = fmt.Sprintf("tree %d did not complete: %s", s.run.ID, headline.Line(cmp.Or(s.root.Error, string(s.root.State)), 400))
 	}
 	return fmt.Errorf("%s; to continue, run the command again%s", what,
-		app.TextIf(s.run.New, " without --new")+app.TextIf(s.run.Continue != 0, " without --continue")+
+		app.TextIf(s.run.New, " without --new")+app.TextIf(len(s.run.RepeatOnce) > 0, " and --repeat")+
+			app.TextIf(s.run.Continue != 0, " without --continue")+
 			app.TextIf(len(s.run.From) > 0, " without --from")+s.datesHint())
 }
 

@@ -32,7 +32,7 @@ import (
 const formatFlags = "format lines null sheet delimiter encoding quotes header-row columns pad-rows"
 
 type runFlags struct {
-	each, env, params, from                  []string
+	each, env, params, from, repeat          []string
 	timeout, continued                       string
 	concurrency, attempts                    int
 	newRun, dryRun, allowOptions, showStderr bool
@@ -106,6 +106,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	flags.BoolVar(&f.newRun, "new", false, "start over instead of continuing")
 	flags.StringVar(&f.continued, "continue", "", "continue the run of this `tree`, although the host or --env differs")
 	app.Repeatable(cmd, &f.from, "from", "step", "repeat this step and those after it (repeatable)")
+	app.Repeatable(cmd, &f.repeat, "repeat", "step", "with --new, run this once-only step although it has happened (repeatable)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the input and print all commands, without a database")
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
 	workcmd.AddVersionFlag(cmd, &f.appVersion)
@@ -135,7 +136,7 @@ func confirm(a *app.App, cmd *cobra.Command, r *localrun.Run, runsNothing bool) 
 
 // define returns the run that the command line describes.
 func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *localrun.Run, err error) {
-	r = &localrun.Run{New: f.newRun, From: f.from, Note: a.Hint}
+	r = &localrun.Run{New: f.newRun, From: f.from, RepeatOnce: f.repeat, Note: a.Hint}
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, err
@@ -166,6 +167,8 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 		err = errors.New("give --new or --from, not both")
 	case f.newRun && r.Continue != 0:
 		err = errors.New("give --new or --continue, not both")
+	case !f.newRun && len(f.repeat) > 0:
+		err = errors.New("--repeat needs --new")
 	case f.dryRun && a.Flags.JSON:
 		err = errors.New("give --dry-run or --json, not both")
 	case len(f.each) > 0 && len(f.params) > 0:
@@ -184,6 +187,11 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 	for _, name := range f.from {
 		if r.Step(name) == nil {
 			return nil, fmt.Errorf("--from: there is no step %q", name)
+		}
+	}
+	for _, name := range f.repeat {
+		if s := r.Step(name); s == nil || !s.Job.Once {
+			return nil, fmt.Errorf("--repeat: there is no once-only step %q", name)
 		}
 	}
 	for _, s := range r.Steps {

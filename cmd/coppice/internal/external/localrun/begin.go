@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
@@ -214,6 +215,9 @@ func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree
 	}
 	shape := rerun.NewShape{Old: *field, Plan: plan, Continues: continues, Record: func(tx pgdb.Tx, id tree.ID) error {
 		*field = id
+		if err := once.Repeat(ctx, r.db, tx, id, r.RepeatOnce); err != nil {
+			return err
+		}
 		return r.save(ctx, tx)
 	}}
 	out, err := rerun.Reshape(ctx, r.db, shape, by(replaced))

@@ -12,7 +12,7 @@ import (
 )
 
 // onceWork returns the identity of the once-only work of a run that starts from the beginning, in the place of an earlier one. It is nil if the
-// run is simply new work.
+// id of its tree will do.
 //
 // With a date or time param, the same command for the same value is the same work. A run with other params or variables only may be, and so may a
 // worker's run of that period: one of the two could be a test, so neither is skipped for the other. Without such a param, only a run that
@@ -33,10 +33,14 @@ func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity
 			return &work, nil
 		}
 	}
-	if earlier.Tree == 0 || earlier.Finished {
+	if earlier.Tree == 0 {
 		return nil, nil
 	}
+	after := "after tree " + earlier.Tree.String()
+	if earlier.Finished { // it is new work, although it counts as a rerun if that tree's dead letters stay
+		return &standing.Identity{Period: after, Run: standing.LocalRun}, nil
+	}
 	work, err := once.IdentityOf(ctx, r.db, earlier.Tree)
-	work.Run = standing.LocalRun + "after tree " + earlier.Tree.String()
+	work.Run = standing.LocalRun + after
 	return &work, err
 }

@@ -29,6 +29,8 @@ type Run struct {
 	Env      []string          // NAME=VALUE for every program; another value makes it another run
 	Values   map[string]string // of the params, set by [Run.Resolve]; another value makes it another run
 	FileName string            // the base name of the file, if there is one
+	// RepeatOnce names the once-only steps of a new run that run although their work has happened.
+	RepeatOnce []string
 	// Continue is the tree of the run to continue, whatever its variables. Zero leaves the choice to [Run.Open].
 	Continue tree.ID
 	// Repeat tells an operator which command continues the run. It is stored as plaintext.
