@@ -199,8 +199,8 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(rows[3].ID).State, "a finalizer without children")
 
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err = tree.NewFanOut(skip("c"), skip("e").Add(skip("c")), storetest.Tree())
-	require.Error(t, err, "one key twice in one tree")
+	_, err = tree.NewFanOut(skip("c"), skip("e").Add(storetest.Tree(tree.Dedup("c"))), storetest.Tree())
+	require.Error(t, err, "one key twice in one tree, without Skip")
 	children, err := tree.NewFanOut(skip("c").Add(storetest.Tree()), skip("e").Add(skip("d")), storetest.Tree())
 	require.NoError(t, err)
 	got, err := k.FanOut(t.Context(), w, claims[0].Fence, children)
