@@ -36,11 +36,7 @@ func newLinkedPipelines(t *testing.T, stepsOfP string, others map[string]string,
 	return d
 }
 
-func (d linkedPipelines) serve() {
-	for range 2 { // the first worker may be idle before a repair has inserted its last tree
-		d.serveFile(d.flags...)
-	}
-}
+func (d linkedPipelines) serve() { d.serveFile(d.flags...) }
 
 func (d linkedPipelines) do(command string) string {
 	got := d.runWords(command)

@@ -66,7 +66,7 @@ it in a file's "secrets", which masks it in logs and errors. Flags override the 
 --config also takes pipeline files, and folders of YAML files; see docs/guides/pipeline-files.md.
 The worker also runs their schedules, other schedules and the reaper. For edits, see --reload.
 
---until-idle waits for retries, for the children of finalizers and for open jobs, but not for
+--until-idle waits for retries, children, open jobs and bulk operations without a pace, but not for
 stalled trees or other kinds. It prints a summary, and exits with 1 if a job died.`,
 		Example: `  coppice work --config coppice.yaml
   coppice work --config sales.yaml --config pipelines/ --dry-run --strict

@@ -145,6 +145,7 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 	var awaited, explained backlog.Awaited
 	var since time.Time
 	var scheduled runCounter
+	var bulks bulkDriver
 	var stuckRuns int // retried runs that waited for their turn when the last check found no job
 	for {
 		began := time.Now()
@@ -154,6 +155,7 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
 			scope := r.scope.Load()
 			var runs atomic.Int64
+			advancing, bulkErr := bulks.advance(limited, db, r.nodes) // first, so that the jobs of an operation's last step are found
 			jobs, err := gather(limited, db, r.nodes, func(db *pgdb.DB) ([]*backlog.Awaited, error) {
 				if _, err := groups.Complete(limited, db, groups.Search{Served: true}); err != nil && ctx.Err() == nil {
 					failures.Failed(err)
@@ -164,8 +166,12 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 				return []*backlog.Awaited{job}, errors.Join(err, resumeErr)
 			})
 			job, waitingRuns := cmp.Or(jobs...), int(runs.Load())
-			expected := false
-			if job == nil && err == nil {
+			err = errors.Join(err, bulkErr)
+			if job != nil { // an operation may be waiting for it
+				bulks.renew()
+			}
+			expected := job == nil && advancing
+			if job == nil && err == nil && !expected {
 				expected, err = r.expectsRun(limited, &scheduled, horizon)
 			}
 			var fault error
@@ -179,6 +185,9 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			case err != nil:
 				failures.Failed(err)
 			case job == nil && (waitingRuns == 0 || waitingRuns == stuckRuns):
+				for _, b := range bulks.left {
+					r.Hint("bulk operation %d has not ended; see coppice bulk show %[1]d", b)
+				}
 				return nil
 			case job == nil: // the run before them may have just ended
 				stuckRuns = waitingRuns
