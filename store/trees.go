@@ -32,7 +32,7 @@ type TreeFilter struct {
 	OneOf *TreeLists // further conditions with several values each; nil: none
 
 	Held          bool      // only trees whose root is live and on hold
-	Incomplete    bool      // only trees whose root completed without some of its own children, or after a purge at any depth; implies Finished
+	Incomplete    bool      // only trees for which [TreeRow.Incomplete] is set; implies Finished
 	CreatedAfter  time.Time // the root was inserted at or after this time; zero: any
 	CreatedBefore time.Time // the root was inserted before this time; zero: any
 
@@ -97,6 +97,10 @@ type TreeRow struct {
 	// StalledBy is the oldest dead child of that finalizer, and StalledReason why it is dead; zero: nothing is stalled.
 	StalledBy     tree.ID     `db:"stalled_by"`
 	StalledReason tree.Reason `db:"stalled_reason"`
+
+	// Incomplete means that the root completed without some of its own children, or after dead letters had been deleted, purged or
+	// dismissed at any depth.
+	Incomplete bool `db:"incomplete"`
 
 	Totals TreeTotals `db:"-"` // of the whole tree; zero unless [TreeFilter.Totals] is set
 }
@@ -170,7 +174,8 @@ func treesSQL(f TreeFilter, lowest tree.ID, limit int) sq.Sqlizer {
 	// Only the rows of the page look up whether they are stalled, and by what.
 	return sq.Expr(`SELECT p.*, `+pgdb.Nanos("now() - p.created_at")+` AS age,
 		m.stalled_at, coalesce(`+pgdb.Nanos("now() - m.stalled_at")+`, 0) AS stalled_for,
-		coalesce(m.cause, 0) AS stalled_by, coalesce(m.reason, '') AS stalled_reason
+		coalesce(m.cause, 0) AS stalled_by, coalesce(m.reason, '') AS stalled_reason,
+		(SELECT `+control.IsIncomplete+` FROM (SELECT p.*, p.ended_at AS finished_at) r) IS TRUE AS incomplete
 	FROM (SELECT * FROM (?) u ORDER BY id DESC LIMIT ?) p
 	LEFT JOIN LATERAL (SELECT f.stalled_at, d.id AS cause, d.reason
 		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND `+jobsql.Stalled+` ORDER BY root_id, stalled_at LIMIT 1) f

@@ -74,5 +74,10 @@ func (c *call) jobOutcome(ctx context.Context, id tree.ID) (out view.JobOutcome,
 			return out, problemHidden.errorf("job %d has completed, but the results of queue %q are hidden", id, job.Queue)
 		}
 	}
-	return view.NewJobOutcome(job, stalledBy[id]), err
+	if err != nil {
+		return out, err
+	}
+	out = view.NewJobOutcome(job, stalledBy[id])
+	err = out.MarkIncomplete(ctx, c.store, job)
+	return out, err
 }

@@ -1,8 +1,11 @@
 package view
 
 import (
+	"context"
 	"encoding/json"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -15,10 +18,20 @@ type JobOutcome struct {
 	Reason    tree.Reason     `json:"reason,omitempty"`     // of a dead letter
 	Error     string          `json:"error,omitempty"`      // why it died, was cancelled or was skipped
 	StalledBy tree.ID         `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
+
+	Incomplete bool `json:"incomplete,omitempty"` // it is the root of a tree that has completed without some of its jobs
 }
 
 // OutcomePending is the outcome of a live job that is not stalled.
 const OutcomePending = "pending"
+
+// MarkIncomplete sets the field Incomplete of the outcome of job j.
+func (o *JobOutcome) MarkIncomplete(ctx context.Context, st *store.Store, j *store.JobRow) (err error) {
+	if j.State == tree.Completed && j.Round > 0 {
+		o.Incomplete, err = control.IsTreeIncomplete(ctx, pgdb.Of(st), j.ID)
+	}
+	return err
+}
 
 // NewJobOutcome returns the outcome of a job. stalledBy is its entry in store.StalledJobs, or 0.
 func NewJobOutcome(j *store.JobRow, stalledBy tree.ID) JobOutcome {

@@ -37,6 +37,8 @@ type Tree struct {
 	Reason        tree.Reason `json:"reason,omitempty"`
 	Children      Counters    `json:"children"` // of the root
 	Jobs          Totals      `json:"jobs"`     // of the whole tree, including the root
+	// Incomplete means that it has completed without some of its jobs, at any depth.
+	Incomplete bool `json:"incomplete,omitempty"`
 	RunLabel
 
 	Shown
@@ -85,7 +87,7 @@ func NewTrees(trees []store.TreeRow, next tree.ID) Trees {
 			ID: r.RootID, Place: r.Place, Kind: r.Kind, Queue: r.Queue, State: r.State, Held: r.Held, Sealed: r.Sealed,
 			Closing: r.Closing, Round: r.Round, CreatedAt: r.CreatedAt, EndedAt: r.EndedAt, StalledAt: r.StalledAt,
 			StalledBy: r.StalledBy, StalledReason: r.StalledReason,
-			Reason: r.Reason, Children: NewCounters(r.Counters), Jobs: Totals(r.Totals),
+			Reason: r.Reason, Children: NewCounters(r.Counters), Jobs: Totals(r.Totals), Incomplete: r.Incomplete,
 		})
 	}
 	return out

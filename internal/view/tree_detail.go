@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,6 +22,8 @@ type TreeDetail struct {
 	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
 	Job     Branch               `json:"job"`
 	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+	// Incomplete means that the tree has completed without some of its jobs, at any depth.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// MaxRunning is how many jobs of the tree may run at once, if it has a limit.
 	MaxRunning int `json:"max_running,omitempty"`
 	// BlockingPath leads from Job to a dead letter that blocks it. Only [TreeDetail.Summarize] sets it.
@@ -71,6 +74,9 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 		return nil, err
 	}
 	t := &TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More}
+	if t.Incomplete, err = control.IsTreeIncomplete(ctx, pgdb.Of(st), job.RootID); err != nil {
+		return nil, err
+	}
 	if t.MaxRunning, err = maxRunningOf(ctx, st, job); err != nil {
 		return nil, err
 	}

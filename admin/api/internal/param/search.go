@@ -33,5 +33,5 @@ type CountBy struct {
 type TreeList struct {
 	TreeFilter
 	Finished   bool `query:"finished" doc:"Include finished trees."`
-	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died or were cancelled, or after a purge at any depth."`
+	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died or were cancelled, or after a delete, purge or dismissal at any depth."`
 }

@@ -43,11 +43,16 @@ const (
 	IsWithheld = `((` + HasDecidedJob + ` OR r.undo_failed) IS TRUE)`
 )
 
+// isPartial is true if run r completed without some of its jobs. The column does not show the dead letters that were deleted or purged
+// below a step. It uses audit_tree.
+const isPartial = `(r.partial OR CASE WHEN r.state = 'completed' THEN (SELECT true FROM {s}.audit a
+	WHERE a.root_id = r.root_id AND a.action IN ('delete', 'purge') AND a.at <= r.ended_at LIMIT 1) END) IS TRUE`
+
 const (
 	// recordColumns reads period p and its run r, either of which may be absent.
 	recordColumns = `coalesce(p.kind, ''), p.starts_at, coalesce(p.position, 0), coalesce(p.value, ''), p.tick, coalesce(p.state, ''),
-		coalesce(p.reason, ''), coalesce(p.root_id, 0), coalesce(r.cause, 'tick'), r.started_at, r.ended_at, p.missing IS TRUE, r.partial IS TRUE,
-		` + IsWithheld + `, p.given_up_at, coalesce(p.given_up_by, ''), coalesce(p.given_up_why, '')`
+		coalesce(p.reason, ''), coalesce(p.root_id, 0), coalesce(r.cause, 'tick'), r.started_at, r.ended_at, p.missing IS TRUE,
+		` + isPartial + `, ` + IsWithheld + `, p.given_up_at, coalesce(p.given_up_by, ''), coalesce(p.given_up_why, '')`
 	joinRun     = ` LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true `
 	oldestFirst = `p.starts_at, p.position, p.kind`
 	newestFirst = `p.starts_at DESC, p.position DESC, p.kind DESC`
@@ -154,7 +159,7 @@ func collect[T any](ctx context.Context, db *pgdb.DB, tx pgdb.Tx, targets func(*
 const (
 	selectRuns = `SELECT r.root_id, r.schedule, coalesce(r.kind, ''), r.starts_at, coalesce(r.position, 0), coalesce(r.value, ''), r.tick, r.cause,
 		coalesce(r.rerun_of, 0), coalesce((SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `), 0), r.state, r.started_at, r.ended_at,
-		r.partial, r.other_children, ` + IsWithheld + `, ` + MaybeSame + ` FROM {s}.period_runs r `
+		` + isPartial + `, r.other_children, ` + IsWithheld + `, ` + MaybeSame + ` FROM {s}.period_runs r `
 	ofTreesSQL = selectRuns + `WHERE r.root_id = ANY ($1::bigint[])`
 	runsSQL    = selectRuns + `WHERE r.schedule = $1::text
 		AND r.starts_at BETWEEN coalesce($2::timestamptz, '-infinity') AND coalesce($3::timestamptz, 'infinity')

@@ -109,12 +109,25 @@ func JobConditions(f JobFilter) sq.And {
 // Conditions on the root r of a tree.
 const (
 	HasStalledJob = `r.id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)`
-	IsIncomplete  = `r.state = 'completed' AND (r.dead + r.removed + r.cancelled > 0 OR ` + lostJobsToPurge + ` OR ` + jobsql.HasEarlySteps + `)`
+	IsIncomplete  = `r.state = 'completed' AND (r.dead + r.removed + r.cancelled > 0 OR ` + lostJobsBelow + ` OR ` + jobsql.HasEarlySteps + `)`
 )
 
-// lostJobsToPurge is true if retention removed dead letters of a tree before its root r finished. The root's counters show that only for
-// its own children. It uses audit_tree.
-const lostJobsToPurge = `(SELECT true FROM {s}.audit a WHERE a.root_id = r.id AND a.action = 'purge' AND a.at <= r.finished_at LIMIT 1) IS TRUE`
+// lostJobsBelow is true if dead letters of a tree were deleted, purged or dismissed before its root r finished. The root's counters show
+// that only for its own children. A rerun that reuses such a branch lacks the same work, and its copy of the branch keeps the counter.
+// It uses audit_tree, reruns_pkey and the indexes of trees.
+const lostJobsBelow = `((SELECT true FROM {s}.audit a WHERE a.root_id = r.id AND a.action IN ('delete', 'purge') AND a.at <= r.finished_at LIMIT 1) IS TRUE
+	OR (SELECT true FROM {s}.dismissed_jobs WHERE root_id = r.id LIMIT 1) IS TRUE
+	OR CASE WHEN (SELECT true FROM {s}.audit a WHERE a.root_id = (SELECT work_id FROM {s}.reruns WHERE root_id = r.id AND work_id <> r.id)
+			AND a.action IN ('delete', 'purge') LIMIT 1)
+		THEN (SELECT true FROM {s}.history h WHERE h.root_id = r.id AND h.parent_id IS NOT NULL AND h.removed > 0 LIMIT 1) END IS TRUE)`
+
+// IsTreeIncomplete reports whether id is the root of a tree that has completed without some of its jobs. It uses history_id and the
+// indexes of [IsIncomplete], without locks.
+func IsTreeIncomplete(ctx context.Context, db *pgdb.DB, id tree.ID) (incomplete bool, err error) {
+	const text = `SELECT (SELECT ` + IsIncomplete + ` FROM {s}.history r WHERE r.id = $1::bigint AND r.parent_id IS NULL AND r.round > 0 LIMIT 1) IS TRUE`
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(text), []any{int64(id)}, pgdb.ScanTxRow(&incomplete))
+	return incomplete, err
+}
 
 // MatchingIDs returns the live jobs that match the filter, by ascending id. If among is not nil, it looks only at those (jobs_pkey).
 // Otherwise it may read all of jobs. It takes no locks.

@@ -22,8 +22,8 @@ func dlqDelete(a *app.App) *cobra.Command {
 
 To keep a record of unwanted dead letters, use "coppice dlq dismiss" instead.
 
-A finalizer that waited only for the deleted jobs runs without them. It is cancelled instead if it
-requires them, either because it has on_missing: cancel or because they waited for a signal.
+A finalizer that waited only for the deleted jobs runs without them, and its tree is incomplete. It
+is cancelled instead if it has on_missing: cancel, or if they waited for a signal.
 
 Dead letters below a deleted job become orphans. A dead letter with live children is refused. An
 exemption from retention ("coppice dlq keep") does not prevent a deletion.
@@ -116,7 +116,8 @@ func describeDelete(r view.Delete, verb string) string {
 	case r.Orphans > 0:
 		text += "; " + human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans")
 	}
-	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.DescribeRequiring(r.Requiring) + app.DescribeFailureJobs(r.FailureJobs)
+	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.TextIf(r.Stalled > 0, ", and their trees would be reported as incomplete")
+	text += app.DescribeRequiring(r.Requiring) + app.DescribeFailureJobs(r.FailureJobs)
 	text += describeLostUndos(r) + app.DescribeBlocks(r.Blocks)
 	if r.Children > 0 {
 		text += fmt.Sprintf("; %s%s refused because of live children", atLeast, human.Count(r.Children))

@@ -145,7 +145,11 @@ func (f *follower) ended(ctx context.Context, job *store.JobRow) (view.JobOutcom
 		return out, fmt.Errorf("job %d was cancelled%s%s", f.id, app.TextIf(job.Actor != "", " by "+job.Actor),
 			app.TextIf(failureOf(job) != "", ": "+failureOf(job)))
 	}
-	f.log(fmt.Sprintf("job %d completed", f.id) + app.TextIf(job.Skipped, " as skipped: "+failureOf(job)))
+	if err := out.MarkIncomplete(ctx, f.store, job); err != nil {
+		return view.JobOutcome{}, err
+	}
+	f.log(fmt.Sprintf("job %d completed", f.id) + app.TextIf(job.Skipped, " as skipped: "+failureOf(job)) +
+		app.TextIf(out.Incomplete, fmt.Sprintf(", but its tree is incomplete; see coppice tree show %d", f.id)))
 	if len(job.Result) == 0 || job.Skipped {
 		return out, nil
 	}

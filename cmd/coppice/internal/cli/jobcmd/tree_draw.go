@@ -112,7 +112,7 @@ func sum(states map[tree.State]int64) (total int64) {
 func summarizeTree(t *view.TreeDetail) string {
 	return fmt.Sprintf("tree %d: %s%s: %s%s", t.Tree, app.TextIf(t.AtLeast, "at least "),
 		human.Plural(sum(t.States), "job"), countStates(t.States),
-		app.TextIf(t.MaxRunning > 0, "; at most "+human.Count(t.MaxRunning)+" running"))
+		app.TextIf(t.MaxRunning > 0, "; at most "+human.Count(t.MaxRunning)+" running")+app.TextIf(t.Incomplete, "; incomplete"))
 }
 
 // describe returns the line of one job.

@@ -1,7 +1,6 @@
 package jobcmd
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -89,13 +88,13 @@ jobs are counted only while they are in the history.`,
 				fmt.Fprintln(a.Err, "no trees found"+hint)
 				return nil
 			}
-			return writeTrees(a, fields, page, out, incomplete)
+			return writeTrees(a, fields, page, out)
 		},
 	}
 	flags := cmd.Flags()
 	selection = addJobFilter(cmd, true, "all")
 	flags.BoolVar(&finished, "finished", false, "include finished trees")
-	flags.BoolVar(&incomplete, "incomplete", false, "list the trees whose root completed without some of its children")
+	flags.BoolVar(&incomplete, "incomplete", false, "list the trees that completed without some of their jobs")
 	fields = AddListFields(a, cmd)
 	app.AddLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
@@ -105,7 +104,7 @@ jobs are counted only while they are in the history.`,
 	return cmd
 }
 
-func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tree.ID], labeled view.Trees, incomplete bool) error {
+func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tree.ID], labeled view.Trees) error {
 	t := fields.NewTable(&labeled, "tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
 	for i, r := range page.Rows {
 		state := r.State
@@ -117,7 +116,7 @@ func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tre
 		t.AddRow(
 			r.RootID, ListedKind(r.Kind, labeled.Trees[i].Run, true), ListedQueue(r.Queue, 30), a.PaintState(state),
 			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age),
-			cmp.Or(treeNote(r), app.TextIf(incomplete, "without some of its work")),
+			treeNote(r),
 		)
 	}
 	return writePage(a, t.Table, page.Next, page.Cursor)
@@ -137,6 +136,8 @@ func treeNote(r store.TreeRow) string {
 		return string(r.Reason)
 	case r.State == tree.Completed && r.Dead+r.Removed > 0:
 		return "without " + human.Inflect(r.Dead+r.Removed, "child", "children")
+	case r.Incomplete:
+		return "without some of its work"
 	case !r.State.Live(): // the remaining fields are stale
 		return ""
 	case r.Closing != "":
