@@ -6,7 +6,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 )
 
-// Status summarizes what needs an operator's attention; its NeedsAttention method reports whether anything does. Fields:
+// Status summarizes what needs an operator's attention; its NeedsAttention method is the test of "coppice status --exit-code". Fields:
 //
 //   - At (time.Time): when it was read, by the database clock.
 //   - DeadLetters (int64): their exact number.
@@ -23,7 +23,7 @@ import (
 //     their trees.
 //   - HeldTrees ([StatusCount]): the live trees whose root is held.
 //   - IncompleteTrees ([StatusCount]): the trees whose root completed in the last 24 hours although some of its own
-//     children are dead, or were deleted or detached, or after a purge had removed dead letters at any depth.
+//     children are dead, or were deleted or detached, or after dead letters had been deleted, purged or dismissed at any depth.
 //   - IncompleteRoots ([]tree.ID): the newest ten of those.
 //   - WaitingSignals ([StatusCount]): the steps that wait for a signal. They do not count as needing attention.
 //   - PausedQueues ([]string): their names, in ascending order.
@@ -32,7 +32,7 @@ import (
 //   - Bulks ([]Bulk): up to ten bulk operations that are unfinished, or stopped themselves in the last 24 hours.
 //   - OverdueSchedules, FailingSchedules, PausedSchedules ([]string): the first ten names each of the schedules that
 //     have waited more than a minute for a scheduler, whose last tick failed, and that are paused.
-//   - MissingPeriods (int64): those of all schedules. Problems name them, and NeedsAttention ignores them.
+//   - MissingPeriods (int64): those of all schedules. Problems name them.
 //   - WaitingSteps (int64): the steps that wait for their needs. Problems name the causes that need an operator.
 //   - Problems ([]StatusProblem): up to ten of each type.
 //   - MoreProblems (bool): whether some were omitted, or there are too many live jobs to examine all.

@@ -251,6 +251,30 @@ groups:
           summary: A need that concerns the queue {{ $labels.queue }} cannot be met by waiting
           description: Run "coppice status" for its cause, and for the commands that meet or waive it.
 
+      - alert: CoppiceStepsOutdated
+        expr: max by (database, schema, queue) (coppice_problems{type="outdated_steps"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Steps in {{ $labels.queue }} were built on work that has changed since
+          description: Run "coppice status" for the commands that repeat or accept them.
+
+      - alert: CoppiceTicksDropped
+        expr: max by (database, schema, queue) (coppice_problems{type="dropped_ticks"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A schedule of {{ $labels.queue }} has dropped the work of a tick
+          description: Run "coppice status" for the cause, and for the command that makes it up.
+
+      - alert: CoppiceReloadFailed
+        expr: max by (database, schema, queue) (coppice_problems{type="failed_reload"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A worker of {{ $labels.queue }} has refused its new files
+          description: Run "coppice status" to see the errors. Correct the files, and reload again.
+
       - alert: CoppicePurgeResumesFinalizers
         expr: max by (database, schema, queue) (coppice_purge_resumes_finalizers) > 0
         for: 5m

@@ -247,6 +247,9 @@ tests:
       - {series: 'coppice_purge_resumes_finalizers{queue="good"}', values: 0x60}
       - {series: 'coppice_problems{queue="unmet", type="unmet_need"}', values: 1x60}
       - {series: 'coppice_problems{queue="good", type="blocked_steps"}', values: 1x60}
+      - {series: 'coppice_problems{queue="outdated", type="outdated_steps"}', values: 1x60}
+      - {series: 'coppice_problems{queue="dropped", type="dropped_ticks"}', values: 1x60}
+      - {series: 'coppice_problems{queue="reload", type="failed_reload"}', values: 1x60}
       - {series: 'coppice_problems{queue="noarchive", type="no_archive"}', values: 1x60}
       - {series: 'coppice_problems{queue="good", type="no_archive"}', values: 0x60}
       - {series: 'coppice_database_up{part="problems"}', values: 1x1500}
@@ -263,6 +266,9 @@ tests:
           - {labels: '{alertname="CoppiceScheduleBlocked", queue="scheduleblocked"}', value: 1}
           - {labels: '{alertname="CoppicePurgeResumesFinalizers", queue="purgeresumesfinalizers"}', value: 1}
           - {labels: '{alertname="CoppiceNeedUnmet", queue="unmet"}', value: 1}
+          - {labels: '{alertname="CoppiceStepsOutdated", queue="outdated"}', value: 1}
+          - {labels: '{alertname="CoppiceTicksDropped", queue="dropped"}', value: 1}
+          - {labels: '{alertname="CoppiceReloadFailed", queue="reload"}', value: 1}
           - {labels: '{alertname="CoppiceNoArchive", queue="noarchive"}', value: 1}
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 24h1m

@@ -57,9 +57,9 @@ func TestStatusFollowsTheFilesOfWorkers(t *testing.T) {
 	require.NoError(t, first.Signal(syscall.SIGHUP))
 	failed := d.awaitProblems("failed_reload", 1)[0]
 	require.NotContains(t, failed.Errors[0], "hunter22")
-	require.Regexp(t, fmt.Sprintf(`pid %d\) .* ago.*\n    .*p.yaml: line 5`, first.Pid), d.run("status", "--exit-code").ok())
-	require.Equal(t, exitFailed, d.run("status", "--strict").code)
-	d.run(failed.Command...).ok()
+	require.Regexp(t, fmt.Sprintf(`pid %d\) .* ago.*\n    .*p.yaml: line 5`, first.Pid), d.run("status").ok())
+	require.Equal(t, exitFailed, d.run("status", "--exit-code").code)
+	require.Equal(t, []string{"worker", "reload"}, failed.Command)
 
 	t.Log("the record returns after a lost lease")
 	d.exec(`DELETE FROM {s}.workers WHERE reload_errors IS NOT NULL`)

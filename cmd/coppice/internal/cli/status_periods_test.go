@@ -40,9 +40,9 @@ func TestMissingPeriodsShowUntilTheyAreMadeUp(t *testing.T) {
 		storetest.Day("sales", "2025-03-01", period.Completed), storetest.Day("sales", "2025-03-02", period.Skipped),
 		storetest.Day("sales", "2025-03-03", period.Cancelled),
 	})
-	require.Contains(t, f.run("status", "--exit-code").ok(),
+	require.Contains(t, f.run("status").ok(),
 		"schedule sales has 2 missing periods: 2025-03-02 and 2025-03-03\n    coppice schedule backfill sales --missing\n")
-	require.Equal(t, 1, f.run("status", "--strict").code)
+	require.Equal(t, 1, f.run("status", "--exit-code").code)
 	f.run("status", "--strict", "--queue", "stock").ok()
 	require.Regexp(t, `UTC +\+MM +0 +2\n$`, f.schedule("list --missing").ok())
 	require.Regexp(t, `MISSING\nstock .* none +0 +0\n$`, f.schedule("list --search", "TASK ock").ok())

@@ -92,9 +92,9 @@ func TestStatusNotesATreeThatAPurgeLetComplete(t *testing.T) {
 	f.run("reaper", "run", "--drain").ok()
 	f.run("work", "--queue", "q", "--kind", "k", "--until-idle", "--", "true").ok()
 	const note = "1 tree of queue q completed with work missing, because retention purged dead children (ids: 1)"
-	require.Equal(t, exitFailed, f.run("status", "--strict").code)
+	require.Equal(t, exitFailed, f.run("status", "--exit-code").code)
 	require.Contains(t, f.run("tree", "list", "--incomplete").ok(), "without some of its work")
-	status := f.run("status", "--exit-code").ok()
+	status := f.run("status").ok()
 	require.Contains(t, status, note)
 	require.Contains(t, status, "audit --tree 1")
 	require.Contains(t, f.run("audit", "--tree", "1").ok(), "purge")

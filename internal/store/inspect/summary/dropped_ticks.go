@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -29,6 +30,7 @@ type unfinishedRun struct {
 	Job             tree.ID // the run, or the job that was in its way
 	EndedBy         string  // the last action in the audit log that can have ended the run
 	KeyWasKept      bool    // the job that held its dedup key had completed before the tick
+	Repeats         bool    // a rerun of it is in progress, or its schedule has a backfill that is
 }
 
 // unfinishedRunsSQL reads the first entries of schedules_pkey, and the runs of each back to its last completed one (schedule_runs_pkey,
@@ -46,8 +48,10 @@ const unfinishedRunsSQL = `SELECT s.name, s.queues[1], r.through_at, r.ticks, r.
 		OR action = 'cancel' AND actor <> 'coppice') AND (p.state = 'dead' OR at <= p.ended_at) IS NOT FALSE
 		ORDER BY root_id DESC, id DESC LIMIT 1) END, ''),
 	CASE WHEN r.reason = 'duplicate' THEN coalesce((SELECT false FROM {s}.jobs WHERE id = r.job_id),
-		(SELECT finished_at < r.through_at FROM {s}.history WHERE id = r.job_id LIMIT 1), strpos(s.job::text, '"dedup_for"') > 0) ELSE false END
-FROM (SELECT name, queues, params, job FROM {s}.schedules
+		(SELECT finished_at < r.through_at FROM {s}.history WHERE id = r.job_id LIMIT 1), strpos(s.job::text, '"dedup_for"') > 0) ELSE false END,
+	s.backfills OR (SELECT true FROM {s}.period_runs WHERE schedule = s.name AND starts_at = p.starts_at AND state = 'running'
+		AND root_id > r.job_id LIMIT 1) IS TRUE
+FROM (SELECT name, queues, params, job, ` + jobsql.HasUnfinishedBackfill + ` AND NOT (backfill ->> 'paused')::boolean AS backfills FROM {s}.schedules c
 	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 CROSS JOIN LATERAL (SELECT * FROM {s}.schedule_runs WHERE schedule = s.name AND id > coalesce((
 		SELECT id FROM {s}.schedule_runs c WHERE schedule = s.name AND started_at IS NOT NULL
@@ -73,11 +77,29 @@ func (r unfinishedRun) dropped() (cause, text string) {
 	return "", ""
 }
 
+// isRepair reports whether someone has asked for work that is going to make up for the dropped ticks. The run of a later tick does that
+// too, but a schedule whose every run meets its deadline nearly always has one.
+func (r unfinishedRun) isRepair() bool {
+	isLive := r.State == schedule.RunRequested || r.State == schedule.RunQueued || r.State == schedule.RunRunning
+	return r.Repeats || (isLive && r.Cause != schedule.CauseTick)
+}
+
+// remedy returns the command that makes up for the run. Unlike a trigger, a backfill keeps the work that the run has completed, and is
+// not dropped for the same dedup key again.
+func (r unfinishedRun) remedy() []string {
+	if r.Cause == schedule.CauseTick || r.Cause == schedule.CauseBackfill {
+		return []string{"schedule", "backfill", r.Schedule, "--period", r.Tick.UTC().Format(time.RFC3339Nano)}
+	}
+	return []string{"schedule", "trigger", r.Schedule}
+}
+
 // droppedTickProblems returns a problem for each schedule that has dropped ticks. The runs are ordered by schedule, and newest first.
 func droppedTickProblems(runs []unfinishedRun) (problems []Problem) {
 	var latest []unfinishedRun
 	ticks := map[string]int64{}
+	underRepair := map[string]bool{}
 	for _, r := range runs {
+		underRepair[r.Schedule] = underRepair[r.Schedule] || r.isRepair()
 		if cause, _ := r.dropped(); cause == "" {
 			continue
 		}
@@ -92,7 +114,7 @@ func droppedTickProblems(runs []unfinishedRun) (problems []Problem) {
 			Type: DroppedTicks, NeedsAttention: true, Schedule: r.Schedule, Queue: r.Queue, Cause: cause, Count: Count{N: ticks[r.Schedule]},
 			Text: fmt.Sprintf("schedule %s has dropped the work of %s, and no later run has completed; for the tick of %s, %s",
 				r.Schedule, human.Plural(ticks[r.Schedule], "tick"), r.Tick.UTC().Format(time.RFC3339), why),
-			Command: []string{"schedule", "show", r.Schedule},
+			Command: r.remedy(), underRepair: underRepair[r.Schedule],
 		}
 		if cause == causeDeadline {
 			p.Job = r.Job

@@ -58,7 +58,7 @@ func (n nights) dropped() string {
 	for _, p := range s.Problems {
 		if p.Type == summary.DroppedTicks {
 			require.True(n.T, p.NeedsAttention)
-			require.False(n.T, s.NeedsAttention())
+			require.True(n.T, s.NeedsAttention())
 			return fmt.Sprint(p.Count.N, " ", p.Cause)
 		}
 	}

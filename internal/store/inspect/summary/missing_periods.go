@@ -22,14 +22,18 @@ type missingPeriods struct {
 	Overdue        bool
 	Oldest, Newest string
 	Periods        []string // the first 31
+	Unattended     bool     // no run, backfill, trigger or repair is going to make one of them up
 
 	unhandled int64 // of Count: those without a record, because no scheduler has handled their ticks
 }
 
 // missingPeriodsSQL reads the first entries of schedules_pkey, and their entries in periods_attention. It reads runs and steps by
-// their primary keys, and uses history_id.
+// their primary keys, and uses history_id. It looks for requests only at both ends of a long list: a backfill goes oldest first, so its
+// failures are at one end, and the periods that went missing after its plan at the other.
 const missingPeriodsSQL = `SELECT s.name, s.has_backfill, m.n, m.live, m.failed, m.dismissed, m.partly_done, m.failed_runs,
-	s.queues[1], s.overdue, m.oldest, m.newest, m.periods
+	s.queues[1], s.overdue, m.oldest, m.newest, m.periods, EXISTS (
+		SELECT FROM ((` + idlePeriodsSQL + ` ORDER BY starts_at LIMIT 100) UNION ALL (` + idlePeriodsSQL + ` ORDER BY starts_at DESC LIMIT 100)) p
+		WHERE (SELECT true FROM jsonb_populate_record(NULL::{s}.need_edges, to_jsonb(p)) e, ` + standing.Requests + ` WHERE NOT paused LIMIT 1) IS NULL)
 FROM (SELECT name, queues, (` + jobsql.ScheduleOverdue + `) IS TRUE AS overdue,
 		` + jobsql.HasUnfinishedBackfill + ` AS has_backfill FROM {s}.schedules c
 	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
@@ -47,6 +51,10 @@ CROSS JOIN LATERAL (
 				OR (SELECT other_children AND NOT undone FROM {s}.period_runs WHERE root_id = p.root_id)) END AS partly_done
 		FROM {s}.periods p WHERE schedule = s.name AND missing OFFSET 0) p) m
 WHERE m.n > 0 OR s.overdue`
+
+// idlePeriodsSQL selects the missing periods of schedule s that have no run in progress, in the shape of a need for all their steps.
+const idlePeriodsSQL = `SELECT schedule AS upstream, starts_at, position, kind, value, '' AS step FROM {s}.periods
+	WHERE schedule = s.name AND missing AND state NOT IN ('queued', 'running')`
 
 // addUnhandled adds the periods whose ticks are overdue.
 func addUnhandled(ctx context.Context, db *pgdb.DB, schedules []missingPeriods) error {
@@ -82,7 +90,7 @@ func (m missingPeriods) problem() Problem {
 	p := Problem{
 		Type: MissingPeriods, NeedsAttention: true, Schedule: m.Schedule, Queue: m.Queue, Count: Count{N: m.Count},
 		Text:    fmt.Sprintf("schedule %s has %s", m.Schedule, human.Plural(m.Count, "missing period")),
-		details: Details{Periods: m.Periods, failed: m.FailedRuns},
+		details: Details{Periods: m.Periods, failed: m.FailedRuns}, underRepair: !m.Unattended && m.unhandled == 0,
 	}
 	switch {
 	case m.unhandled > 0: // the records do not have the whole range

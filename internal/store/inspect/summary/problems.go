@@ -80,6 +80,23 @@ type Problem struct {
 	owner     string // the program that declares an overdue schedule
 	anonymous string // Text without the workers, if it names any
 	details   Details
+
+	underRepair bool // all that it reports is being made up, so it will pass unless that fails
+}
+
+// isSerious reports whether work is lost or wrong and nothing is repairing it, or whether the running workers will never start some job.
+// Health checks rely on this, so it leaves out what a healthy system may have, such as backlogs, held jobs, or queues whose workers run
+// only at times.
+func (p Problem) isSerious() bool {
+	switch p.Type {
+	case MissingPeriods, DroppedTicks, OutdatedSteps, PurgedChildren, FailedReload:
+		return p.NeedsAttention && !p.underRepair
+	case UnhandledKind:
+		return p.Wait > restartTime
+	case OldWorker, UnevenSettings:
+		return true
+	}
+	return false
 }
 
 // findings holds the rows from which problems are derived.
@@ -149,6 +166,9 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 		return err
 	}
 	if err := f.needs.addCauses(ctx, db, queues); err != nil {
+		return err
+	}
+	if err := addRepairs(ctx, db, purged); err != nil {
 		return err
 	}
 	f.pipelines.addOtherNodes(ctx, db)

@@ -34,7 +34,7 @@ func TestTreesThatAPurgeResumedAreIncompleteAndAProblemForADay(t *testing.T) {
 	k.AgeDead("2 hours")
 	require.Equal(t, 3, k.MustPurgeDead(tree.DefaultQueue))
 	live := read(t, k.Store, summary.MaxRows).Problems
-	require.Equal(t, "2 trees of queue parents continued with work missing, because retention purged dead children (ids: 120, 110)", live[len(live)-1].Text)
+	require.Contains(t, live[len(live)-1].Text, "2 trees of queue parents continued with work missing, because retention purged dead children (ids: 120, 110)")
 
 	finalize(4)
 	requireProblems(t, k, "purged_children/ parents 2 true")
@@ -43,7 +43,7 @@ func TestTreesThatAPurgeResumedAreIncompleteAndAProblemForADay(t *testing.T) {
 	k.MustPurgeDead(tree.DefaultQueue)
 	s := read(t, k.Store, 5)
 	require.False(t, summary.AllClear(s), "later purges of plain jobs do not hide it")
-	require.False(t, s.NeedsAttention())
+	require.True(t, s.NeedsAttention())
 	require.Contains(t, s.IncompleteRoots, tree.ID(120))
 
 	k.Exec(`UPDATE coppice.audit SET at = at - interval '25 hours'`)

@@ -77,17 +77,18 @@ type Status struct {
 	unexamined bool      // there are too many live jobs to find all problems
 }
 
-// NeedsAttention reports whether there are dead letters, held trees, paused queues, expired workers, unfinished bulk
-// operations, overdue or failing schedules, or jobs that the running workers will never start. Stalled trees and orphans imply
-// dead letters, unless those are in other queues. Other problems do not count, because health checks rely on this method, and
-// a healthy system may have backlogs, held jobs, or queues whose workers run only at times.
+// NeedsAttention reports whether work has failed, is lost or wrong, or cannot go on. That is so with dead letters, held trees, paused
+// queues, expired workers, unfinished bulk retries and deletes, overdue or failing schedules, and the problems that are serious.
+// Stalled trees and orphans imply dead letters, unless those are in other queues.
 func (s *Status) NeedsAttention() bool {
-	return s.DeadLetters > 0 || s.StalledTrees.N > 0 || s.HeldTrees.N > 0 || len(s.PausedQueues) > 0 || s.Workers.Expired > 0 ||
-		len(s.OverdueSchedules) > 0 || len(s.FailingSchedules) > 0 ||
-		slices.ContainsFunc(s.Bulks, func(b bulk.Bulk) bool { return !b.State.Ended() }) ||
-		slices.ContainsFunc(s.Problems, func(p Problem) bool {
-			return p.Type == OldWorker || p.Type == UnevenSettings || p.Type == UnhandledKind && p.Wait > restartTime
-		})
+	hasFailed := s.DeadLetters > 0 || s.StalledTrees.N > 0 || len(s.FailingSchedules) > 0
+	isHeldUp := s.HeldTrees.N > 0 || len(s.PausedQueues) > 0
+	lacksProcess := s.Workers.Expired > 0 || len(s.OverdueSchedules) > 0
+	if hasFailed || isHeldUp || lacksProcess {
+		return true
+	}
+	problems, _ := AllProblems(s)
+	return slices.ContainsFunc(s.Bulks, func(b bulk.Bulk) bool { return !b.State.Ended() }) || slices.ContainsFunc(problems, Problem.isSerious)
 }
 
 // AllClear reports whether neither a status nor any of its problems needs attention.

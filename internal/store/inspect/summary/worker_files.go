@@ -91,7 +91,7 @@ func reloadProblems(workers []workerFiles) (problems []Problem) {
 		problems = append(problems, Problem{
 			Type: FailedReload, NeedsAttention: true, Queue: failed[0].Queue, Wait: wait, Count: Count{N: int64(len(failed))},
 			Text: describe(nameWorkers(failed)), anonymous: describe(human.Plural(len(failed), "worker")),
-			Command: []string{"worker", "list"}, Workers: workerIDs(failed), Errors: failed[0].Errors,
+			Command: []string{"worker", "reload"}, Workers: workerIDs(failed), Errors: failed[0].Errors,
 		})
 	}
 	return problems

@@ -33,7 +33,7 @@ Lines that would show zero are omitted, except for dead letters and workers:
   stalled trees     a finalizer waits for a dead child
   orphans           dead letters whose parent has ended without them
   held trees        their jobs do not start, even after a retry, until they are released
-  incomplete trees  the root completed in the last 24 hours without some of its children
+  incomplete trees  completed in the last 24 hours without some of their jobs
   signals, needs    steps that wait for a signal or an approval, or for steps of other runs
   paused queues     their jobs do not start until they are resumed
   schedules         overdue because no scheduler is running them, failing, or paused
@@ -46,8 +46,8 @@ periods, dropped ticks, slow steps, failed reloads, pipelines with different fil
 lost pause, purges, and missing archives. What a problem describes is not listed a second time.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
-ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, files, held
-and open jobs, unserved queues, slow steps, needs, periods and ticks. --strict ignores only notes.`,
+fails if work has failed or is held up, or is lost or wrong with no repair under way. --strict also
+fails on the rest, such as backlogs, blocked steps and slow steps, and ignores only notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -74,8 +74,8 @@ and open jobs, unserved queues, slow steps, needs, periods and ticks. --strict i
 		}),
 	}
 	app.Repeatable(cmd, &queues, "queue", "string", "only this queue, without bulk operations")
-	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 on dead letters and other serious problems")
-	cmd.Flags().BoolVar(&strict, "strict", false, "exit with 1 if anything needs attention, such as a missing period")
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if work has failed, or is lost or wrong")
+	cmd.Flags().BoolVar(&strict, "strict", false, "exit with 1 if anything needs attention, such as a backlog")
 	a.AddJSONFlag(cmd)
 	return cmd
 }
