@@ -2,10 +2,31 @@ package repocheck_test
 
 import (
 	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
+
+// A program pays for an HTTP server or a telemetry library only if it imports the package that needs one.
+func TestProgramsThatRunJobsLinkNoHTTPOrTelemetry(t *testing.T) {
+	t.Parallel()
+	unwanted := regexp.MustCompile(
+		`(?m)^(net/http|expvar|go\.opentelemetry\.io|github\.com/(prometheus|danielgtaylor)|google\.golang\.org)\b.*`)
+	linked := func(pkg string) []string {
+		list := exec.CommandContext(t.Context(), "go", "list", "-deps", pkg)
+		list.Dir = root(t)
+		out, err := list.Output()
+		require.NoError(t, err)
+		require.Contains(t, strings.Fields(string(out)), "github.com/jackc/pgx/v5")
+		return unwanted.FindAllString(string(out), -1)
+	}
+	assert.Empty(t, linked("./engine"))
+	assert.Empty(t, linked("./engine/service"))
+	assert.Contains(t, linked("./admin/api"), "net/http", "the pattern finds what it should")
+}
 
 // linkedBy returns the import paths of all that the packages link.
 func linkedBy(t *testing.T, packages ...string) string {
