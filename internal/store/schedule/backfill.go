@@ -112,7 +112,7 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.
 	}
 	b.PacedAt = s.now
 	b.Cursor = b.From.Add(-time.Nanosecond)
-	if b.needsPlan() { // if the plan were lost, as after a migration down, the range must not run in its place
+	if b.needsPlan() { // if the plan were lost, the range must not run in its place
 		b.Cursor = b.To
 		b.Earlier = nil
 	}

@@ -24,9 +24,9 @@ func MigrateCommand(a *app.App) *cobra.Command {
 		"Manage the database schema",
 		`Create or upgrade Coppice's tables, which are in one schema of your database.
 
-Run "migrate up" before the first program starts, and before you deploy each upgrade. Running
-programs keep working, and concurrent runs are safe: one migrates while the others wait. A program
-refuses to start on an older schema, or on a newer one that is not marked as compatible.
+Run "migrate up" before the first program starts. For an upgrade, first take a backup, and stop
+workers, schedulers and servers. Concurrent runs are safe: one migrates while the others wait.
+A program refuses to start on an older schema, or on a newer one that is not marked as compatible.
 
 For the nodes of a Citus cluster, use "coppice cluster init".`,
 		`  coppice migrate status
