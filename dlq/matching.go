@@ -44,10 +44,19 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 }
 
 // eachBatchInTurn is eachBatch for a retry. If there are several batches, scheduled runs come last, in the order of their periods.
+// Retention spares the matches meanwhile.
 func (l *Letters) eachBatchInTurn(ctx context.Context, f Filter, do func(bounded *Filter, ids []tree.ID) error) error {
+	if f.IsZero() {
+		return ErrAll
+	}
+	release, err := deadletter.SpareMatches(ctx, l.db, f)
+	if err != nil {
+		return err
+	}
+	defer release()
 	postponed := deadletter.PostponedRuns{}
 	var filter *Filter
-	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) (err error) {
+	err = l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) (err error) {
 		filter = bounded
 		if len(ids) == matchingBatch || len(postponed) > 0 {
 			ids, err = postponed.Take(ctx, l.db, ids)

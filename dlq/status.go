@@ -42,8 +42,8 @@ type Status = summary.Status
 //
 //   - Type (string): no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler,
 //     failed_reload, different_files, lost_pause, undeclared_pipeline, dropped_ticks, undecided,
-//     blocked_steps, unmet_need, outdated_steps, possibly_outdated, missing_periods, slow_step, purge, purged_children, stalled_key, no_archive or
-//     uneven_settings. docs/operations/monitoring.md defines them.
+//     blocked_steps, unmet_need, outdated_steps, possibly_outdated, missing_periods, slow_step, purge, purged_children, stalled_key, no_archive,
+//     postponed_purge or uneven_settings. docs/operations/monitoring.md defines them.
 //   - NeedsAttention (bool): false while it may well pass by itself.
 //   - Text (string): a description for people.
 //   - Command ([]string): the arguments of the coppice command to run next.

@@ -16,10 +16,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Archiver stores the dead letters of queues that require archiving, before they are purged.
+// Archiver stores the dead letters of queues that require archiving. It gets only those whose purge has committed.
 type Archiver interface {
-	// Archive must return nil only once the whole batch is durable. After an error, a panic or the end of ctx, the dead letters
-	// stay for a later pass. One may also come again after a crash or a change; its last record is the current one.
+	// Archive must return nil only once the whole batch is durable. After an error, a panic or the end of ctx, the database keeps
+	// the records for a later pass, and the queue is not purged further. After a crash, the same records may come again under another name.
 	// The calls of one reaper never overlap.
 	Archive(ctx context.Context, batch Batch) error
 }
@@ -33,7 +33,7 @@ type Batch struct {
 }
 
 // Directory is an [Archiver] that writes a file for each batch. Reapers may share it. The directory must exist, so that a volume
-// that is not mounted causes an error.
+// that is not mounted causes an error. A reaper purges nothing while it cannot create a file there.
 type Directory string
 
 // Archive implements [Archiver].
@@ -54,6 +54,15 @@ func (d Directory) Archive(_ context.Context, batch Batch) error {
 	})
 }
 
+// check fails if no file can be created in the directory.
+func (d Directory) check() error {
+	file, err := os.CreateTemp(string(d), ".coppice-*.partial")
+	if err != nil {
+		return fmt.Errorf("directory %q: %w", d, errors.Unwrap(err))
+	}
+	return errors.Join(file.Close(), os.Remove(file.Name()))
+}
+
 var unsafeInName = lazyregexp.New(`[^\w.-]`)
 
 // archiverState keeps the calls of an archiver apart. The reapers of a cluster's nodes share it.
@@ -62,14 +71,33 @@ type archiverState struct {
 	busy atomic.Bool   // a call has not returned
 }
 
-// archive calls the archiver, and survives a call that hangs or panics.
-func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
+// archiveSink is a reaper's archiver, as package archive uses it.
+type archiveSink struct{ reaper *Reaper }
+
+// Check implements archive.Sink. Only a [Directory] can tell beforehand that it would fail.
+func (s archiveSink) Check(ctx context.Context) error {
+	if d, ok := s.reaper.config.Archiver.(Directory); ok {
+		return s.reaper.callArchiver(ctx, d.check)
+	}
+	return nil
+}
+
+// Write implements archive.Sink.
+func (s archiveSink) Write(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
+	r := s.reaper
 	now, err := deadletter.Now(ctx, r.db) // one clock, so that the names of all reapers sort by age
 	if err != nil {
 		return err
 	}
 	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", now.UTC().Format("2006-01-02/150405.000000"),
 		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+queue, "_"), rand.Text())
+	return r.callArchiver(ctx, func() error {
+		return r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: queue, IDs: ids, Records: records})
+	})
+}
+
+// callArchiver survives a call that hangs or panics.
+func (r *Reaper) callArchiver(ctx context.Context, call func() error) error {
 	select {
 	case r.archiving.turn <- struct{}{}:
 		defer func() { <-r.archiving.turn }()
@@ -89,7 +117,7 @@ func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, recor
 			r.archiving.busy.Store(false)
 			done <- err
 		}()
-		err = r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: queue, IDs: ids, Records: records})
+		err = call()
 	}()
 	select {
 	case err := <-done:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -34,7 +35,7 @@ func passWith(t *testing.T, s *store.Store, f archiverFunc) error {
 
 const countDead = `SELECT count(*) FROM coppice.dead_jobs`
 
-func TestPurgeRemovesOnlyWhatTheArchiverAccepted(t *testing.T) {
+func TestABrokenArchiveHoldsUpThePurgeAndLosesNoRecord(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	var nodes []*tree.Node
@@ -44,41 +45,69 @@ func TestPurgeRemovesOnlyWhatTheArchiverAccepted(t *testing.T) {
 	insertAndFail(t, s, "a", nodes...)
 	insertAndFail(t, s, "b", tree.New(job{}, tree.Queue("b")))
 	expireAll(t, s, db)
-	require.ErrorContains(t, passWith(t, s, func(reaper.Batch) error { return errors.New("no bucket") }), "no bucket")
-	require.ErrorContains(t, passWith(t, s, func(reaper.Batch) error { panic("broken") }), "panicked: broken")
 	require.NoError(t, newReaper(t, s, reaper.Config{KeepErrors: new(time.Microsecond)}).Drain(t.Context(), reaper.DrainOptions{}))
 	require.ErrorContains(t, newReaper(t, s, reaper.Config{Archiver: reaper.Directory(t.TempDir() + "/gone")}).Pass(t.Context()), "gone")
 	require.Equal(t, 1001, queryInt(t, db, countDead))
+
+	require.ErrorContains(t, passWith(t, s, func(reaper.Batch) error { return errors.New("no bucket") }), "no bucket")
+	require.ErrorContains(t, passWith(t, s, func(reaper.Batch) error { panic("broken") }), "panicked: broken")
+	require.Equal(t, 1, queryInt(t, db, countDead), "only one batch is purged before the archive works")
+	exec(t, db, `UPDATE coppice.archive_batches SET purged_at = now() - interval '1 hour'; DELETE FROM coppice.passes`)
+	status, err := dlq.New(s).Status(t.Context(), dlq.StatusFilter{})
+	require.NoError(t, err)
+	require.Equal(t, "no_archive", status.Problems[0].Type)
+	require.Contains(t, status.Problems[0].Text, "the archive has not accepted 1,000 purged dead letters of queue a")
 
 	var records string
 	require.NoError(t, passWith(t, s, func(b reaper.Batch) error {
 		records += string(b.Records)
 		return passWith(t, s, func(reaper.Batch) error { return errors.New("a second reaper archives the same") })
 	}))
-	require.Equal(t, 1000, strings.Count(records, `"error":"no such file"}]`))
-	require.Equal(t, 1, queryInt(t, db, countDead))
+	require.Equal(t, 1001, strings.Count(records, `"error":"no such file"}]`))
+	require.Zero(t, queryInt(t, db, countDead))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.archive_batches`))
 }
 
-func TestEntryThatChangesWhileItIsArchivedStaysWithItsParent(t *testing.T) {
+func TestTheArchiveGetsOnlyDeadLettersThatAreGone(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	for _, change := range []string{
-		`UPDATE coppice.dead_jobs SET args = '"later"' WHERE id = 2`,
-		`INSERT INTO coppice.job_logs VALUES (2, 1, 1, 5, now(), 1, 0, false, 'failed', 'k', '{"text":"later"}')`,
-	} {
-		exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, parent_id, round, dead, queue, kind, args, state, reason)
-			VALUES (1, 1, NULL, 1, 1, 'a', 'k', '{}', 'dead', 'fatal'), (2, 1, 1, 0, 0, 'a', 'k', '{}', 'dead', 'fatal')`)
-		expireAll(t, s, db)
-		require.NoError(t, passWith(t, s, func(reaper.Batch) error {
-			_, err := db.Pool.Exec(t.Context(), change)
-			return err
-		}))
-		require.Equal(t, 2, queryInt(t, db, countDead))
-		var records string
-		require.NoError(t, passWith(t, s, func(b reaper.Batch) error { records += string(b.Records); return nil }))
-		require.Contains(t, records, "later")
-		require.Zero(t, queryInt(t, db, countDead))
-	}
+	insertAndFail(t, s, "a", tree.New(job{}, tree.Queue("a")), tree.New(job{}, tree.Queue("a")))
+	expireAll(t, s, db)
+	var written []tree.ID
+	restored := -1
+	require.NoError(t, passWith(t, s, func(b reaper.Batch) error {
+		written = append(written, b.IDs...)
+		got, err := dlq.New(s).Retry(t.Context(), dlq.By{Actor: "ann"}, dlq.Options{}, b.IDs...)
+		restored = got.Jobs
+		return err
+	}))
+	require.Equal(t, []tree.ID{2, 1}, written)
+	require.Zero(t, restored, "a retry during the write comes too late")
+}
+
+func TestRecordsOutliveAReaperThatEndsDuringTheWrite(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	insertAndFail(t, s, "a", tree.New(job{}, tree.Queue("a")))
+	expireAll(t, s, db)
+	ctx, crash := context.WithCancel(t.Context())
+	defer crash()
+	first := make(chan string, 1)
+	r := newReaper(t, s, reaper.Config{Archiver: archiverFunc(func(b reaper.Batch) error {
+		first <- string(b.Records)
+		crash()
+		<-t.Context().Done()
+		return nil
+	})})
+	require.ErrorIs(t, r.Pass(ctx), context.Canceled)
+	exec(t, db, `UPDATE coppice.queues SET archive = NULL, dead_retention = NULL`)
+	require.Eventually(t, func() bool { // the server releases the lock of the closed session a moment later
+		return queryInt(t, db, `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'
+			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`) == 0
+	}, time.Minute, 5*time.Millisecond)
+	var again string
+	require.NoError(t, passWith(t, s, func(b reaper.Batch) error { again += string(b.Records); return nil }))
+	require.Equal(t, <-first, again, "the record is written, although the queue has lost its retention")
 }
 
 func TestTreeAcrossQueuesIsArchivedOnceAndInBoundedBatches(t *testing.T) {
@@ -100,7 +129,7 @@ func TestTreeAcrossQueuesIsArchivedOnceAndInBoundedBatches(t *testing.T) {
 	require.Zero(t, queryInt(t, db, countDead))
 }
 
-func TestTheArchiveDoesNotGrowWhileDeletesFail(t *testing.T) {
+func TestTheArchiveGetsNothingWhileDeletesFail(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	insertAndFail(t, s, "a", tree.New(job{}, tree.Queue("a")), tree.New(job{}, tree.Queue("a")))
@@ -109,14 +138,12 @@ func TestTheArchiveDoesNotGrowWhileDeletesFail(t *testing.T) {
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	var written []tree.ID
 	archive := func(b reaper.Batch) error { written = append(written, b.IDs...); return nil }
-	for range 2 { // each pass has a new reaper
-		require.ErrorContains(t, passWith(t, s, archive), "no deletes")
+	require.ErrorContains(t, passWith(t, s, archive), "no deletes")
+	require.Empty(t, written)
+	exec(t, db, `DROP TRIGGER refuse ON coppice.dead_jobs`)
+	for range 2 {
+		require.NoError(t, passWith(t, s, archive))
 		require.Equal(t, []tree.ID{2, 1}, written)
 	}
-	exec(t, db, `DROP TRIGGER refuse ON coppice.dead_jobs; UPDATE coppice.dead_jobs SET args = '"later"' WHERE id = 2`)
-	require.NoError(t, passWith(t, s, archive))
-	require.Equal(t, []tree.ID{2, 1, 2}, written, "a changed entry is written again")
 	require.Zero(t, queryInt(t, db, countDead))
-	require.NoError(t, passWith(t, s, archive))
-	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.archived_jobs`))
 }

@@ -37,8 +37,8 @@
 //
 // # Archiving
 //
-// If a queue requires archiving, only a reaper with an [Archiver] purges its dead letters, and only after the archiver has
-// stored them. [Directory] writes them to files:
+// If a queue requires archiving, only a reaper with an [Archiver] purges its dead letters. The database keeps their records
+// until the archiver has stored them. [Directory] writes them to files:
 //
 //	r, err := reaper.New(st, reaper.Config{Archiver: reaper.Directory(folder)})
 //	err = r.Drain(ctx, reaper.DrainOptions{})

@@ -31,9 +31,13 @@ const historyTime = passTimeout * 2 / 3
 // one uses up a whole pass on rows that must be kept. A dead parent is removed after its children and may be in a queue
 // already visited, so a drain repeats until nothing more is removed.
 func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, err error) {
+	var unwritten error
+	if r.config.Archiver != nil {
+		unwritten = archive.Flush(ctx, r.db, archiveSink{r})
+	}
 	queues, err := deadletter.PurgeableQueues(ctx, r.db)
 	if err != nil || len(queues) == 0 {
-		return out, err
+		return out, errors.Join(unwritten, err)
 	}
 	archived, err := archive.Queues(ctx, r.db)
 	if err != nil {
@@ -46,7 +50,7 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, er
 	queues = slices.Concat(queues[first:], queues[:first])
 	for more := true; more; {
 		before := out.rows
-		err = nil // every round reports the same unremovable rows
+		err = unwritten // every round reports the same unremovable rows
 		for _, queue := range queues {
 			r.purgeCursor.Store(&queue)
 			err = errors.Join(err, r.purgeQueue(ctx, queue, slices.Contains(archived, queue), drain, &out))
@@ -111,7 +115,7 @@ func (r *Reaper) purgeDead(ctx context.Context, queue string, archived bool) (*d
 	case !archived:
 		return deadletter.PurgeDead(ctx, r.db, queue, deadletter.PurgeLimit)
 	case r.config.Archiver != nil:
-		return archive.Purge(ctx, r.db, queue, r.archive)
+		return archive.Purge(ctx, r.db, queue, archiveSink{r})
 	case !r.warnedOfArchive.Swap(true):
 		r.config.Logger.Warn("coppice: this reaper has no archive, so it does not purge queues that require one", "queue", queue)
 	}

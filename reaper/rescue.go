@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/groups"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
-	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/store/upkeep/membership"
@@ -145,7 +144,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
 	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, endstate.PurgeRecords(ctx, r.db))
-	err = errors.Join(err, archive.Forget(ctx, r.db), retention.PurgeDeadlines(ctx, r.db), schedule.CancelSupersededRuns(ctx, r.db))
+	err = errors.Join(err, deadletter.ForgetSelections(ctx, r.db), retention.PurgeDeadlines(ctx, r.db), schedule.CancelSupersededRuns(ctx, r.db))
 	err = errors.Join(err, membership.FollowMovedRuns(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err

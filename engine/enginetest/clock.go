@@ -43,6 +43,8 @@ func movedColumns() map[string][]string {
 		"bulks":            bulk,
 		"job_bulks":        bulk,
 		"rerun_bulks":      bulk,
+		"selected_trees":   {"selected_at"},
+		"archive_batches":  {"purged_at"},
 		"bulk_finalizers":  {"restored_at"},
 		"bulk_outcomes":    {"created_before", "due_at", "changed_at", "counted_at", "awaiting_at"},
 		"audit":            {"at"},

@@ -32,20 +32,21 @@ const oneDay = 24 * time.Hour
 // unusedTables says what bounds each table to which the simulation does not write.
 func unusedTables() map[string]string {
 	return map[string]string{
-		"origins":        "one row for each origin that an operator describes",
-		"limits":         "one row for each limit that an operator sets",
-		"kind_aliases":   "a worker adds a row only for an alias that has none",
-		"kind_secrets":   "one row for each name that a file of kinds lists as a secret",
-		"completions":    "a worker deletes its rows when it reads them, and those of workers that are gone",
-		"bulk_children":  "a bulk step deletes the rows that it has counted, and the rest go when the outcomes are final",
-		"expected_logs":  "a reaper deletes a row when its log has arrived or its job is gone",
-		"period_changes": "a transaction deletes its rows when it commits",
-		"need_steps":     "its rows are deleted with their row of period_runs",
-		"need_edges":     "its rows are deleted with their row of period_runs",
-		"waiting_runs":   "any scheduler deletes a row when its run stops waiting",
-		"need_checks":    "any scheduler deletes its rows",
-		"need_repeats":   "its rows are deleted when their bulk operation ends",
-		"archived_jobs":  "at most one row for each dead letter",
+		"origins":         "one row for each origin that an operator describes",
+		"limits":          "one row for each limit that an operator sets",
+		"kind_aliases":    "a worker adds a row only for an alias that has none",
+		"kind_secrets":    "one row for each name that a file of kinds lists as a secret",
+		"completions":     "a worker deletes its rows when it reads them, and those of workers that are gone",
+		"bulk_children":   "a bulk step deletes the rows that it has counted, and the rest go when the outcomes are final",
+		"expected_logs":   "a reaper deletes a row when its log has arrived or its job is gone",
+		"period_changes":  "a transaction deletes its rows when it commits",
+		"need_steps":      "its rows are deleted with their row of period_runs",
+		"need_edges":      "its rows are deleted with their row of period_runs",
+		"waiting_runs":    "any scheduler deletes a row when its run stops waiting",
+		"need_checks":     "any scheduler deletes its rows",
+		"need_repeats":    "its rows are deleted when their bulk operation ends",
+		"archived_jobs":   "nothing writes to it",
+		"archive_batches": "a queue is not purged until the archive has accepted its rows",
 	}
 }
 

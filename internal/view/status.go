@@ -103,7 +103,7 @@ func newProblemGroup(g summary.Group) ProblemGroup {
 type StatusProblem struct {
 	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, missing_periods,
 	// failed_reload, different_files, lost_pause, undeclared_pipeline, blocked_steps, unmet_need, outdated_steps, slow_step, purge,
-	// purged_children, dropped_ticks, stalled_key, undecided, possibly_outdated, no_archive or uneven_settings.
+	// purged_children, dropped_ticks, stalled_key, undecided, possibly_outdated, no_archive, postponed_purge or uneven_settings.
 	Type           string   `json:"type"`
 	NeedsAttention bool     `json:"needs_attention"`   // false while it may well pass by itself
 	Text           string   `json:"text"`              // for people

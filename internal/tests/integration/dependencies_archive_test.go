@@ -20,6 +20,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// textSink is an archive in memory.
+type textSink struct{ bytes.Buffer }
+
+func (*textSink) Check(context.Context) error { return nil }
+
+func (s *textSink) Write(_ context.Context, _ string, _ []tree.ID, records []byte) error {
+	_, err := s.Buffer.Write(records)
+	return err
+}
+
 func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
@@ -48,12 +58,10 @@ func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
 	k.MustSetDeadRetention("load", time.Hour)
 	require.NoError(t, storetest.ErrorOf(archive.Require(t.Context(), db, "load", true, storetest.Actor())))
 	k.AgeDead("2 hours")
-	var archived string
-	_, err := archive.Purge(t.Context(), db.Redacted(), "load", func(_ context.Context, _ string, _ []tree.ID, records []byte) error {
-		archived += string(records)
-		return nil
-	})
+	sink := &textSink{}
+	_, err := archive.Purge(t.Context(), db.Redacted(), "load", sink)
 	require.NoError(t, err)
+	archived := sink.String()
 	require.Equal(t, 2, strings.Count(archived, shown))
 
 	keys, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: bytes.Repeat([]byte("0123456789abcdef"), 2)})

@@ -58,6 +58,7 @@ func (p *Problem) related() (name string, actions []string) {
 		actions = []string{"hold"}
 	case p.Type == Purge:
 		actions = []string{"dead_retention", "dead_floor"}
+	case p.Type == PostponedPurge: // its text names the cause
 	case p.Type == NoArchive:
 		actions = []string{"dead_archive"}
 	default:

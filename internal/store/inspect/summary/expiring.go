@@ -29,12 +29,13 @@ var expiringSQL = `WITH retained AS MATERIALIZED (
 	WHERE ` + inQueues + `
 ), due AS MATERIALIZED (
 	SELECT r.queue, r.cap, d.parent_id, count(*) AS examined, count(*) FILTER (WHERE d.pending = 0) AS n,
-		min(d.failed_at + r.keep) FILTER (WHERE d.pending = 0) AS first,
-		count(*) FILTER (WHERE r.archive AND d.pending + d.dead = 0 AND d.failed_at + r.keep < now() - interval '5 minutes') AS unarchived
+		min(due.at) FILTER (WHERE d.pending = 0) AS first,
+		count(*) FILTER (WHERE r.archive AND d.pending + d.dead = 0 AND due.at < now() - interval '5 minutes') AS unarchived
 	FROM retained r CROSS JOIN LATERAL (
-		SELECT queue, parent_id, failed_at, pending, dead, effect FROM {s}.dead_jobs WHERE NOT kept AND (queue, failed_at) > (r.queue, '-infinity')
-		ORDER BY queue, failed_at, id LIMIT r.cap) d
-	WHERE d.queue = r.queue AND NOT ` + deadletter.Undecided + ` AND d.failed_at + r.keep < now() + interval '3 days'
+		SELECT queue, root_id, parent_id, bulk_id, failed_at, pending, dead, effect FROM {s}.dead_jobs
+		WHERE NOT kept AND (queue, failed_at) > (r.queue, '-infinity') ORDER BY queue, failed_at, id LIMIT r.cap) d
+	CROSS JOIN LATERAL (SELECT greatest(d.failed_at + r.keep, ` + deadletter.SparedUntil + `) AS at OFFSET 0) due
+	WHERE d.queue = r.queue AND NOT ` + deadletter.Undecided + ` AND due.at < now() + interval '3 days'
 	GROUP BY r.queue, r.cap, d.parent_id
 )
 SELECT m.queue, sum(m.n)::bigint, sum(m.examined) = m.cap, now(), min(m.first),

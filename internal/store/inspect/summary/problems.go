@@ -38,6 +38,7 @@ const (
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
 
 	PossiblyOutdated = "possibly_outdated" // only a note, so it has no gauge
+	PostponedPurge   = "postponed_purge"   // likewise
 
 	FailedReload       = "failed_reload"
 	DifferentFiles     = "different_files"
@@ -109,6 +110,7 @@ type findings struct {
 	runs      []unfinishedRun
 	longSteps []longStep
 	expiring  []expiring
+	unwritten []unwritten
 	needs     needFindings
 	pipelines pipelineFindings
 }
@@ -125,6 +127,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 		{SQL: db.SQL(unfinishedRunsSQL), Args: args, Rows: pgdb.ScanRows(&f.runs, pgx.RowToStructByPos[unfinishedRun])},
 		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
+		{SQL: db.SQL(unwrittenSQL), Args: args[:1], Rows: pgdb.ScanRows(&f.unwritten, pgx.RowToStructByPos[unwritten])},
 	}, f.needs.steps(db), f.pipelines.steps(db, queues, limit))
 }
 
@@ -132,7 +135,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 func (f *findings) problems() []Problem {
 	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem), uncheckedProblems(f.unchecked), f.needs.problems(),
 		f.pipelines.addProblems(append(scheduleProblems(f.schedules), missingProblems(f.missing)...)),
-		droppedTickProblems(f.runs), slowStepProblems(f.longSteps), pgdb.Column(f.expiring, expiring.problem))
+		droppedTickProblems(f.runs), slowStepProblems(f.longSteps), addUnwritten(pgdb.Column(f.expiring, expiring.problem), f.unwritten))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
 		if p.NeedsAttention {
@@ -153,9 +156,10 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	var purged []purgedTrees
 	var keys []stalledKeys
 	var undecided []undecidedLetters
+	var spared []postponed
 	var possibly []standing.PossiblyOutdated
 	steps := append(f.steps(db, queues, limit), beyond, readPurged(db, queues, limit, &purged), readStalledKeys(db, queues, limit, &keys),
-		readUndecided(db, queues, limit, &undecided), standing.ReadPossiblyOutdated(db, queues, &possibly))
+		readUndecided(db, queues, limit, &undecided), standing.ReadPossiblyOutdated(db, queues, &possibly), readPostponed(db, queues, limit, &spared))
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, steps...); err != nil {
 		return err
 	}
@@ -178,7 +182,7 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 		s.MissingPeriods += m.Count
 	}
 	ListProblems(s, slices.Concat(f.problems(), pgdb.Column(undecided, undecidedLetters.problem), pgdb.Column(purged, purgedTrees.problem),
-		pgdb.Column(keys, stalledKeys.problem), possiblyOutdatedProblems(possibly)), unexamined)
+		pgdb.Column(keys, stalledKeys.problem), possiblyOutdatedProblems(possibly), pgdb.Column(spared, postponed.problem)), unexamined)
 	if err := addChanges(ctx, db, s.Problems, limit); err != nil {
 		return err
 	}

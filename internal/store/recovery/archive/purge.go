@@ -20,7 +20,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Require sets whether a queue's dead letters must be archived before a purge. It returns false if nothing changed. Locks: its row.
+// Require sets whether a queue's dead letters must be archived when they are purged. It returns false if nothing changed. Locks: its row.
 func Require(ctx context.Context, db *pgdb.DB, queue string, required bool, by jobsql.By) (bool, error) {
 	return queues.Update(ctx, db, queue, by, "dead_archive", `
 		INSERT INTO {s}.queues AS q (name, archive) VALUES ($1::text, nullif($2::boolean, false))
@@ -37,62 +37,61 @@ func Queues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 	return names, nil
 }
 
-// Sink durably stores the records of the dead letters ids, which are in JSON Lines.
-type Sink func(ctx context.Context, queue string, ids []tree.ID, records []byte) error
+// An archive and the database cannot commit together. If the archive were written first, a retry or a crash could leave it with the
+// record of a job that was never purged. If it were written last, a crash would lose the record. So the transaction that deletes dead
+// letters also stores their records in archive_batches, and that row is deleted once the archive has it. A crash before that makes a
+// later pass write the same records again. A queue is not purged while it has such a row, so a broken archive holds up only one batch.
 
+// Sink is an archive.
+type Sink interface {
+	// Check fails if Write is known to fail. The dead letters then stay where they can be retried.
+	Check(ctx context.Context) error
+	// Write durably stores the records of the dead letters ids, which are in JSON Lines.
+	Write(ctx context.Context, queue string, ids []tree.ID, records []byte) error
+}
+
+// These statements use archive_batches_pkey.
 const (
 	// turnSQL keeps other reapers from writing the same records. Nothing else depends on the lock, so losing it is harmless.
 	turnSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended('coppice archive ' || {name} || ' ' || $1::text, 7305)),
 		set_config('idle_in_transaction_session_timeout', '10min', true)`
-	// unchangedSQL lists the locked dead letters $1 that still have the versions $2, in array order, by dead_jobs_pkey. It tells
-	// the trigger require_archive that queue $3 may be purged.
-	unchangedSQL = `SELECT d.id, set_config('coppice.may_purge', $3::text, true) FROM unnest($1::bigint[], $2::text[]) AS u(id, version)
-		CROSS JOIN LATERAL (SELECT xmin, id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d WHERE u.version = ` + versionExpr
-	// archivedSQL returns the versions in which the archive has the dead letters $1, by archived_jobs_pkey and without locks.
-	archivedSQL = `SELECT job_id, version FROM {s}.archived_jobs WHERE job_id = ANY ($1::bigint[])`
-	// rememberSQL records the versions $2 for those of the jobs $1 that are still dead letters. It uses the primary keys, and locks
-	// the records in array order.
-	rememberSQL = `INSERT INTO {s}.archived_jobs AS a (job_id, version) SELECT * FROM unnest($1::bigint[], $2::text[]) AS u(id, version)
-		WHERE (SELECT true FROM {s}.dead_jobs WHERE id = u.id)
-		ON CONFLICT (job_id) DO UPDATE SET version = excluded.version WHERE a.version <> excluded.version`
-	// forgetSQL scans archived_jobs, which is empty unless deletes fail. It uses dead_jobs_pkey, and skips locked records.
-	forgetSQL = `DELETE FROM {s}.archived_jobs WHERE job_id = ANY (ARRAY(SELECT job_id FROM {s}.archived_jobs a
-		WHERE (SELECT true FROM {s}.dead_jobs WHERE id = a.job_id) IS NULL FOR UPDATE SKIP LOCKED))`
+	// storeBatchSQL also tells the trigger require_archive that queue $1 may be purged.
+	storeBatchSQL = `INSERT INTO {s}.archive_batches (queue, id, job_ids, records) VALUES ($1::text, ($2::bigint[])[1], $2::bigint[], $3::bytea)
+		RETURNING set_config('coppice.may_purge', queue, true)`
+	waitingQueuesSQL = `SELECT DISTINCT queue FROM {s}.archive_batches WHERE queue > '' ORDER BY queue`
+	nextBatchSQL     = `SELECT job_ids, records FROM {s}.archive_batches WHERE queue = $1::text ORDER BY id DESC LIMIT 1`
+	deleteBatchSQL   = `DELETE FROM {s}.archive_batches WHERE queue = $1::text AND id = $2::bigint`
 )
 
-// rememberTimeout bounds the recording of an archived batch, which must outlive a delete that used up the time of its pass.
-const rememberTimeout = 5 * time.Second
-
-// Forget deletes the records of archived jobs that are no longer dead letters.
-func Forget(ctx context.Context, db *pgdb.DB) error {
-	if err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(forgetSQL)}); err != nil {
-		return fmt.Errorf("purge the records of archived dead letters: %w", err)
-	}
-	return nil
-}
+// deleteTimeout bounds the deletion of a written batch, which must outlive a write that used up the time of its pass.
+const deleteTimeout = 5 * time.Second
 
 var errBusy = errors.New("another reaper is archiving the queue")
 
-// Purge is [deadletter.PurgeDead] for a queue that requires archiving. It removes a dead letter only after sink has accepted its
-// current record. No row is locked while sink runs.
-func Purge(ctx context.Context, db *pgdb.DB, queue string, sink Sink) (*deadletter.Deleted, error) {
-	// The archive is the last copy, so it has the data of hidden queues.
-	sql := strings.ReplaceAll(recordsSQL(false), "{redact}", "false")
-	p := &purge{reader: reader{db: db, sql: sql}, queue: queue, sink: sink}
-	out, err := deadletter.PurgeWith(ctx, db, queue, deadletter.PurgeLimit, func(ids []int64, remove deadletter.Remover) error {
-		var locked bool
-		var failed error
-		err := db.Transact(ctx, pgdb.TxOptions{PoolWait: pgdb.NoPoolWait, Retry: pgdb.NoRetry}, func(tx pgx.Tx) error {
-			err := tx.QueryRow(ctx, db.SQL(turnSQL), queue).Scan(&locked, nil)
-			if locked {
-				failed = p.run(ctx, ids, remove)
-			}
-			return err
-		})
-		if locked {
-			return failed
+// Flush writes the records that earlier purges could not, also for queues that have ceased to require archiving.
+func Flush(ctx context.Context, db *pgdb.DB, sink Sink) error {
+	waiting, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], waitingQueuesSQL)
+	if err != nil {
+		return fmt.Errorf("list the records that wait for the archive: %w", err)
+	}
+	for _, queue := range waiting {
+		p := &purge{db: db, queue: queue, sink: sink}
+		if failed := p.inTurn(ctx, func() error { return p.flush(ctx) }); failed != nil && !errors.Is(failed, errBusy) {
+			err = errors.Join(err, fmt.Errorf("purge queue %q: %w", queue, failed))
 		}
-		return cmp.Or(err, errBusy)
+	}
+	return err
+}
+
+// Purge is [deadletter.PurgeDead] for a queue that requires archiving. It gives sink the records of the dead letters that it has
+// removed. No row is locked while sink runs. It removes nothing while records of the queue wait for [Flush].
+func Purge(ctx context.Context, db *pgdb.DB, queue string, sink Sink) (*deadletter.Deleted, error) {
+	if waiting, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], waitingQueuesSQL); err != nil || slices.Contains(waiting, queue) {
+		return &deadletter.Deleted{}, err
+	}
+	p := &purge{db: db, queue: queue, sink: sink}
+	out, err := deadletter.PurgeWith(ctx, db, queue, deadletter.PurgeLimit, func(ids []int64, remove deadletter.Remover) error {
+		return p.inTurn(ctx, func() error { return p.run(ctx, ids, remove) })
 	})
 	if errors.Is(err, errBusy) {
 		return out, nil
@@ -101,79 +100,98 @@ func Purge(ctx context.Context, db *pgdb.DB, queue string, sink Sink) (*deadlett
 }
 
 type purge struct {
-	reader
+	db    *pgdb.DB
 	queue string
 	sink  Sink
 }
 
-// run archives and removes expired dead letters. It leaves out those that must stay, which every pass would write again.
-func (p *purge) run(ctx context.Context, expired []int64, remove deadletter.Remover) error {
-	var ids []int64
-	err := remove(expired, func(_ pgdb.Tx, removable []int64) ([]int64, error) {
-		ids = pgdb.Union(ids, removable)
-		return nil, nil
+// inTurn calls do, unless another reaper is archiving the queue.
+func (p *purge) inTurn(ctx context.Context, do func() error) error {
+	var locked bool
+	var failed error
+	err := p.db.Transact(ctx, pgdb.TxOptions{PoolWait: pgdb.NoPoolWait, Retry: pgdb.NoRetry}, func(tx pgx.Tx) error {
+		err := tx.QueryRow(ctx, p.db.SQL(turnSQL), p.queue).Scan(&locked, nil)
+		if locked {
+			failed = do()
+		}
+		return err
 	})
-	slices.Reverse(ids) // a parent cannot be removed in an earlier batch than its children
-	for err == nil && len(ids) > 0 {
-		var versions map[int64]string
-		if versions, ids, err = p.writeBatch(ctx, ids); err != nil {
+	if locked {
+		return failed
+	}
+	return cmp.Or(err, errBusy)
+}
+
+// run removes and archives expired dead letters, a batch at a time.
+func (p *purge) run(ctx context.Context, ids []int64, remove deadletter.Remover) error {
+	if err := p.sink.Check(ctx); err != nil {
+		return fmt.Errorf("archive: %w", err)
+	}
+	for len(ids) > 0 {
+		var rest []int64
+		err := remove(ids, func(tx pgdb.Tx, removable []int64) ([]int64, error) {
+			stored, err := p.storeBatch(ctx, tx, removable)
+			rest = pgdb.Union(rest, removable[:len(removable)-len(stored)])
+			return stored, err
+		})
+		if err = cmp.Or(err, p.flush(ctx)); err != nil {
+			return err
+		}
+		ids = rest
+	}
+	return nil
+}
+
+// storeBatch stores the records of as many of the locked dead letters as fit in a batch, and returns those. It takes them from the end
+// of the ascending list, so that no parent is removed before its children.
+func (p *purge) storeBatch(ctx context.Context, tx pgdb.Tx, locked []int64) ([]int64, error) {
+	if len(locked) == 0 {
+		return nil, nil
+	}
+	driver, _ := pgdb.DriverOf(tx) // a purge never runs in a caller's transaction
+	// The archive is the last copy, so it has the data of hidden queues.
+	pages := reader{sql: strings.ReplaceAll(recordsSQL(false), "{redact}", "false"), db: p.db, tx: driver}
+	ids := slices.Clone(locked)
+	slices.Reverse(ids)
+	var records bytes.Buffer
+	w := newWriter(&records, export.JSONLines)
+	rest := ids
+	for len(rest) > 0 && records.Len() < maxPageBytes {
+		page, after, err := pages.page(ctx, rest)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page {
+			if err := w.Write(r.values()...); err != nil {
+				return nil, fmt.Errorf("job %d: %w", r.id, err)
+			}
+		}
+		rest = after
+	}
+	if err := w.Finish(nil); err != nil {
+		return nil, err
+	}
+	step := pgdb.Step{SQL: p.db.SQL(storeBatchSQL), Args: []any{p.queue, ids[:len(ids)-len(rest)], records.Bytes()}}
+	return locked[len(rest):], pgdb.ExecSteps(ctx, tx, []pgdb.Step{step})
+}
+
+// flush gives the queue's stored batches to the sink, and deletes each that it has accepted.
+func (p *purge) flush(ctx context.Context) error {
+	type batch struct {
+		IDs     []tree.ID
+		Records []byte
+	}
+	for {
+		next, err := pgdb.QueryAll(ctx, p.db, pgdb.TxOptions{}, pgx.RowToStructByPos[batch], nextBatchSQL, p.queue)
+		if err != nil || len(next) == 0 {
+			return err
+		}
+		step := pgdb.Step{SQL: p.db.SQL(deleteBatchSQL), Args: []any{p.queue, int64(next[0].IDs[0])}}
+		if err := p.sink.Write(ctx, p.queue, next[0].IDs, next[0].Records); err != nil {
 			return fmt.Errorf("archive: %w", err)
 		}
-		err = remove(pgdb.SortedKeys(versions), func(tx pgdb.Tx, locked []int64) (same []int64, err error) {
-			var id int64
-			args := []any{locked, pgdb.Column(locked, func(id int64) string { return versions[id] }), p.queue}
-			err = pgdb.QueryTx(ctx, tx, p.db.SQL(unchangedSQL), args, pgdb.ScanEach([]any{&id, nil}, func() { same = append(same, id) }))
-			return same, err
-		})
-		err = cmp.Or(err, p.remember(ctx, versions))
-	}
-	return err
-}
-
-// remember records the archived dead letters that could not be removed, so that no reaper writes them again unless they change.
-func (p *purge) remember(ctx context.Context, versions map[int64]string) error {
-	ids := pgdb.SortedKeys(versions)
-	step := pgdb.Step{SQL: p.db.SQL(rememberSQL), Args: []any{ids, pgdb.Column(ids, func(id int64) string { return versions[id] })}}
-	return p.db.Batch(context.WithoutCancel(ctx), pgdb.TxOptions{Timeout: rememberTimeout}, step)
-}
-
-// recall returns what remember has recorded of some dead letters.
-func (p *purge) recall(ctx context.Context, ids []int64) (map[int64]string, error) {
-	versions := map[int64]string{}
-	var id int64
-	var version string
-	read := pgdb.ScanEach([]any{&id, &version}, func() { versions[id] = version })
-	return versions, pgdb.QueryTx(ctx, p.db.Autocommit(), p.db.SQL(archivedSQL), []any{ids}, read)
-}
-
-// writeBatch gives the first of ids to the sink, unless it has them already. It returns their versions and the ids that remain.
-func (p *purge) writeBatch(ctx context.Context, ids []int64) (versions map[int64]string, rest []int64, err error) {
-	archived, err := p.recall(ctx, ids)
-	if err != nil {
-		return nil, nil, err
-	}
-	var records bytes.Buffer
-	var written []tree.ID
-	w := newWriter(&records, export.JSONLines)
-	versions = map[int64]string{}
-	for len(ids) > 0 && records.Len() < maxPageBytes {
-		var page []*record
-		if page, ids, err = p.page(ctx, ids); err != nil {
-			return nil, nil, err
-		}
-		for _, r := range slices.DeleteFunc(page, func(r *record) bool { return r.queue != p.queue }) {
-			versions[r.id] = r.version
-			if archived[r.id] == r.version {
-				continue
-			}
-			if err := w.Write(r.values()...); err != nil {
-				return nil, nil, fmt.Errorf("job %d: %w", r.id, err)
-			}
-			written = append(written, tree.ID(r.id))
+		if err := p.db.Batch(context.WithoutCancel(ctx), pgdb.TxOptions{Timeout: deleteTimeout}, step); err != nil {
+			return err
 		}
 	}
-	if err = w.Finish(nil); err == nil && len(written) > 0 {
-		err = p.sink(ctx, p.queue, written, records.Bytes())
-	}
-	return versions, ids, err
 }

@@ -1,4 +1,4 @@
-// Package archive writes dead letters with their inputs, attempts and logs, for an export or before a purge.
+// Package archive writes dead letters with their inputs, attempts and logs, for an export or a purge.
 package archive
 
 import (
@@ -39,7 +39,6 @@ type record struct {
 	dismissedBy, dismissedWhy        *string
 	inputs                           []input
 	run                              *run
-	version                          string // see versionExpr
 }
 
 type attempt struct {
@@ -129,10 +128,6 @@ func newWriter(out io.Writer, format export.Format) *export.Writer {
 	return export.NewWriter(out, format, pgdb.Column(new(record).columnsIn(format), func(c column) string { return c.name })...)
 }
 
-// versionExpr changes with dead letter d, its errors or its logs. It uses job_errors_job and job_logs_pkey.
-const versionExpr = `concat_ws(' ', d.xmin, (SELECT count(*) FROM {s}.job_errors WHERE job_id = d.id),
-	(SELECT string_agg(l.xmin::text, ' ' ORDER BY l.claim_seq) FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded))`
-
 // recordsSQL reads those of the entries $1 that died by $2, in array order. It uses the primary keys and job_errors_job, without locks.
 func recordsSQL(dismissed bool) string {
 	table, dismissal := "dead_jobs", `NULL::timestamptz, NULL::text, NULL::text`
@@ -153,8 +148,8 @@ func recordsSQL(dismissed bool) string {
 			FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded),
 		` + data("checkpoint") + ` AS checkpoint, ` + data("steps") + ` AS steps, ` + jobsql.RedactedMeta + ` AS meta, coalesce(tags, '{}') AS tags,
 		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, kept,
-		d.app_version, ` + dismissal + `, ` + versionExpr + `
-	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT xmin, * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
+		d.app_version, ` + dismissal + `
+	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
 	WHERE (d.failed_at > $2::timestamptz) IS NOT TRUE`
 }
 
@@ -168,15 +163,16 @@ const (
 // reader reads records in pages, and holds no connection between them.
 type reader struct {
 	db     *pgdb.DB
-	sql    string     // from recordsSQL
-	diedBy *time.Time // nil: no bound
-	limit  int        // of the next page
+	tx     pgdb.Driver // nil: each page has its own
+	sql    string      // from recordsSQL
+	diedBy *time.Time  // nil: no bound
+	limit  int         // of the next page
 }
 
 // page reads the first of ids, omitting those that are gone, and returns the ids that remain.
 func (p *reader) page(ctx context.Context, ids []int64) (page []*record, rest []int64, err error) {
 	n, size := min(len(ids), cmp.Or(p.limit, firstPageRows)), 0
-	err = p.db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: p.db.SQL(p.sql), Args: []any{ids[:n], p.diedBy}, Rows: func(rows pgx.Rows) error {
+	read := func(rows pgx.Rows) error {
 		for page, size = nil, 0; size < maxPageBytes && rows.Next(); {
 			r := new(record)
 			if err := r.scan(rows); err != nil {
@@ -188,7 +184,13 @@ func (p *reader) page(ctx context.Context, ids []int64) (page []*record, rest []
 			}
 		}
 		return nil
-	}})
+	}
+	step := pgdb.Step{SQL: p.db.SQL(p.sql), Args: []any{ids[:n], p.diedBy}, Rows: read}
+	if p.tx == nil {
+		err = p.db.Batch(ctx, pgdb.TxOptions{}, step)
+	} else {
+		err = pgdb.RunSteps(ctx, p.tx, []pgdb.Step{step})
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -200,7 +202,7 @@ func (p *reader) page(ctx context.Context, ids []int64) (page []*record, rest []
 }
 
 func (r *record) scan(rows pgx.Rows) error {
-	if err := rows.Scan(append(r.values(), &r.version)...); err != nil {
+	if err := rows.Scan(r.values()...); err != nil {
 		return err
 	}
 	r.createdAt, r.failedAt = r.createdAt.UTC(), r.failedAt.UTC()

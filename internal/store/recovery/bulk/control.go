@@ -37,8 +37,8 @@ const (
 // filter's ParentID is looked up now and stored with the filter. Named entries that are not dead letters are refused
 // immediately.
 //
-// Errors: [deadletter.ErrAll], [jobsql.ErrBadFilter], [deadletter.ErrTooManyMatches]. Locks: none. The count reads
-// every match, using the same index as [deadletter.DeadLetters].
+// Errors: [deadletter.ErrAll], [jobsql.ErrBadFilter], [deadletter.ErrTooManyMatches]. Locks: a retry waits for
+// purges ([deadletter.AwaitPurges]). The count reads every match, using the same index as [deadletter.DeadLetters].
 func Start(ctx context.Context, db *pgdb.DB, p Spec, by jobsql.By) (*Bulk, error) {
 	p, err := p.checked()
 	if err == nil {
@@ -87,6 +87,12 @@ func create(ctx context.Context, db *pgdb.DB, insert func(pgx.Tx) (ID, error)) (
 }
 
 func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By, given ID) (id ID, err error) {
+	isRetry := p.Kind == KindRetry
+	if isRetry {
+		if err := deadletter.AwaitPurges(ctx, db, tx); err != nil {
+			return 0, err
+		}
+	}
 	b := &bulkRow{}
 	var named []int64
 	var filter, stored []byte
@@ -122,8 +128,12 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 	}
 	text, args := withID(startBulkSQL, given, args...)
 	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
-	if err == nil && len(p.IDs) == 0 {
-		b.Matched, err = deadletter.StoreMatches(ctx, db, tx, &p.Filter, id)
+	switch {
+	case err != nil:
+	case len(p.IDs) == 0:
+		b.Matched, err = deadletter.StoreMatches(ctx, db, tx, &p.Filter, id, isRetry)
+	case isRetry:
+		err = deadletter.SpareNamed(ctx, db, tx, id, named)
 	}
 	if err := cmp.Or(err, deadletter.CheckMatched(b.Matched, p.MaxMatched)); err != nil {
 		return 0, err
@@ -135,7 +145,7 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 	if err == nil {
 		err = deadletter.SaveComparison(ctx, db, pgdb.PgxTx(tx), id, p.Options)
 	}
-	if err == nil && p.Kind == KindRetry {
+	if err == nil && isRetry {
 		_, err = tx.Exec(ctx, db.SQL(trackOutcomesSQL), int64(id))
 	}
 	return id, err

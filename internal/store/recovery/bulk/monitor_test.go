@@ -323,6 +323,7 @@ func TestPurgeOfOlderDeadLettersDoesNotFailCanary(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	require.Equal(t, store.BulkCanary, k.RunBulk(b.ID).State)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.Exec(`UPDATE coppice.bulks SET stepped_at = now() - interval '8 days'`) // until then, retention spares the tree
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
@@ -342,7 +343,7 @@ func TestCanaryTreeThatDiedAgainAndWasPurgedFails(t *testing.T) {
 	k.Exec(`UPDATE coppice.bulks SET started_at = started_at - interval '1 hour'`)
 	k.AgeDead("10 minutes")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Minute)
-	require.Equal(t, 2, k.MustPurgeDead(tree.DefaultQueue))
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue), "the other still waits for its retry")
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 

@@ -142,5 +142,8 @@ func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by jo
 	case len(p.Spec.Skip) > 0 || p.Spec.Replace || p.repeatsUnfinished:
 		err = reserveRerun(ctx, db, tx, id, periodsSchema)
 	}
-	return id, err
+	if err != nil {
+		return 0, err
+	}
+	return id, deadletter.SpareEntries(ctx, db, tx, id)
 }

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -79,7 +80,7 @@ func lockParentsSQL(lock string) string {
 // true if that is NULL. It uses dead_jobs_pkey and queues_pkey.
 func lockRemovedSQL(lock string) string {
 	return `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, ` + endstate.OfDeadRow + `,
-		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND d.failed_at < now() - (
+		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + ` AND d.failed_at < now() - (
 			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
 	FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`
@@ -97,6 +98,11 @@ type removalSet struct {
 // RemoveTx locks and removes distinct dead letters in tx, for a delete or a purge. After [pgdb.ErrTreeChanged] the
 // caller must roll back, and may try again. Locks: as [DeleteDead]; a purge skips locked rows.
 func RemoveTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, removal *Removal) (*Deleted, error) {
+	if removal.isPurge() {
+		if free, err := mayPurge(ctx, db, tx); err != nil || !free {
+			return nil, cmp.Or(err, errRetryStarting)
+		}
+	}
 	r := &removalSet{ids: slices.Sorted(slices.Values(ids)), locked: make(map[int64]lockedDead, len(ids)), live: map[int64]bool{}}
 	if err := r.lock(ctx, db, tx, removal); err != nil {
 		return nil, err

@@ -26,12 +26,13 @@ const isOrphan = `(d.parent_id IS NOT NULL AND EXISTS (WITH RECURSIVE up (next, 
 // Standing is what a dead letter's ancestors and its queue's retention mean for it.
 type Standing struct {
 	Orphan  bool
-	PurgeAt *time.Time // when its retention ends; nil: it is kept, or its queue has none
+	PurgeAt *time.Time // when its retention ends, or a retry stops sparing it; nil: it is kept, or its queue has none
 }
 
 // standingsSQL reads dead letters using dead_jobs_pkey, and their retention using queues_pkey. It takes no locks.
 const standingsSQL = `SELECT d.id, ` + isOrphan + `,
-	CASE WHEN NOT ` + isSpared + ` THEN d.failed_at + (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
+	CASE WHEN NOT ` + isSpared + ` THEN (SELECT greatest(d.failed_at + (` + DeadRetention + `), ` + SparedUntil + `)
+		FROM {s}.queues q WHERE q.name = d.queue AND q.dead_retention IS NOT NULL) END
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
 // ReadStandings returns the standing of each of the jobs that is a dead letter.

@@ -23,15 +23,16 @@ import (
 // locks brief, and gives every queue its turn. The rest is left for later passes; a drain repeats them until none is left.
 const PurgeLimit = 1_000
 
-// PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention and neither kept nor undecided,
-// oldest first. A queue without a retention keeps them forever. To avoid orphans, a parent is removed no earlier than
+// PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention, oldest first.
+// It spares those that are kept or undecided, and the trees of an unfinished retry ([AwaitsRetry]).
+// A queue without a retention keeps them forever. To avoid orphans, a parent is removed no earlier than
 // its last child, so it stays while a child is kept, live, or in a queue with a longer retention. Finalizers with
 // nothing left to wait for proceed, as in DeleteDead.
 //
 // It skips locked rows. It also skips rows that the database rejects, and reports them in the error. If a retry and a
 // purge race for a dead letter, exactly one wins. Any number of processes may call it concurrently.
 //
-// Locks: as DeleteDead, SKIP LOCKED.
+// Locks: the advisory lock of [AwaitPurges], without waiting; then as DeleteDead, SKIP LOCKED.
 func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Deleted, error) {
 	return PurgeWith(ctx, db, queue, limit, func(ids []int64, remove Remover) error { return remove(ids, nil) })
 }
@@ -76,6 +77,9 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 			break
 		}
 	}
+	if errors.Is(err, errRetryStarting) {
+		err = nil
+	}
 	out.Refused = nil // nobody asked for these dead letters, and a later pass tries them again
 	doing := fmt.Sprintf("purge queue %q", queue)
 	if err != nil {
@@ -83,6 +87,9 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 	}
 	return out, errors.Join(err, skipped.Err(doing))
 }
+
+// errRetryStarting ends a purge until the next pass.
+var errRetryStarting = errors.New("a retry is selecting its dead letters")
 
 // purgePages bounds the pages that a purge reads to get past dead letters that are locked or must stay because of
 // deeper descendants. It then starts over with only those that have no dead children. Only a lock can block these, so
@@ -102,7 +109,7 @@ var purgeableSQL = sync.OnceValue(func() statement {
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at, d.id FROM {s}.dead_jobs d
 		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
-			AND (d.queue <> @queue::text OR d.failed_at >= r.before OR d.pending = 0 AND NOT ` + Undecided + `
+			AND (d.queue <> @queue::text OR d.failed_at >= r.before OR d.pending = 0 AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + `
 				AND (d.dead = 0 OR NOT @leaves_only::boolean AND d.dead <= @limit::integer AND d.dead = (SELECT count(*) FROM {s}.dead_jobs c
 					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND c.failed_at < r.before AND NOT c.kept
 						AND NOT ` + jobsql.HasOnceEffect("c") + `)))
@@ -120,12 +127,12 @@ func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 	return names, nil
 }
 
-// CountExpired counts the dead letters in all queues that are past their retention and not kept. It scans all of
+// CountExpired counts the dead letters in all queues that are past their retention and not spared. It scans all of
 // queues, uses dead_jobs_due and takes no locks.
 func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
-			AND NOT `+Undecided+`) d
+			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
 		return 0, fmt.Errorf("count dead letters past their retention: %w", err)
@@ -138,7 +145,7 @@ func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 func FailureJobsOfReaper(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
 	ids, err := db.QueryIDs(ctx, `SELECT d.id FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
-			AND NOT `+Undecided+`
+			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`
 			AND d.pending = 0 AND d.parent_id IS NOT NULL AND `+onfailure.DefinedFor("d.root_id")+` OFFSET 0) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
@@ -164,7 +171,7 @@ const maxLeftOver = 100 * PurgeLimit
 func LeftOver(ctx context.Context, db *pgdb.DB, queue string) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT count(*) FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT pending, dead FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
-			AND NOT `+Undecided+`
+			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`
 		ORDER BY d.queue, d.failed_at, d.id LIMIT $2::integer) d
 		WHERE q.name = $1::text AND d.pending + d.dead = 0`, queue, int32(maxLeftOver))
 	if err != nil {

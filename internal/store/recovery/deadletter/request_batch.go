@@ -110,7 +110,7 @@ func (b *Batch) Restore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, last DeadK
 	}
 	f.Follow(out.Restored)
 	out.NewTrees, out.DetachedTrees = out.detachedTrees, f.extraTrees
-	return out, nil
+	return out, spareTrees(ctx, db, tx, BulkID(b.options.bulk), out.NewTrees)
 }
 
 // countLater counts the entries of each tree that follow last. They are restored with the tree and never processed separately.

@@ -24,8 +24,10 @@ const (
 	// storeMatchesSQL stores the rows of matched for a bulk operation, and counts them. An empty selection is one empty list.
 	storeMatchesSQL = `stored AS (
 			INSERT INTO {s}.job_bulk_entries (bulk_id, list, ids) SELECT ?::bigint, * FROM (
-				SELECT * FROM matched UNION ALL SELECT 0, '{}' WHERE NOT EXISTS (SELECT FROM matched)) lists
+				SELECT list, ids FROM matched UNION ALL SELECT 0, '{}' WHERE NOT EXISTS (SELECT FROM matched)) lists
 			RETURNING cardinality(ids) AS n)`
+	// spareMatchesSQL has retention spare their trees, if the second parameter is true.
+	spareMatchesSQL = `spared AS (` + spareSQL + `SELECT ?::bigint, 0, unnest(roots) FROM matched WHERE ?::boolean` + spareEnd + `)`
 	// wasStored is true of dead letter d if the bulk operation stored it, or has no lists because an older release started it. It uses
 	// job_bulk_entries_pkey.
 	wasStored = `coalesce(
@@ -62,12 +64,13 @@ func PinAtStart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) erro
 	return resolveParentTree(ctx, db, tx, f)
 }
 
-// StoreMatches stores the matches that died before the transaction began as the selection of a bulk operation, and counts them. It takes
-// no locks.
-func StoreMatches(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, bulk BulkID) (n int64, err error) {
+// StoreMatches stores the matches that died before the transaction began as the selection of a bulk operation, and counts them. With
+// spare, retention spares their trees. It takes no locks.
+func StoreMatches(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, bulk BulkID, spare bool) (n int64, err error) {
 	err = readDeadTx(ctx, db, tx, f, false, func() sq.Sqlizer {
-		lists := f.withQueueAndTimes(f.selectFrom("d.id / "+idsPerList, "array_agg(d.id)")).Where("d.failed_at < now()").GroupBy("1")
-		return lists.Prefix("WITH matched AS (").Suffix("), "+storeMatchesSQL+" SELECT sum(n) FROM stored", int64(bulk))
+		lists := f.withQueueAndTimes(f.selectFrom("d.id / "+idsPerList, "array_agg(d.id)", "array_agg(d.root_id)")).Where("d.failed_at < now()").GroupBy("1")
+		return lists.Prefix("WITH matched (list, ids, roots) AS (").
+			Suffix("), "+storeMatchesSQL+", "+spareMatchesSQL+" SELECT sum(n) FROM stored", int64(bulk), int64(bulk), spare)
 	}, pgdb.ScanValue(&n))
 	return n, err
 }

@@ -65,6 +65,8 @@ func (h Held) Explanation() string {
 	return map[string]string{
 		"dead_letters": `the tree has dead letters; retry, dismiss or delete those, or set "coppice reaper retention --keep-held-history"`,
 		"kept":         `kept as evidence by "coppice dlq keep"`,
+		"undecided":    "the job's once-only work may have happened, and nobody has decided yet",
+		"retry":        `an unfinished retry or rerun has selected the tree; see "coppice bulk list"`,
 		"children":     "a parent stays until its live and dead children are gone",
 		"archive":      "the queue requires archiving, so only a reaper with an archive purges it",
 		"export":       `the queue requires archiving; use "coppice dlq export --dismissed", then "coppice dlq delete --dismissed"`,
@@ -87,19 +89,20 @@ const (
 	// deadBacklogSQL reads dead_jobs_due, and dead_jobs_queue for the held ones. The queues with a retention share twice the limit. It
 	// does not take $2.
 	deadBacklogSQL = `SELECT r.before - d.failed_at,
-			CASE WHEN d.kept THEN 'kept' WHEN d.has_children THEN 'children' WHEN r.archive THEN 'archive' END, d.n = r.cap
+			coalesce(d.held_by, CASE WHEN r.archive THEN 'archive' END), d.n = r.cap
 		FROM (SELECT name, archive, now() - (` + deadletter.DeadRetention + `) AS before,
 				least($1::integer, 2 * $1::integer / count(*) OVER () + 1) AS cap
 			FROM {s}.queues q WHERE dead_retention IS NOT NULL) r
 		CROSS JOIN LATERAL (
 			SELECT *, row_number() OVER () AS n FROM (` + deadOfQueue + ` AND NOT kept
-				AND (pending + dead = 0 AND NOT ` + deadletter.Undecided + ` OR queue <> r.name OR failed_at >= r.before) ORDER BY queue, failed_at, id LIMIT r.cap) due
+				AND (` + deadHeldBy + ` IS NULL OR queue <> r.name OR failed_at >= r.before) ORDER BY queue, failed_at, id LIMIT r.cap) due
 			UNION ALL SELECT * FROM (
 				SELECT *, row_number() OVER () FROM (` + deadOfQueue + ` ORDER BY queue, failed_at, id LIMIT r.cap) oldest
-			) numbered WHERE kept OR has_children
+			) numbered WHERE held_by IS NOT NULL
 		) d WHERE d.queue = r.name`
-	deadOfQueue = `SELECT queue, failed_at, kept OR ` + deadletter.Undecided + ` AS kept, pending + dead > 0 AS has_children FROM {s}.dead_jobs d
-		WHERE (queue, failed_at) > (r.name, '-infinity')`
+	deadOfQueue = `SELECT queue, failed_at, ` + deadHeldBy + ` AS held_by FROM {s}.dead_jobs d WHERE (queue, failed_at) > (r.name, '-infinity')`
+	deadHeldBy  = `CASE WHEN d.kept THEN 'kept' WHEN ` + deadletter.Undecided + ` THEN 'undecided'
+		WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' WHEN d.pending + d.dead > 0 THEN 'children' END`
 
 	// dismissedBacklogSQL uses dismissed_jobs_failed and the primary key.
 	dismissedBacklogSQL = `SELECT * FROM (
@@ -206,6 +209,9 @@ func ReadBacklogs(ctx context.Context, db *pgdb.DB, timeout time.Duration) (map[
 	all[historyData] = &Backlog{Overdue: h.OverdueRows, OverdueFor: h.OverdueFor, Estimated: !h.Exact}
 	if h.HeldRows > 0 {
 		all[historyData].Held = []Held{{"dead_letters", h.HeldRows, h.HeldBytes, h.HeldTrees}}
+	}
+	if h.RerunRows > 0 {
+		all[historyData].Held = append(all[historyData].Held, Held{Reason: "retry", Rows: h.RerunRows})
 	}
 	return all, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 const (
@@ -15,13 +16,14 @@ const (
 	heldRows = ` FROM {part} h ` + expiryJoin + ` WHERE h.ctid >= $1::text::tid AND h.ctid < $2::text::tid
 		AND num_nulls(h.parent_id) = 0 AND h.state = 'completed' AND h.actor IS NULL AND p.expiry < now()`
 
-	// lockCompletedSQL locks the roots of those rows that completed over $3 ago, unless the tree has a live job or a kept dead letter.
+	// lockCompletedSQL locks the roots of those rows that completed over $3 ago, unless the tree has a live job or a kept dead letter,
+	// or awaits a retry.
 	// A reopening locks the root too, so it sees either all of a transaction's deletions or none. It uses history_id, jobs_tree and
 	// dead_jobs_tree, and SKIP LOCKED.
 	lockCompletedSQL = `SELECT r.id FROM (SELECT DISTINCT h.root_id` + heldRows + `) t CROSS JOIN LATERAL (
 		SELECT id FROM {s}.history WHERE id = t.root_id AND state = 'completed' AND finished_at + $3::bigint * interval '1 microsecond' < now()
 			AND (SELECT true FROM {s}.jobs j WHERE j.root_id = t.root_id AND j.parent_id IS NOT NULL LIMIT 1) IS NULL
-			AND (SELECT bool_or(d.kept) FROM {s}.dead_jobs d WHERE d.root_id = t.root_id) IS NOT TRUE
+			AND (SELECT bool_or(d.kept OR ` + deadletter.AwaitsRetry + `) FROM {s}.dead_jobs d WHERE d.root_id = t.root_id) IS NOT TRUE
 		FOR UPDATE SKIP LOCKED) r`
 
 	// purgeHeldSQL deletes those of the rows, in the trees $3, that no dead letter needs. Three kinds of rows stay:

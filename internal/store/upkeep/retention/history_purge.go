@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 const (
@@ -39,14 +40,15 @@ type PurgeResult struct {
 // mustKeep is true if history row h must be kept: until p.expiry, and while any job in its tree is live or dead,
 // since the tree can then be reopened. It uses queues_pkey and, for rows in trees only, jobs_pkey, jobs_tree and
 // dead_jobs_tree. A cancelled job also stays until the outcomes of its bulk retry are final (bulk_outcomes_pkey), which would
-// otherwise count it as completed.
+// otherwise count it as completed. A tree also stays for the unfinished bulk rerun that has selected it.
 const (
 	mustKeep = `(p.expiry >= now() OR ` + isHeld + `)`
 	isHeld   = `(((h.parent_id IS NOT NULL OR h.round > 0) AND (
 		EXISTS (SELECT FROM {s}.jobs j WHERE j.id = h.root_id)
 		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.root_id = h.root_id AND j.parent_id IS NOT NULL)
 		OR EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.root_id = h.root_id)))
-		OR h.state = 'cancelled' AND h.bulk_id IS NOT NULL AND (SELECT final FROM {s}.bulk_outcomes WHERE bulk_id = h.bulk_id) IS FALSE)`
+		OR h.state = 'cancelled' AND h.bulk_id IS NOT NULL AND (SELECT final FROM {s}.bulk_outcomes WHERE bulk_id = h.bulk_id) IS FALSE
+		OR ` + deadletter.AwaitsRerun + `)`
 	expiryJoin = `CROSS JOIN LATERAL (SELECT h.finished_at + coalesce(h.keep_ms * interval '1 millisecond',
 		(SELECT q.history_retention FROM {s}.queues q WHERE q.name = h.queue), {keep}) AS expiry OFFSET 0) p`
 

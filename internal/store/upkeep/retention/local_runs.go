@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,7 +41,8 @@ const expiredRunsSQL = `WITH unserved AS MATERIALIZED (
 		SELECT max(at) AS since, min(held_by) AS held_by FROM (
 			SELECT greatest(run_at, started_at) AS at, CASE WHEN held THEN 'on_hold' END AS held_by FROM {s}.jobs
 			WHERE id = r.id OR root_id = r.id AND parent_id IS NOT NULL
-			UNION ALL SELECT failed_at, CASE WHEN kept THEN 'kept' END FROM {s}.dead_jobs WHERE root_id = r.id
+			UNION ALL SELECT failed_at, CASE WHEN kept THEN 'kept' WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' END
+				FROM {s}.dead_jobs d WHERE root_id = r.id
 			UNION ALL SELECT finished_at, NULL FROM {s}.history WHERE root_id = r.id AND parent_id IS NOT NULL AND state = 'completed') j
 	) t WHERE t.since < ` + cutoff
 

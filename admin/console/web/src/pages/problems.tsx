@@ -78,6 +78,7 @@ const icons: Record<string, IconNode> = {
   outdated_steps: History,
   purge: Archive,
   no_archive: Archive,
+  postponed_purge: Archive,
 };
 
 async function findLimit(key: string, cursor?: string): Promise<Schema["Limit"]> {
