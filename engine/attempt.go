@@ -43,7 +43,11 @@ type jobAttempt struct {
 	gate        *startGate // nil: its handler has no gate, or the job has several attempts
 	interrupted bool       // the worker stopped it after the gate, which uses the attempt
 	once        onceState
-	called      atomic.Bool // it has got past middleware, its guard and the wait for a batch, so its work may have begun
+
+	// called is set once the attempt has got past middleware, its guard and the wait for a batch, so that its work may have begun. The
+	// handler of a once-only job clears it by saying that nothing has happened.
+	called  atomic.Bool
+	callErr error // what the handler of a once-only job returned to its middleware
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

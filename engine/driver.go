@@ -93,11 +93,16 @@ func (d driver) Settled(batch []settle.Outcome, result *settle.Result) { d.w.set
 // Interrupt implements [bridge.Worker].
 func (d driver) Interrupt(cause error) { d.w.env.held.LoseAll(cause) }
 
-// CountAsCalled implements [bridge.Worker].
-func (driver) CountAsCalled(ctx context.Context) {
-	if job := JobFrom(ctx); job != nil && job.attempt != nil {
-		job.attempt.called.Store(true)
+// CallInstead implements [bridge.Worker].
+func (driver) CallInstead(ctx context.Context, f func() error) error {
+	job := JobFrom(ctx)
+	if job == nil || job.attempt == nil || job.attempt.once != onceMarked {
+		return f()
 	}
+	return job.attempt.callOnceOnly(ctx, func() error {
+		job.attempt.called.Store(true)
+		return f()
+	})
 }
 
 // ApplyDirectives implements [bridge.Worker].

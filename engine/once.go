@@ -88,20 +88,48 @@ func (a *jobAttempt) concludeOnce() {
 	}
 }
 
-// didNoWork reports whether the handler never began, or has itself said that its work did not happen. No other error says so, since
-// no list of the errors that can follow a request is complete.
+// callOnceOnly calls the handler of a once-only job, and takes its word inside all middleware. Middleware is written for any job, and so
+// may snooze after an error, or call the handler again.
+func (a *jobAttempt) callOnceOnly(ctx context.Context, call func() error) error {
+	if a.called.Load() {
+		return a.callErr
+	}
+	a.callErr = errors.New("the handler of a once-only job has panicked, and is not called again") // stays only after a panic
+	a.callErr = call()
+	panicked := a.batch != nil && a.batch.stack != ""
+	if !panicked && saysNoWork(a.callErr, ctx.Err() != nil) {
+		a.called.Store(false)
+	}
+	return a.callErr
+}
+
+// didNoWork reports whether the handler never began or has said that its work did not happen, or middleware has said so of its error.
 func (a *jobAttempt) didNoWork() bool {
-	c := controlOf(a.returned)
 	switch {
 	case !a.called.Load(), a.declined != holding.Ignore:
 		return true
-	case a.panicked, c != nil && c.action == actFanOut:
+	case a.panicked, a.callErr == nil, fansOut(a.returned):
 		return false
-	case a.cause != nil, // a decision may be a reaction to the interruption, after the request has gone out
-		find[startgate.UnclearError](a.returned) != nil:
-		return saysNotDone(a.returned, isNotDone)
 	}
-	return saysNotDone(a.returned, func(err error) bool { return isNotDone(err) || declinesWork(err) })
+	return saysNotDone(a.returned, isNotDone)
+}
+
+// saysNoWork reports whether a handler's error says that once-only work did not happen. An ordinary error never does, since no list of
+// the errors that can follow a request is complete.
+func saysNoWork(err error, interrupted bool) bool {
+	switch {
+	case fansOut(err):
+		return false
+	case interrupted, // a decision may be a reaction to the interruption, after the request has gone out
+		find[startgate.UnclearError](err) != nil:
+		return saysNotDone(err, isNotDone)
+	}
+	return saysNotDone(err, func(e error) bool { return isNotDone(e) || declinesWork(e) })
+}
+
+func fansOut(err error) bool {
+	c := controlOf(err)
+	return c != nil && c.action == actFanOut
 }
 
 // saysNotDone reports whether an error is or wraps one that says so, and is not joined with any other failure. Of
@@ -132,7 +160,7 @@ func (a *jobAttempt) onceError(text string) string {
 	if a.once == onceAsking {
 		return text
 	}
-	if c := controlOf(a.err); c != nil && c.action == actFanOut {
+	if fansOut(a.err) {
 		return once.FannedOut
 	}
 	return once.Unclear(text)

@@ -63,6 +63,58 @@ func TestOnceOnlyJobWhoseHandlerWasNotCalledDoesNotAsk(t *testing.T) {
 	require.Equal(t, tree.ReasonUndecodable, k.await(k.insert(malformed).ID, tree.Dead).Reason)
 }
 
+func TestMiddlewareCannotRepeatOnceOnlyWork(t *testing.T) {
+	t.Parallel()
+	type handler = func(context.Context) error
+	snoozes := func(ctx context.Context, next handler) error { _ = next(ctx); return engine.Snooze(0) }
+	callsTwice := func(ctx context.Context, next handler) error { _ = next(ctx); return next(ctx) }
+	marks := func(ctx context.Context, next handler) error { return engine.NotDone(next(ctx)) }
+	interrupts := func(ctx context.Context, next handler) error {
+		ctx, cancel := context.WithCancel(ctx)
+		cancel()
+		return next(ctx)
+	}
+	cases := []struct {
+		name       string
+		first      error // of the handler, which succeeds when it is called again
+		middleware func(context.Context, handler) error
+		state      tree.State
+		calls      int32
+	}{
+		{"snooze after an error", errBoom, snoozes, tree.Dead, 1},
+		{"snooze after a result", nil, snoozes, tree.Dead, 1},
+		{"snooze after NotDone", engine.NotDone(errBoom), snoozes, tree.Completed, 2},
+		{"second call after an error", errBoom, callsTwice, tree.Dead, 1},
+		{"second call after a result", nil, callsTwice, tree.Completed, 1},
+		{"second call after NotDone", engine.NotDone(errBoom), callsTwice, tree.Completed, 2},
+		{"NotDone around an error", errBoom, marks, tree.Completed, 2},
+		{"NotDone after a result", nil, marks, tree.Dead, 1},
+		{"snooze after the middleware's timeout", engine.Snooze(0), interrupts, tree.Dead, 1},
+	}
+	k := newFixture(t)
+	calls := make([]atomic.Int32, len(cases))
+	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+		if calls[job.Args.N].Add(1) == 1 {
+			return "paid", cases[job.Args.N].first
+		}
+		return "paid", nil
+	})
+	untilCalled := func(next engine.Next) engine.Next {
+		return func(ctx context.Context, job *engine.JobInfo) error {
+			if calls[job.Priority].Load() > 0 {
+				return next(ctx, job)
+			}
+			return cases[job.Priority].middleware(ctx, func(ctx context.Context) error { return next(ctx, job) })
+		}
+	}
+	k.work(engine.WorkerConfig{Backoff: fast(), Middleware: []engine.Middleware{untilCalled}})
+	for i, c := range cases {
+		job := k.await(k.insert(payment(i, tree.Priority(i))).ID, c.state)
+		require.Equal(t, c.calls, calls[i].Load(), c.name)
+		require.Equal(t, c.state == tree.Dead, job.Reason == tree.ReasonEffectInFlight, c.name)
+	}
+}
+
 type malformedTask struct{ N string }
 
 func (malformedTask) Kind() string { return task{}.Kind() }

@@ -271,11 +271,17 @@ func (r *runner) callHandler(ctx context.Context, a *jobAttempt) error {
 }
 
 // runHandler is the innermost [Next]: it calls the job's handler.
-func runHandler(ctx context.Context, info *JobInfo) (err error) {
+func runHandler(ctx context.Context, info *JobInfo) error {
 	a := info.attempt
 	a.ctx = ctx
-	a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(info, a.claim))
-	return err
+	call := func() (err error) {
+		a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(info, a.claim))
+		return err
+	}
+	if a.once == onceMarked {
+		return a.callOnceOnly(ctx, call)
+	}
+	return call()
 }
 
 func (r *runner) childrenOf(job *JobInfo, c *claim.Claim) *Children {

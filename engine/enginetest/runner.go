@@ -99,8 +99,7 @@ func (r *runner) outermost(next engine.Next) engine.Next {
 func (r *runner) innermost(next engine.Next) engine.Next {
 	return func(ctx context.Context, job *engine.JobInfo) error {
 		if r.script.instead != nil {
-			r.worker.CountAsCalled(ctx)
-			return r.script.instead()
+			return r.worker.CallInstead(ctx, r.script.instead)
 		}
 		return next(ctx, job)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Worker drives a worker that is never started, one attempt at a time. Only Interrupt, CountAsCalled and ApplyDirectives may
+// Worker drives a worker that is never started, one attempt at a time. Only Interrupt, CallInstead and ApplyDirectives may
 // be called during Run.
 type Worker interface {
 	// Kinds returns the kinds that have a Work handler and those that have a Finalize handler, sorted.
@@ -35,8 +35,8 @@ type Worker interface {
 	Settled([]settle.Outcome, *settle.Result)
 	// Interrupt ends the context of the running handler.
 	Interrupt(cause error)
-	// CountAsCalled makes the attempt whose context is ctx end as if its handler had been called.
-	CountAsCalled(ctx context.Context)
+	// CallInstead calls f as if it were the handler of the attempt whose context is ctx.
+	CallInstead(ctx context.Context, f func() error) error
 	// ApplyDirectives interrupts the running handler if its job was asked to stop, or was taken from the worker.
 	ApplyDirectives(ctx context.Context)
 	// FlushHooks waits for the client's queued hooks.

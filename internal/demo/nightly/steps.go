@@ -88,7 +88,7 @@ func ordersOf(day string) int { return 1900 + int(crc32.ChecksumIEEE([]byte(day)
 func (p *Pipelines) runStep(ctx context.Context, job *engine.Job[step]) (map[string]int, error) {
 	tick, err := schedule.TickOf(ctx, job.JobInfo)
 	if err != nil {
-		return nil, err
+		return nil, engine.NotDone(err)
 	}
 	day := dayOf(tick.Time)
 	exported := ordersOf(day)

@@ -105,7 +105,7 @@ const statusClientClosed = 499
 func saysNotDone(response *http.Response) bool {
 	status := response.StatusCode
 	isRefused := status/100 == 4 && status != http.StatusRequestTimeout && status != statusClientClosed
-	return isRefused || outcomeOf(response.Header) == outcomeNotDone
+	return isRefused || slices.Contains([]string{outcomeNotDone, outcomeSkip, outcomeSnooze}, outcomeOf(response.Header))
 }
 
 func outcomeOf(header http.Header) string {

@@ -40,6 +40,7 @@ func TestWhatAResponseSaysOfOnceOnlyWork(t *testing.T) {
 		{429, "", "retrying"},
 		{200, "not_done", "retrying"},
 		{503, "Not-Done", "retrying"},
+		{503, "snooze", "retrying"},
 		{200, "snooze", "snoozed"},
 		{200, "skip", "skipped"},
 	}
