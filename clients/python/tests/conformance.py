@@ -57,8 +57,8 @@ def charge(job: Job, how: str) -> int:
 def end(job: Job, children: Children | None, do: str, value: Any) -> object:
     if do == "retry":
         raise RuntimeError(value)
-    if do in ("fatal", "snooze", "cancel", "skip"):
-        raise {"fatal": Fatal, "snooze": Snooze, "cancel": Cancel, "skip": Skip}[do](value)
+    if do in ("fatal", "snooze", "cancel", "skip", "not_done"):
+        raise {"fatal": Fatal, "snooze": Snooze, "cancel": Cancel, "skip": Skip, "not_done": NotDone}[do](value)
     if do == "fan_out":
         return FanOut(value)
     if do in ("inputs", "failure", "tick"):

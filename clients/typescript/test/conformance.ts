@@ -66,6 +66,8 @@ async function end(job: ScriptJob, children: Children | undefined, step: Step): 
   switch (step.do) {
     case "retry":
       throw new Error(step.value as string);
+    case "not_done":
+      throw new NotDone(step.value as string);
     case "fatal":
       throw new Fatal(step.value as string);
     case "snooze":

@@ -86,6 +86,8 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 	switch outcome.Do {
 	case "retry":
 		err = errors.New(fromJSON[string](outcome.Value))
+	case "not_done":
+		err = engine.NotDone(errors.New(fromJSON[string](outcome.Value)))
 	case "fatal":
 		err = engine.Fatal(errors.New(fromJSON[string](outcome.Value)))
 	case "cancel":

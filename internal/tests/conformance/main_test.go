@@ -17,9 +17,9 @@ import (
 // binaryEnv names the coppice command under test. Without it, the suite is skipped.
 const binaryEnv = "COPPICE_CONFORMANCE"
 
-// TestMain lets the test binary also be the Go worker, the program and the webhook's receiver.
+// TestMain lets the test binary also be the Go worker, the program, the webhook's receiver and a payer.
 func TestMain(m *testing.M) {
-	roles := map[string]func(args []string) error{"worker": runGoWorker, "program": runProgram, "receiver": runReceiver}
+	roles := map[string]func(args []string) error{"worker": runGoWorker, "program": runProgram, "receiver": runReceiver, "payer": runPayer}
 	if len(os.Args) < 2 || roles[os.Args[1]] == nil {
 		testdb.MainWithFewPartitions(m)
 	}

@@ -74,7 +74,7 @@ func runProgram([]string) error {
 		os.Exit(65)
 	case "snooze":
 		return write("OUTCOME_FILE", []byte("snooze "+string(outcome.Value)))
-	case "cancel", "skip":
+	case "cancel", "skip", "not_done":
 		return write("OUTCOME_FILE", []byte(outcome.Do+" "+fromJSON[string](outcome.Value)))
 	case "fan_out":
 		var lines []byte

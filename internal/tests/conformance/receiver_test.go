@@ -63,7 +63,7 @@ func receive(w http.ResponseWriter, r *http.Request, body []byte) {
 	case "snooze":
 		w.Header().Set("Coppice-Outcome", outcome.Do)
 		w.Header().Set("Retry-After", string(outcome.Value))
-	case "skip":
+	case "skip", "not_done":
 		w.Header().Set("Coppice-Outcome", outcome.Do)
 		_, _ = io.WriteString(w, fromJSON[string](outcome.Value))
 	default:

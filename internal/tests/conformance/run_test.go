@@ -59,6 +59,7 @@ func runScenarios() []runScenario {
 		{"once-only effects", onceOnlySteps},
 		{"killed in a step", killedInAStep},
 		{"once-only job", onceOnlyJob},
+		{"frozen in a once-only job", frozenInAOnceOnlyJob},
 		{"tick", scheduledTick},
 		{"skipped signal", skippedSignal},
 		{"trace context", traceContext},

@@ -46,14 +46,37 @@ func onceOnlyJob(r *trial) {
 	options := func(key string) []tree.Option {
 		return []tree.Option{tree.Dedup(key + " " + string(r.path)), tree.OnceFor(time.Hour), tree.DedupFor(time.Millisecond)}
 	}
-	paid := r.begin(r.job(do("retry", "declined").inAttempt(1), do("complete", "receipt")), options("paid")...)
+	paid := r.begin(r.job(do("not_done", "declined").inAttempt(1), do("complete", "receipt")), options("paid")...)
 	assert.Equal(r.t, 2, r.reaches(paid, tree.Completed).Attempt)
 	again := r.begin(r.job(do("complete", "second receipt")), options("paid")...)
 	assert.NotEqual(r.t, paid, again)
 	assert.JSONEq(r.t, `"receipt"`, string(r.result(again)))
 
+	failed := r.begin(r.job(do("retry", "connection reset")), options("failed")...)
+	assert.Regexp(r.t, "may have happened: .*connection reset", r.dies(failed, tree.ReasonEffectInFlight).Error)
+	assert.Len(r.t, r.events(failed, "start"), 1)
+
 	interrupted := r.begin(r.job(do("wait", "never")), append(options("interrupted"), tree.Timeout(time.Second))...)
 	assert.Equal(r.t, 1, r.dies(interrupted, tree.ReasonEffectInFlight).Attempt)
 	asking := r.begin(r.job(), options("interrupted")...)
 	assert.Contains(r.t, r.dies(asking, tree.ReasonEffectInFlight).Error, "job "+interrupted.String()+" was interrupted")
+}
+
+// The payment goes out after the job has become a question, so an operator who asked the bank at once would get the wrong answer.
+func frozenInAOnceOnlyJob(r *trial) {
+	queue := frozenQueue + "once-" + string(r.path)
+	worker := r.startWorker(r.t, r.path, queue, 1)
+	id := r.begin(r.job(do("wait", "bank")).inQueue(queue), tree.Dedup(queue), tree.OnceFor(time.Hour))
+	r.await(id, "waiting bank")
+	r.freeze(r.t, worker)
+	r.rescue(r.t, r.row(id).Worker)
+	assert.Contains(r.t, r.dies(id, tree.ReasonEffectInFlight).Error, "the attempt may still be running")
+	assert.Contains(r.t, r.coppice(r.t, "dlq", "show", id.String()), "may still be running")
+
+	r.open("bank")
+	worker.signal(r.t, syscall.SIGCONT)
+	r.await(id, "end")
+	r.reaches(r.begin(r.job().inQueue(queue)), tree.Completed) // with one slot, the late outcome has been dealt with by then
+	r.dies(id, tree.ReasonEffectInFlight)
+	assert.Len(r.t, r.events(id, "start"), 1)
 }
