@@ -79,7 +79,10 @@ const typeScriptExample = "clients/typescript/examples/count-words.ts"
 
 func TestTheManualShowsTheExamples(t *testing.T) {
 	t.Parallel()
-	for _, example := range []string{"clients/python/examples/count_words.py", typeScriptExample} {
+	for _, example := range []string{
+		"clients/python/examples/count_words.py", typeScriptExample,
+		"clients/python/examples/refunds.py", "clients/typescript/examples/refunds.ts", // the conformance suite runs these
+	} {
 		assert.Contains(t, read(t, "docs/guides/python-typescript.md"), "\n"+read(t, example)+"```\n", example)
 	}
 }
