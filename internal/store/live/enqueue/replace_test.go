@@ -199,7 +199,7 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(rows[3].ID).State, "a finalizer without children")
 
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err = tree.NewFanOut(skip("c"), skip("e").Add(storetest.Tree(tree.Dedup("c"))), storetest.Tree())
+	_, err = tree.NewFanOut(skip("c"), skip("e").Add(tree.New(storetest.Task{}, tree.Dedup("c"))), storetest.Tree())
 	require.Error(t, err, "one key twice in one tree, without Skip")
 	children, err := tree.NewFanOut(skip("c").Add(storetest.Tree()), skip("e").Add(skip("d")), storetest.Tree())
 	require.NoError(t, err)
