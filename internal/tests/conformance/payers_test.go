@@ -62,7 +62,9 @@ func goPayer(onceFor time.Duration, modes ...string) payer {
 func runPayer(args []string) error {
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[refund]) error {
-		send := func(ctx context.Context) error { return post(ctx, fmt.Sprintf("http://%s/refunds/%d", args[0], job.Args.Order)) }
+		send := func(ctx context.Context) error {
+			return post(ctx, fmt.Sprintf("http://%s/refunds/%d", args[0], job.Args.Order))
+		}
 		if slices.Contains(args[1:], inEffect) {
 			return job.Effect(ctx, engine.Once, "refund", send)
 		}
