@@ -74,8 +74,8 @@
 //     [tree.Once]. No retry, rerun or second insert then repeats the work.
 //   - It can fail after such a call: wrap the call in [Effect] with [Once]. Later attempts of the job get the stored result.
 //
-// In the last two cases, a job that is interrupted becomes a dead letter for an operator to check. [JobInfo.FencingToken] lets
-// other systems reject a stale attempt.
+// In the last two cases, a call that fails or is interrupted makes the job a dead letter for an operator to check, unless its
+// error is [NotDone]. [JobInfo.FencingToken] lets other systems reject a stale attempt.
 //
 // # Trees
 //

@@ -13,6 +13,8 @@ type Next func(ctx context.Context, job *JobInfo) error
 // called once, by [NewWorker], so state that it creates, such as a semaphore, is shared by all attempts. The
 // function that it returns must call next at most once. A panic in it fails the attempt, like one in the
 // handler. [JobInfo.RawArgs] returns the args.
+//
+// If the handler of a once-only job may have done its work, only [NotDone] around its error lets the job run again.
 type Middleware func(next Next) Next
 
 // chain puts the middleware around f, the first one outermost.
