@@ -7,10 +7,11 @@
 //	recovery/VERSION.sql   what 0.3.0 added, such as dependencies, failure jobs, reruns, dismissals and a failed "coppice run"
 //	pipelines/VERSION.sql  what 0.4.0 added, such as pipeline files on workers, params, conditions and bulk reruns
 //	periods/VERSION.sql    what 0.5.0 added, such as periods, needs, optional steps, secrets, reloads and kept dedup keys
+//	blocked/VERSION.sql    steps that wait for each thing that can block one, such as a dependency, a need or an encrypted condition
+//	bulks/VERSION.sql      paused bulk operations, with every form in which a filter or an option is stored
+//	payments/VERSION.sql   once-only jobs, steps, rows and effects: completed, failed, running and undecided
+//	retention/VERSION.sql  old data that must stay, and queues that require an archive
 //
-// To record them, with pg_dump installed, add the release's new state to a seed function, and run this in this folder:
-//
-//	COPPICE_RECORD=0.6.0 go test -count 1 -run TestRecordDumps
-//
-// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, set lastVersion in finish_test.go.
+// The release's own programs have written each, and VERSION.json has what their users know, such as IDs. docs/internals/releasing.md says how to
+// record them.
 package upgrade

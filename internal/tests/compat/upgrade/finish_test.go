@@ -18,7 +18,7 @@ import (
 )
 
 // lastVersion is the last release. Every folder of dumps has one of it.
-const lastVersion = "0.5.0"
+const lastVersion = compat.LastVersion
 
 // subject is a folder of dumps in testdata.
 type subject struct {
@@ -59,6 +59,10 @@ func subjects() []subject {
 			s.coppice("migrate up")
 			finishPeriods(s, k, newPeriodsFolder(s.t))
 		}},
+		{"blocked", seedBlocked, requireEveryBlock, finishBlocked},
+		{"bulks", seedBulks, requireEveryBulk, finishBulks},
+		{"payments", seedPayments, requireEveryPayment, finishPayments},
+		{"retention", seedRetention, requireEveryRetention, finishRetention},
 	}
 }
 

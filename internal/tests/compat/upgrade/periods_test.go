@@ -175,7 +175,7 @@ func requireEveryPeriod(t *testing.T, pool *pgxpool.Pool) {
 	for _, rows := range []string{
 		`periods WHERE missing AND state = 'skipped'`, `periods WHERE missing AND state = 'stalled'`, `periods WHERE given_up_at IS NOT NULL`,
 		`periods WHERE kind = 'time'`, `period_runs WHERE partial`, `period_runs WHERE rerun_of IS NOT NULL`, `period_steps WHERE reused`,
-		`period_steps WHERE dead_conditions IS NOT NULL`, `schedule_runs WHERE period_value IS NOT NULL AND job_id IS NULL`,
+		`period_steps WHERE name = 'index' AND state = 'skipped'`, `schedule_runs WHERE period_value IS NOT NULL AND job_id IS NULL`,
 		`need_steps WHERE timeout_at IS NOT NULL`, `need_steps WHERE declared LIKE '%previous%'`, `need_edges WHERE outdated_at IS NOT NULL`,
 		`need_edges WHERE waived_at IS NOT NULL`, `need_repeats`, `waiting_runs WHERE deadline_jobs <> '{}'`, `results WHERE is_true`,
 		`rerun_bulks WHERE state = 'paused'`, `rerun_outcomes WHERE outcome = 'completed'`, `reruns WHERE original_at IS NOT NULL`,

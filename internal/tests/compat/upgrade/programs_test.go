@@ -14,10 +14,10 @@ import (
 )
 
 // applications returns the folders of the programs that run beside the coppice command.
-func applications() []string { return []string{"reports", "digest"} }
+func applications() []string { return []string{"reports", "digest", "payments"} }
 
 // programs are the coppice command and the tests' applications, built from the version of the code in source.
-type programs struct{ source, coppice, pipeline, reports, digest string }
+type programs struct{ source, coppice, pipeline, reports, digest, payments string }
 
 // packagePath returns the folder of this package, relative to the repository.
 func packagePath(t *testing.T) string {
@@ -39,7 +39,8 @@ func build(t *testing.T, source string, more ...string) programs {
 	}
 	cmd.Dir = source
 	succeed(t, cmd)
-	return programs{source, filepath.Join(bin, "coppice"), filepath.Join(bin, "cmd"), filepath.Join(bin, "reports"), filepath.Join(bin, "digest")}
+	path := func(name string) string { return filepath.Join(bin, name) }
+	return programs{source, path("coppice"), path("cmd"), path("reports"), path("digest"), path("payments")}
 }
 
 // buildRelease is like build for a commit, which it takes from the repository's history. Only a recording uses it.

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
-// TestRecordDumps adds the dumps of a release: see the package comment.
+// TestRecordDumps adds the dumps of a release: see docs/internals/releasing.md.
 func TestRecordDumps(t *testing.T) { //nolint:tparallel // in parallel, the seeds would use up the connections of the server
 	t.Parallel()
 	version := os.Getenv("COPPICE_RECORD")
