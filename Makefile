@@ -220,6 +220,7 @@ clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and
 
 clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the tests of the Python and TypeScript clients; needs npm
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -timeout 30m -parallel 4 -run '$(RUN)' ./internal/tests/clienttest
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
 generate: console ## rewrite all generated files: the command reference, OpenAPI document, schemas, SQL files and console; needs npm

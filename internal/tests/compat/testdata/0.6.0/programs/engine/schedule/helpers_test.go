@@ -1,0 +1,8 @@
+package schedule_test
+
+import (
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"testing"
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }

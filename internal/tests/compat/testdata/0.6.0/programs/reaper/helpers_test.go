@@ -1,0 +1,12 @@
+package reaper_test
+
+import (
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"testing"
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }
+
+type job struct{}
+
+func (job) Kind() string { return "job" }

@@ -1,0 +1,3 @@
+kinds:
+  shout:
+    command: [tr, a-z, A-Z]
