@@ -22,15 +22,15 @@ import (
 // helpFlag matches the line of a flag in a help text: shorthand, name, type and description.
 const helpFlag = `(?m)^ +(?:(-\w), )?(--[\w-]+)( \S+)?  +(.*)$`
 
-// olderFlag ends the fact of a flag that the help lists only for older scripts.
+// olderFlag ends the fact of a flag or a command that the help lists only for older scripts.
 const olderFlag = ", older"
 
 // describeCommands reads the facts of a release from its help texts. Flags are listed where they are declared.
 func describeCommands(t testing.TB, run runner) facts {
 	t.Helper()
 	f := facts{}
-	var visit func(command string)
-	visit = func(command string) {
+	var visit func(command, mark string) // mark is olderFlag for an older command, and all below it
+	visit = func(command, mark string) {
 		words := strings.Fields(command)[1:]
 		help := run(t, slices.Concat(words, []string{"--help"})...)
 		require.Zero(t, help.code, "%s --help: %s", command, help.stderr)
@@ -39,7 +39,7 @@ func describeCommands(t testing.TB, run runner) facts {
 			text, _, _ = strings.Cut(text, "\n\n")
 			return text
 		}
-		f[command] = "command"
+		f[command] = "command" + mark
 		for alias := range strings.FieldsSeq(strings.ReplaceAll(section("Aliases"), ",", " ")) {
 			if name := parentOf(command) + " " + alias; name != command {
 				f[name] = "alias of " + command
@@ -56,7 +56,7 @@ func describeCommands(t testing.TB, run runner) facts {
 				fact += ", shorthand " + m[1]
 			}
 			fact += defaultOf(m[2], m[4])
-			if strings.Contains(section("Older Flags (still supported)"), m[0]) {
+			if mark != "" || strings.Contains(section("Older Flags (still supported)"), m[0]) {
 				fact += olderFlag
 			}
 			f[command+" "+m[2]] = fact
@@ -64,12 +64,16 @@ func describeCommands(t testing.TB, run runner) facts {
 		if command == "coppice" || strings.Contains(section("Usage"), "\n  "+command+" [command]") {
 			for line := range strings.Lines(run(t, slices.Concat([]string{"__complete"}, words, []string{""})...).stdout) {
 				if name, _, ok := strings.Cut(line, "\t"); ok {
-					visit(command + " " + name)
+					below := mark
+					if strings.Contains("\n"+section("Older Commands"), "\n  "+name+" ") {
+						below = olderFlag
+					}
+					visit(command+" "+name, below)
 				}
 			}
 		}
 	}
-	visit("coppice")
+	visit("coppice", "")
 	return f
 }
 

@@ -20,7 +20,7 @@ type manual struct {
 	examples  string            // the code of the examples, in all languages
 }
 
-// commandReference is generated, and also lists the flags that only older scripts use.
+// commandReference is generated, and also lists the flags and commands that only older scripts use.
 const commandReference = "docs/reference/commands.md"
 
 // isPage leaves out the page on upgrading, which shows the names of earlier releases.
@@ -152,7 +152,7 @@ func (m manual) topNames(packages []*types.Package, anywhere map[string]bool) fa
 	return tops
 }
 
-// commands selects what the command reference lists. An alias or an older flag must be on another page too.
+// commands selects what the command reference lists. An alias, an older flag or an older command must be on another page too.
 func (m manual) commands(all facts) facts {
 	others := maps.Clone(m.pages)
 	delete(others, commandReference)

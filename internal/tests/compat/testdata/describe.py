@@ -29,7 +29,8 @@ def describe_function(name, function):
     for position, p in enumerate(parameters):
         if p.kind != p.KEYWORD_ONLY:
             print(f"{name}({p.name}) position: {position}")
-        if p.default is not p.empty:
+        is_sentence = isinstance(p.default, str) and " " in p.default  # which a release may reword
+        if p.default is not p.empty and not is_sentence:
             print(f"{name}({p.name}) default: {p.default!r}")
         accepts(f"{name}({p.name})", p.annotation)
 
