@@ -5,11 +5,10 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 // Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
 // its Tried method counts the canary's restored trees.
 //
-// Its Err method returns an error if the operation has left part of its selection undone: it stopped or was cancelled, entries were
-// refused or rejected by the database, or a retry found that some had been purged or otherwise handled before their turn. If any
-// were refused, the error wraps a [*RefusedError] with the first few. It also returns an error if the Outcomes exceed the limit of
-// Stop, although nothing was left to hold back. Otherwise, like the Err method of [Retried], it does not say whether the restored jobs
-// succeed. Outcomes does.
+// Its Err method returns an error if the operation has left part of its selection undone: it stopped or was cancelled, or entries were
+// refused or rejected by the database. A retry excuses the same refusals as [Retried], but also fails if entries were purged or deleted
+// before their turn, or if the Outcomes exceed the limit of Stop, although nothing was left to hold back. If refusals are the cause, the
+// error wraps a [*RefusedError] with the first few. The result of [Letters.Wait] also has an error unless all the restored jobs completed.
 //
 // Fields:
 //
@@ -91,6 +90,7 @@ const (
 //   - Waiting, Again, Stopped, Reopened, Detached, Keys, Held, Released, Skipped: as in [Retried].
 //   - Along: entries restored early or cancelled, together with another entry of their tree.
 //   - Cancelled (int64): jobs that a retry or a delete cancelled, for want of a child or dependency.
+//   - Handled: entries that someone else retried, completed, dismissed or changed before their turn. It is set when the retry is done.
 type BulkSums = bulk.Sums
 
 // BulkFailure is an entry whose tree the database rejected. Fields:

@@ -45,6 +45,9 @@ type Decided struct {
 	Orphans     int       // dead letters whose parents are dismissed without them
 	Refused     []Refusal // the entries that stay as they are
 
+	Undecided     int // for Complete, those of Changed whose once-only work was in doubt
+	LeftUndecided int // for Complete, the refused entries whose once-only work stays in doubt; a retry that allows that would repeat it
+
 	Expired     int                  // for Undismiss, the entries past their retention, which the next purge removes
 	FailureJobs *tree.FailurePreview // for Dismiss, the failure jobs of the trees that are cancelled; nil: none
 
@@ -60,7 +63,8 @@ func (d *Decided) Releases() []tree.StepRef { return slices.Clone(d.outlook.Rele
 func decided(r decision.Result, err error) (*Decided, error) {
 	return &Decided{
 		Matched: r.Matched, Changed: r.Changed, Finalizers: r.Finalizers, Cancelled: r.Cancelled, DeadParents: r.DeadParents, Orphans: r.Orphans,
-		Refused: r.Refused, Expired: r.Expired, FailureJobs: r.FailureJobs, outlook: r.Outlook,
+		Refused: r.Refused, Undecided: r.Undecided, LeftUndecided: r.LeftUndecided,
+		Expired: r.Expired, FailureJobs: r.FailureJobs, outlook: r.Outlook,
 	}, err
 }
 

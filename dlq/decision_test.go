@@ -128,7 +128,8 @@ func TestADismissedEntryStaysAsEvidenceAndIsNeverRestored(t *testing.T) {
 
 	got := p.retry(dlq.Options{Reopen: true, Detach: true}, root+1, root+2)
 	require.Equal(t, 1, got.Jobs)
-	require.ErrorContains(t, got.Err(), "it is dismissed")
+	require.Contains(t, got.Refused[0].String(), "it is dismissed")
+	require.NoError(t, got.Err(), "a person has decided that")
 	p.finish(root)
 	_, err = p.SetRetention(ctx, ann(), tree.DefaultQueue, time.Hour)
 	require.NoError(t, err)

@@ -47,7 +47,7 @@
 // or spread the jobs, and set their priority.
 //
 // A dead letter that cannot be restored causes no error. Check the result's Refused field, which has a [Refusal] for each,
-// or call its Err method for a [*RefusedError]. An empty filter is rejected with [ErrAll] unless its All field is set.
+// or call its Err method, which fails if selected work is left undone. An empty filter is rejected with [ErrAll] unless its All field is set.
 //
 // To correct the args first, use [Letters.EditAndRetry] or [Letters.EditMany]. To edit or retry in your own transaction,
 // use [Letters.InTx] or [Letters.InSQLTx], and call [Letters.Wake] after the commit.
@@ -60,7 +60,7 @@
 //	by := dlq.By{Actor: "ann", Reason: "the bank is back"}
 //	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: outage, Pace: 100})
 //	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
-//	err = bulk.Err() // not nil if it stopped, or left entries out
+//	err = bulk.Err() // not nil if it stopped, or left work undone
 //
 // The canary and the pace never split a tree. If a tree has many dead letters, also set Only in the [Options], so that they take
 // single ones. [Letters.PlanCanary] says how many the canary would restore.

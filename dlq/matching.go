@@ -115,7 +115,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 		}
 		batch.Roots = nil // there could be millions
 		total.Add(batch)
-		total.Refused = total.Refused[:min(len(total.Refused), maxRefusals)]
+		total.Refused = deadletter.FirstRefusals(total.Refused, maxRefusals)
 		if progress != nil {
 			progress(*total)
 		}

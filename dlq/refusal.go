@@ -7,16 +7,16 @@ import "github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 //
 //   - ID (tree.ID): the entry.
 //   - Because ([RefusedBecause]): the reason.
-//   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight], [RefusedOften] and
+//   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedUndecided], [RefusedOften] and
 //     [RefusedSuperseded], the other dead letter. Zero means none.
 //   - State (tree.State): the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 //   - Detail (string): the whole description, for a tree that a bulk rerun refused.
 type Refusal = deadletter.Refusal
 
-// RefusedError is what the Err method of a [Retried], [Plan] or [Deleted] returns if any entry was refused. The other
+// RefusedError is what the Err method of a [Retried], [Plan] or [Deleted] returns for refused entries. The other
 // entries are not affected. The error of a [Bulk] wraps one. Fields:
 //
-//   - Refused ([]Refusal): the result's Refused field, which is not empty.
+//   - Refused ([]Refusal): those of the result's refusals that make it fail. It is not empty.
 type RefusedError = deadletter.RefusedError
 
 // RefusedBecause is the reason for a [Refusal], a string such as [RefusedOrphan]. Values never change their meaning.
@@ -65,8 +65,7 @@ const (
 	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only effect. Try again afterwards.
 	RefusedBusy RefusedBecause = deadletter.RefusedBusy
-	// RefusedInFlight means that the retry would include another dead letter that died during a once-only effect. Pass
-	// both ids to restore them.
+	// RefusedInFlight occurs only in stored bulk operations, where it means the same as [RefusedUndecided].
 	RefusedInFlight RefusedBecause = deadletter.RefusedInFlight
 	// RefusedOften means that the entry reached the restore limit: it died again after each of [MaxRestores] restores,
 	// or was stopped along with a job that did. Retry with Again, after an edit of the job that died, or together with
@@ -88,7 +87,7 @@ const (
 	// RefusedRejected means that the entry is a rejected signal step, which a retry of everything leaves dead.
 	RefusedRejected RefusedBecause = deadletter.RefusedRejected
 	// RefusedUndecided means that the once-only work of the job in Ancestor may have happened. That job is the entry, or one that it would
-	// wait for. Complete it if the work happened, or else retry it by its id.
+	// wait for. Complete it if the work happened. Otherwise retry it by its id, or by a filter with [tree.FindingUndecided] in Allow.
 	RefusedUndecided RefusedBecause = deadletter.RefusedUndecided
 	// RefusedWithRejected means that such a retry would restore the rejected step in Ancestor with the entry.
 	RefusedWithRejected RefusedBecause = deadletter.RefusedWithRejected

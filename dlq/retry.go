@@ -17,6 +17,9 @@ import (
 //     ancestors cannot be reopened are detached. Children that they have fanned out since are not repeated; see [Plan].
 //   - Again (bool): lifts the restore limit; see [RefusedOften].
 //   - AllowUndone (bool): accepts trees whose undo job has ended; see [RefusedUndone] and [RefusedUndoFailed].
+//   - Allow (tree.Allow): with [tree.FindingUndecided], says that the once-only work of the selected dead letters has not happened, as
+//     a retry by id does. Otherwise a retry by filter leaves them dead ([RefusedUndecided]). It covers only the dead letters that the
+//     filter matches when the retry starts, and not the others of their trees.
 //   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
 //     along with its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead
 //     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled. See also [RefusedRequired].
@@ -34,7 +37,13 @@ import (
 //     A plan with this option is returned along with that error.
 type Options = deadletter.RestoreOptions
 
-// Retried is the result of a retry. Its Err method turns refusals into a [*RefusedError]. Its methods Findings and Releases
+// Retried is the result of a retry.
+//
+// Its Err method returns an error if selected work is left undone: a [*RefusedError] if entries were refused, for example as undecided,
+// or another error if jobs were cancelled for a missing child. Orphans are no failure, and nor is work that was rejected, dismissed,
+// given up, replaced or already retried; Refused lists those too. But a retry by id that changes nothing always has an error.
+//
+// Its methods Findings and Releases
 // are those of [Plan], but a retry does not search for what only a plan reports. So it has the findings that follow from the records
 // of scheduled runs, and from the counts below. Fields:
 //
@@ -84,8 +93,7 @@ type Retried = deadletter.Restored
 //     or gone from the history.
 //   - Differences ([Differences]): which of the selected dead letters may need other treatment than the rest.
 //   - KeysShared (int): dead letters that had the same dedup key as another one to be restored. They would all run.
-//   - HalfDone ([]HalfDone): up to 10 dead letters that died during a once-only effect, which would be repeated unless an
-//     [Edit] marks it as done.
+//   - HalfDone ([]HalfDone): up to 10 dead letters whose once-only work may have happened, and would be repeated.
 //   - InFlight (int): the total number of such dead letters.
 //   - Groups (int): the groups whose live jobs would wait for jobs postponed by the options Delay or Spread.
 //   - HeldTrees ([]HeldTree): the 100 trees with the most restored jobs that would stay held.

@@ -49,7 +49,7 @@ const (
 	RefusedUndone       = deadletter.RefusedUndone       // a failure job undoes the tree's work
 	RefusedUndoing      = deadletter.RefusedUndoing      // that job has not ended
 	RefusedBusy         = deadletter.RefusedBusy         // the parent is running a once-only effect
-	RefusedInFlight     = deadletter.RefusedInFlight     // another dead letter of the tree died during a once-only effect
+	RefusedInFlight     = deadletter.RefusedInFlight     // only in stored bulk operations; see dlq.RefusedUndecided
 	RefusedOften        = deadletter.RefusedOften        // the entry has reached the restore limit, MaxRestores
 	RefusedLiveChildren = deadletter.RefusedLiveChildren // the entry to be deleted has live children
 )

@@ -34,6 +34,9 @@ type RerunOptions struct {
 	// Repeat names once-only jobs (tree.Once, tree.OnceFor) that run although their work has happened, with the jobs below them. A name is
 	// a key, or the kind of a job without one. An unknown name is refused.
 	Repeat []string
+	// RepeatOnceOnly accepts that once-only effects (engine.Effect) run again. Otherwise the rerun, and its dry run, is refused if a
+	// job that it repeats has completed or begun one.
+	RepeatOnceOnly bool
 	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
 	// whose work is repeated. That starts no failure job.
 	Replace bool
@@ -83,7 +86,7 @@ type RerunJob struct {
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
 		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
-		Skip: o.Skip, Repeat: o.Repeat, Replace: o.Replace, Strict: o.Strict, Allow: o.Allow,
+		Skip: o.Skip, Repeat: o.Repeat, RepeatOnceOnly: o.RepeatOnceOnly, Replace: o.Replace, Strict: o.Strict, Allow: o.Allow,
 	}, by)
 	if err != nil {
 		return Rerun{}, err

@@ -29,7 +29,7 @@ const (
 	FindingBypassed            FindingCode = "bypassed"             // run an optional step without the steps that went on without it
 	FindingLaterRounds         FindingCode = "later_rounds"         // run a child without the later rounds of its finalizer
 	FindingFurther             FindingCode = "further"              // repeat jobs that got further than the rest
-	FindingInFlight            FindingCode = "in_flight"            // repeat an interrupted once-only effect
+	FindingInFlight            FindingCode = "in_flight"            // repeat once-only work that may have happened
 	FindingFinalizers          FindingCode = "finalizers"           // stop a running finalizer, and run it again
 	FindingMissingResults      FindingCode = "missing_results"      // run a finalizer without some of its children
 	FindingFailureJobs         FindingCode = "failure_jobs"         // cancel a tree, and start its failure job

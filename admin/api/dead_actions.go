@@ -19,7 +19,8 @@ func (s *server) deadActionRoutes() {
 		ID: "retryDeadLetters", Method: http.MethodPost, Path: "/dead-letters/retry", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Retry dead letters with their trees",
 		Description: "A filter, rate, canary or stop condition starts a bulk operation, which the response contains. An entry that " +
-			"cannot be restored is a refusal, not an error: repeating a retry returns 200 with requeued set to false.",
+			"cannot be restored is a refusal, not an error: repeating a retry returns 200 with requeued set to false. " +
+			"If selected work is left undone, shortfall says so; for a bulk operation, read it again when that has ended.",
 	}, retryDeadLetters)
 	register(s, operation{
 		ID: "deleteDeadLetters", Method: http.MethodPost, Path: "/dead-letters/delete", Nodes: allNodes, Roles: operators, Scoped: true,
@@ -94,8 +95,11 @@ func (in retryRequest) spec() (spec dlq.BulkSpec, err error) {
 func retryOptions(in param.RetryOptions) (o dlq.Options, err error) {
 	o = dlq.Options{
 		Only: in.Only, Detach: in.Detach, Reopen: in.Reopen, Again: in.Again, SkipSuperseded: in.SkipSuperseded, Release: in.Release,
-		AllowUndone: in.AllowUndone, SupersededBy: in.SupersededBy,
+		Allow: in.Allow, AllowUndone: in.AllowUndone, SupersededBy: in.SupersededBy,
 		Priority: in.Priority, Strict: in.Strict,
+	}
+	if err := o.Allow.Check(); err != nil {
+		return o, invalidAt("body.allow", err)
 	}
 	if o.Delay, err = in.Delay.Duration(); err != nil {
 		return o, invalidAt("body.delay", err)

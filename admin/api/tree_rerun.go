@@ -32,6 +32,8 @@ type rerunRequest struct {
 	param.Action
 	From *string `json:"from,omitempty" doc:"A job's id or key, which id: or key: may precede. Default: the whole tree."`
 	param.RerunOptions
+
+	RepeatOnceOnly bool `json:"repeat_once_only,omitempty" doc:"Accept that once-only effects run again. Otherwise such a rerun is refused."`
 }
 
 func newRerun(from *string, o param.RerunOptions) ops.Rerun {
@@ -51,6 +53,7 @@ func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (
 	}
 	r := newRerun(in.Body.From, in.Body.RerunOptions)
 	r.Tree = in.ID
+	r.RepeatOnceOnly = in.Body.RepeatOnceOnly
 	plan, err := c.ops.PlanRerun(ctx, r)
 	if err != nil {
 		return out, err

@@ -110,9 +110,9 @@ func (r *reruns) start(node *tree.Node) tree.ID {
 // rerun also checks that the dry run agrees, and the invariants of the new tree before it runs.
 func (r *reruns) rerun(id tree.ID, from string) store.Rerun {
 	r.t.Helper()
-	plan, err := r.store.RerunTree(r.t.Context(), id, store.RerunOptions{FromKey: from, DryRun: true}, engine.By{})
+	plan, err := r.store.RerunTree(r.t.Context(), id, store.RerunOptions{FromKey: from, RepeatOnceOnly: true, DryRun: true}, engine.By{})
 	require.NoError(r.t, err)
-	done, err := r.store.RerunTree(r.t.Context(), id, store.RerunOptions{FromKey: from}, r.by)
+	done, err := r.store.RerunTree(r.t.Context(), id, store.RerunOptions{FromKey: from, RepeatOnceOnly: true}, r.by)
 	require.NoError(r.t, err)
 	plan.Tree = done.Tree
 	require.Equal(r.t, plan, done)
@@ -200,6 +200,22 @@ func TestRerunOfEachShape(t *testing.T) {
 			id = r.again(id, pair[0], pair[1])
 		}
 	}
+}
+
+func TestASingleRerunRepeatsAnEffectOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	r := newReruns(t)
+	id := r.start(stamps(stamp("a"), stamp("pay")))
+	for _, o := range []store.RerunOptions{{}, {DryRun: true}, {FromKey: "pay"}} {
+		_, err := r.store.RerunTree(t.Context(), id, o, r.by)
+		require.ErrorIs(t, err, store.ErrRerunRefused)
+		require.Regexp(t, `charge in job \d+ \(pay\); the option repeat-once-only`, err.Error())
+	}
+	beside, err := r.store.RerunTree(t.Context(), id, store.RerunOptions{FromKey: "a"}, r.by)
+	require.NoError(t, err, "it reuses the payment")
+	r.run++
+	r.finish(beside.Tree, "[a2 pay1]")
+	r.again(beside.Tree, "pay", "[a2 pay3]")
 }
 
 func TestRerunAsksForALaterApprovalAgain(t *testing.T) {

@@ -108,11 +108,15 @@ func (s *Session) suggestRerun(ctx context.Context, remedy deadletter.OrphanReme
 	if root.State.Live() {
 		return fmt.Sprintf("%s, let tree %d end or cancel it, and then run: %s", purpose, rootID, command), nil
 	}
-	_, err = rerun.Run(ctx, s.db(), rootID, rerun.Options{From: orphan, DryRun: true}, s.By)
+	planned, err := rerun.Run(ctx, s.db(), rootID, rerun.Options{From: orphan, DryRun: true, RepeatOnceOnly: true}, s.By)
 	if refusal, refused := rerun.AsRefusal(rootID, err); refused {
 		return "a rerun is not possible either: " + human.Sanitize(refusal.Detail), nil
 	} else if err != nil {
 		return "", err
+	}
+	if len(planned.Effects) > 0 {
+		purpose += ", and if " + human.Sanitize(planned.Effects[0]) + " and any other once-only effects may run again"
+		command += " --repeat-once-only"
 	}
 	// The retry that is being planned may restore the tree's failure job, and a rerun is refused until that has ended.
 	failureJob, err := onfailure.DeadJobOf(ctx, s.db(), rootID)

@@ -3,6 +3,7 @@ package view
 import (
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,6 +45,8 @@ type Bulk struct {
 
 	Outcomes *store.BulkOutcomes `json:"outcomes"` // of a retry, as last counted; null: none
 	Live     *LiveBulk           `json:"live"`     // null: the operation is on dead letters, or is a rerun
+
+	Shortfall string `json:"shortfall,omitempty"` // the selected work that it has left undone so far; if set, it has failed
 
 	Rerun *store.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
 }
@@ -141,7 +144,7 @@ func NewBulk(b store.Bulk) Bulk {
 		Matched: b.Matched, Processed: b.Matched - b.Left(), Done: b.Done, Left: b.Left(),
 		Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
 		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
-		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes, Rerun: b.Rerun,
+		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes, Rerun: b.Rerun, Shortfall: bulk.Shortfall(&b),
 	}
 	if l := b.Live; l != nil {
 		out.Live = &LiveBulk{Scope: l.Scope, Filter: l.Filter}

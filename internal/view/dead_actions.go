@@ -2,6 +2,7 @@ package view
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
@@ -78,7 +79,7 @@ type Retry struct {
 
 	Groups int `json:"groups"` // groups whose live jobs wait for the delayed ones
 
-	InFlight int              `json:"in_flight"` // jobs that repeat an interrupted once-only effect
+	InFlight int              `json:"in_flight"` // jobs that repeat once-only work that may have happened
 	HalfDone []store.HalfDone `json:"half_done"` // the first few
 
 	Unkept int `json:"unkept,omitempty"` // restored jobs that are no longer exempt from retention
@@ -96,6 +97,8 @@ type Retry struct {
 	Canary *CanaryPlan `json:"canary,omitempty"` // in the plan of a retry with a canary
 
 	RefusalSummary
+
+	Shortfall string `json:"shortfall,omitempty"` // the selected work that it leaves undone; if set, it has failed
 
 	Warnings []Warning `json:"warnings"` // the lines of the plan, each with its options
 
@@ -173,6 +176,11 @@ func (r *Retry) summarize() {
 	maps.Copy(r.Refused, p.RefusedBy)
 	r.correctRefusals(r.Refusals)
 	r.Warnings = r.warnings()
+	if r.Bulk != nil {
+		r.Shortfall = r.Bulk.Shortfall
+	} else {
+		r.Shortfall = strings.Join(deadletter.TallyOf(p).Shortfalls(), "; ")
+	}
 	if !r.outlookIsSet {
 		r.Outlook = Outlook{append(p.Findings(), r.ofCanary...), p.Releases()}
 	}

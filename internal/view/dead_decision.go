@@ -21,6 +21,9 @@ type Decision struct {
 	Orphans     int  `json:"orphans"`           // dead letters whose parents are dismissed without them
 	Expired     int  `json:"expired,omitempty"` // undismissed entries past their retention, which the next purge removes
 
+	Undecided     int `json:"undecided,omitempty"`      // completed entries whose once-only work was in doubt
+	LeftUndecided int `json:"left_undecided,omitempty"` // refused entries whose once-only work stays in doubt; if any, the completion has failed
+
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
 
 	RefusalSummary
@@ -33,6 +36,7 @@ func NewDecision(d *dlq.Decided, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
+		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided,
 		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{d.Findings(), d.Releases()},
 	}
 }

@@ -35,7 +35,8 @@ type Warning struct {
 	Because dlq.RefusedBecause `json:"because,omitempty"` // for the type refused
 	Count   int                `json:"count"`
 	Text    string             `json:"text"`
-	// Options are alternatives among only, reopen, detach, skip_superseded, release, again and allow_undone. It is empty if none applies.
+	// Options are alternatives among only, reopen, detach, skip_superseded, release, again, allow_undone and "allow CODE".
+	// It is empty if none applies.
 	Options []string `json:"options"`
 	// Parts divide the selection, for the types later_run and further. The first is what the warning is about.
 	Parts       []WarningPart `json:"parts,omitempty"`

@@ -99,6 +99,8 @@ func (d *Decision) Add(o Decision) {
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Outlook = d.plus(o.Outlook)
 	d.Expired += o.Expired
+	d.Undecided += o.Undecided
+	d.LeftUndecided += o.LeftUndecided
 	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers
 	d.Cancelled, d.DeadParents, d.Orphans = d.Cancelled+o.Cancelled, d.DeadParents+o.DeadParents, d.Orphans+o.Orphans
 	d.addRefusals(o.RefusalSummary)

@@ -71,6 +71,8 @@ export interface RetryOptions extends ActionOptions {
   detach?: boolean;
   again?: boolean;
   release?: boolean;
+  /** With "undecided", the job that stalls the given one runs although its once-only work may have happened. */
+  allow?: readonly string[];
   allowUndone?: boolean;
 }
 
@@ -204,14 +206,24 @@ export class Client {
     return this.#request("POST", `/jobs/${jobId(job)}/signal`, { body: encode({ name, payload, reject, reason }), signal });
   }
 
-  /** Retries a dead or stalled job with its tree, and returns the number of restored jobs: 0 if it is neither. A refusal throws. */
+  /**
+   * Retries a dead or stalled job with its tree, and returns the number of restored jobs: 0 if it is neither. A refusal throws.
+   * To retry a dead job is to say that its once-only work has not happened.
+   */
   async retry(job: JobRef, { allowUndone, signal, ...options }: RetryOptions = {}): Promise<number> {
     const { id, state, stalled_by = id } = await this.get(job, { signal });
-    const given = Object.entries({ allow_undone: allowUndone, ...options }).filter(([, value]) => value); // older servers lack some
-    const body = encode({ ...Object.fromEntries(given), ids: [state === "dead" ? id : stalled_by] });
-    const { jobs, refusals } = await this.#request<RetryResult>("POST", "/dead-letters/retry", { body, signal });
+    const entry = state === "dead" ? id : stalled_by;
+    if (entry !== id && !options.allow?.includes("undecided") && (await this.get(entry, { signal })).step_in_flight) {
+      throw new CoppiceError(
+        `job ${id} waits for job ${entry}, whose once-only work may have happened; complete that job if it did, or else retry it`,
+      );
+    }
+    const given = Object.entries({ allow_undone: allowUndone, ...options }).filter(([, value]) => value);
+    const body = encode({ ...Object.fromEntries(given), ids: [entry] });
+    const { jobs, refusals, shortfall } = await this.#request<RetryResult>("POST", "/dead-letters/retry", { body, signal });
     const refusal = refusals.find(({ because }) => because !== "not_dead");
     if (refusal) throw new CoppiceError(refusal.sentence);
+    if (shortfall && refusals.length === 0) throw new CoppiceError(`the retry is incomplete: ${shortfall}`);
     return jobs;
   }
 

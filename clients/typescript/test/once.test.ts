@@ -2,7 +2,7 @@ import { deepEqual, rejects } from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
 import { Fatal, NotDone, RetryAfter, Skip, Snooze } from "@coppicehq/client";
-import { aborted, setUp } from "./support.js";
+import { aborted, connect, setUp } from "./support.js";
 
 function withPayments(t: TestContext) {
   const tools = setUp(t);
@@ -48,6 +48,18 @@ test("the question says that an abandoned handler may still be running", async (
   const { fields, insert, start, wait, worker } = withPayments(t);
   start(worker(() => new Promise(() => {})));
   await rejects(wait(await insert({ ...fields("hangs"), timeout: 0.1 })), { ...undecided, error: /may still be running/ });
+});
+
+test("a retry of a stalled tree decides only if it is allowed to", async (t) => {
+  const { fields, insert, job, start, wait, worker } = withPayments(t);
+  const operator = connect({ token: process.env.TEST_ADMIN_TOKEN });
+  const errors = [new Error("socket hang up")];
+  start(worker(() => errors.pop() ?? "paid"));
+  const tree = await insert({ kind: "coppice.group", children: [job(fields("child"))] });
+  await rejects(wait(tree), { name: "JobStalledError" });
+  await rejects(operator.retry(tree), { name: "CoppiceError", message: /may have happened/ });
+  deepEqual(await operator.retry(tree, { allow: ["undecided"] }), 1);
+  await wait(tree);
 });
 
 test("a once-only job without an outcome from its batch call is not tried again", async (t) => {

@@ -410,7 +410,8 @@ func TestARerunCountsOnceOnlyStepsOfOtherRuns(t *testing.T) {
 	dryRun := store.RerunOptions{DryRun: true}
 	require.Regexp(t, "once-only effects may run again", e.rerun(first, dryRun).Warnings)
 	e.MustBeginStep(e.w, &e.MustClaim(e.w, "charge", 1)[0], "pay")
-	require.Equal(t, 1, e.rerun(first, dryRun).OnceOnly)
+	e.rerunRefused(first, dryRun, "pay in job")
+	require.Equal(t, 1, e.rerun(first, store.RerunOptions{DryRun: true, RepeatOnceOnly: true}).OnceOnly)
 
 	e.next("an operator completes a job of the earlier run")
 	first = e.order(tree.OnDead(tree.Fail))

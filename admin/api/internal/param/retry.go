@@ -1,5 +1,7 @@
 package param
 
+import "github.com/coppicehq/coppice/tree"
+
 // RetryOptions is embedded in the body of a request that retries dead letters, or plans that.
 type RetryOptions struct {
 	// Only sets dlq.Options.Only.
@@ -18,6 +20,8 @@ type RetryOptions struct {
 	Release bool `json:"release,omitempty" doc:"Release the held trees into which jobs are restored."`
 	// AllowUndone sets dlq.Options.AllowUndone.
 	AllowUndone bool `json:"allow_undone,omitempty" doc:"Include trees whose undo job has ended, completed or not. Completed jobs do not run again."`
+	// Allow sets dlq.Options.Allow.
+	Allow tree.Allow `json:"allow,omitempty" doc:"Findings that do not stop the retry. With undecided, selected jobs run although their once-only work may have happened."`
 	// Delay sets dlq.Options.Delay.
 	Delay Quantity `json:"delay,omitempty" doc:"Delay jobs that could run immediately: seconds, or a duration such as 30m."`
 	// Spread sets dlq.Options.Spread.

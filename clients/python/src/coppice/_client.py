@@ -8,7 +8,7 @@ import re
 import tempfile
 import time
 import uuid
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, TypedDict, TypeVar, cast, overload
 from urllib.parse import quote
@@ -211,21 +211,30 @@ class Client:
         detach: bool = False,
         again: bool = False,
         release: bool = False,
+        allow: Sequence[str] = (),
         allow_undone: bool = False,
         reason: str | None = None,
     ) -> int:
         """Retries a dead or stalled job with its tree, and returns the number of restored jobs: 0 if it is neither.
 
-        The options are those of `coppice dlq retry`. A refusal raises CoppiceError.
+        The options are those of `coppice dlq retry`. A refusal raises CoppiceError. To retry a dead job is to say that its once-only
+        work has not happened. To say so of the job that stalls another, name that job, or pass `allow=["undecided"]`.
         """
         options = given(only=only, reopen=reopen, detach=detach, again=again, release=release, allow_undone=allow_undone, reason=reason)
+        codes = [allow] if isinstance(allow, str) else list(allow)
         found = self.get(job)
         id = found["id"] if found["state"] == "dead" else found.get("stalled_by", found["id"])
-        body = {"ids": [id], **{name: value for name, value in options.items() if value}}  # older servers lack some
+        if id != found["id"] and "undecided" not in codes and self.get(id).get("step_in_flight"):
+            raise CoppiceError(
+                f"job {found['id']} waits for job {id}, whose once-only work may have happened; complete that job if it did, or else retry it"
+            )
+        body = {"ids": [id], **{name: value for name, value in {**options, "allow": codes}.items() if value}}
         response = self._request("POST", "/dead-letters/retry", body)
         for refusal in response["refusals"]:
             if refusal["because"] != "not_dead":
                 raise CoppiceError(refusal["sentence"])
+        if response.get("shortfall") and not response["refusals"]:
+            raise CoppiceError(f"the retry is incomplete: {response['shortfall']}")
         return int(response["jobs"])
 
     def _poll(self, id: int, result_type: Any, left: Callable[[], float], hold: float) -> Any:

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFailOnRefusedFailsIfTheSelectionVanishes(t *testing.T) {
+func TestARetryFailsIfItsSelectionVanishes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	retry := func(flags string) result {
@@ -21,9 +21,8 @@ func TestFailOnRefusedFailsIfTheSelectionVanishes(t *testing.T) {
 	// After the operation has counted its entries.
 	f.exec(`CREATE FUNCTION purge() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN DELETE FROM coppice.dead_jobs; RETURN NULL; END $$;
 		CREATE TRIGGER purge AFTER INSERT ON coppice.bulk_outcomes EXECUTE FUNCTION purge()`)
-	retry("--yes").ok()
 	for _, flags := range []string{"", "--json"} {
-		got := retry("--yes --fail-on-refused " + flags)
+		got := retry("--yes " + flags)
 		require.Equal(t, exitFailed, got.code)
 		require.Contains(t, got.out, "did not restore at least 1")
 	}
@@ -34,5 +33,5 @@ func TestFailOnRefusedFailsIfTheSelectionVanishes(t *testing.T) {
 	f.terminal = true
 	f.stdin = "y\n"
 	f.beforeRead = func() { f.exec(`DELETE FROM coppice.dead_jobs`) }
-	f.run("dlq", "retry", "--all", "--fail-on-refused").fails(exitFailed, "purged or otherwise handled")
+	f.run("dlq", "retry", "--all").fails(exitFailed, "purged or otherwise handled")
 }

@@ -25,7 +25,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 	require.Regexp(t, `(?m)^steps done +\{"reserve" : 7\}$`, shown)
 	require.Equal(t, "charge card", readJSON[view.Job](f.run("dlq", "show", "12", "--json")).StepInFlight)
 
-	require.Contains(t, f.run("dlq", "retry", "11").out, "dead letter 11 would also restore 12, which died in the middle of a step")
+	require.Contains(t, f.run("dlq", "retry", "11", "--dry-run").ok(), "1 dead letter remains in these trees")
 	plan := readJSON[view.Retry](f.run("dlq", "retry", "11", "12", "--dry-run", "--json"))
 	require.Equal(t, 1, plan.InFlight)
 	require.Equal(t, []store.HalfDone{{ID: 12, Step: "charge card"}}, plan.HalfDone)
@@ -33,7 +33,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 		`if the step completed, run: coppice dlq edit 12 --step-done 'charge card'`)
 	refused := f.run("dlq", "retry", "12")
 	refused.fails(exitUsage, "stdin is not a terminal")
-	require.Contains(t, refused.err, "1 job would repeat an interrupted step that must not run twice\n  job 12 would repeat the interrupted step \"charge card\"")
+	require.Contains(t, refused.err, "1 job would repeat once-only work that may have happened\n  job 12 would repeat the interrupted step \"charge card\"")
 
 	f.run("dlq", "edit", "12", "--step-done", "ship").fails(exitFailed, "the job did not die in the middle of that step")
 	f.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", "{").fails(exitUsage, "invalid JSON")

@@ -72,6 +72,7 @@ type WaitingJob struct {
 	State                      tree.State
 	LeafQueue, Signal          string
 	Held, Paused, LacksWorkers bool
+	IsUndecided                bool // it is a dead letter whose once-only work may have happened
 }
 
 // UnmetNeed is a needed step or run that has no job which could complete.
@@ -140,11 +141,15 @@ func (u *UnmetNeed) resume() Advice {
 func (j *WaitingJob) Cause() Cause {
 	id := j.Leaf.String()
 	retry := Advice{Remedy: tree.Remedy{Action: tree.RemedyRetry, Jobs: []tree.ID{j.Leaf}}}
+	failed := "has failed"
+	if j.IsUndecided { // a retry by id would say that the work has not happened
+		failed, retry = "may have done its once-only work", Advice{Args: []string{"dlq", "show", id}}
+	}
 	switch {
 	case j.State == tree.Dead && j.GivenUp:
-		return ofPeriod(BecauseGivenUp, "has failed and was given up").with(retry)
+		return ofPeriod(BecauseGivenUp, failed+" and was given up").with(retry)
 	case j.State == tree.Dead:
-		return ofStep(BecauseDead, "has failed").with(retry)
+		return ofStep(BecauseDead, failed).with(retry)
 	case j.State == tree.Running:
 		return ofStep(BecauseRunning, "is running", "job", "show", id)
 	case j.Held && j.AwaitsTurn:

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// The usual advice for dead letters is a retry by filter, which leaves a once-only job whose work may have happened. After an outage, one
+// The usual advice for dead letters is a retry by filter, which leaves a job whose once-only work may have happened. After an outage, one
 // such payment would be lost among 3,000 others, so it is a problem of its own.
 
 // undecidedLetters is a row of undecidedSQL: those dead letters of one queue, with the oldest of them. A job with dead children comes
@@ -90,9 +90,11 @@ func (u undecidedLetters) question() string {
 	if u.Count > 1 {
 		text += fmt.Sprintf(", and so may that of %s in queue %s", human.Plural(u.Count-1, "more job"), u.Queue)
 	}
-	repeat := "retry it by its ID"
-	if u.IsOrphan {
-		repeat = `run it with "` + deadletter.RepeatCommand(u.Tree, u.Job) + `"`
+	switch {
+	case u.IsOrphan:
+		return text + `; find out, and then complete the job or run it with "` + deadletter.RepeatCommand(u.Tree, u.Job) + `"`
+	case u.Count > 1:
+		return text + "; find out, complete the jobs where it did, and then retry the others by their cause, with --allow undecided"
 	}
-	return text + "; find out, and then complete the job or " + repeat
+	return text + "; find out, and then complete the job or retry it by its ID"
 }

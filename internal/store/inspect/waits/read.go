@@ -59,8 +59,8 @@ const (
 
 	jobColumns = `id, child_key, kind, queue, state, held, hold_below, meta, pending, dead,
 		(dead > 0 AND stalled_at IS NOT NULL) AS stalled, ` + jobsql.Blocked + ` IS TRUE AS blocked, ` + signals.NameSQL + ` AS signal`
-	liveJobs  = `SELECT ` + jobColumns + `, false AS failed_fast FROM {s}.jobs WHERE `
-	deadJobs  = `SELECT ` + jobColumns + `, reason = 'fail_fast' AS failed_fast FROM {s}.dead_jobs WHERE `
+	liveJobs  = `SELECT ` + jobColumns + `, false AS failed_fast, false AS undecided FROM {s}.jobs WHERE `
+	deadJobs  = `SELECT ` + jobColumns + `, reason = 'fail_fast' AS failed_fast, effect IS NOT NULL AS undecided FROM {s}.dead_jobs WHERE `
 	belowRoot = `root_id = u.root AND parent_id BETWEEN u.root AND u.root ORDER BY parent_id, id LIMIT 5000`
 	belowPath = `root_id = u.root AND parent_id BETWEEN path.id AND path.id ORDER BY parent_id, id LIMIT 50`
 
@@ -79,7 +79,7 @@ const (
 		(SELECT ` + jobsql.IsOptional + ` FROM (SELECT j.meta) m WHERE j.state = 'dead') IS TRUE,
 		(SELECT waiting_since FROM {s}.need_steps WHERE job_id = j.id) IS NOT NULL, u.given_up, u.awaits_turn AND NOT l.hold_below,
 		coalesce((SELECT ` + stalledAhead + ` FROM {s}.schedules c WHERE name = u.schedule AND u.awaits_turn AND l.held), 0),
-		l.id, l.state, l.queue, l.signal, l.failed_fast, l.held,
+		l.id, l.state, l.queue, l.signal, l.failed_fast, l.undecided, l.held,
 		l.state IN ('ready', 'scheduled') AND (SELECT paused_at FROM {s}.queues WHERE name = l.queue) IS NOT NULL,
 		l.state IN ('ready', 'scheduled') AND l.kind <> '` + tree.GroupKind + `' AND (SELECT true FROM {s}.workers w
 			WHERE w.id > 0 AND expires_at > now() AND NOT stopping AND l.queue = ANY (w.queues) AND l.kind = ANY (w.kinds || w.finalizes) LIMIT 1) IS NULL
@@ -96,7 +96,7 @@ func (j *jobRow) targets() []any {
 	return []any{
 		&j.Schedule, &j.Period, &j.Step, &j.Job, &j.Tree, &j.queue, &j.scheduleQueues, &j.key, &j.after, &j.dead, &j.stalled, &j.Blocked,
 		&j.optional, &j.Waits, &j.GivenUp, &j.AwaitsTurn, &j.ahead,
-		&j.Leaf, &j.State, &j.LeafQueue, &j.Signal, &j.failedFast, &j.Held, &j.Paused, &j.LacksWorkers,
+		&j.Leaf, &j.State, &j.LeafQueue, &j.Signal, &j.failedFast, &j.IsUndecided, &j.Held, &j.Paused, &j.LacksWorkers,
 	}
 }
 

@@ -236,21 +236,16 @@ func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		return got
 	}
 	got := restore(store.RestoreOptions{}, ids[1], plain, ids[3])
-	require.Equal(t, []store.Refusal{
-		{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}, {ID: ids[3], Because: store.RefusedInFlight, Ancestor: ids[2]},
-	}, got.Refused)
-	require.Contains(t, got.Refused[0].String(), "retry both by id")
-	require.Equal(t, 1, got.Jobs, "other trees are restored")
-	got = restore(store.RestoreOptions{Only: true}, ids[1])
-	require.Empty(t, got.Refused, "Only restores it alone")
-	require.Equal(t, 1, got.Jobs)
+	require.Empty(t, got.Refused)
+	require.Equal(t, [2]int{3, 1}, [2]int{got.Jobs, got.Left}, "the rest of its tree returns")
+	k.RequireState(tree.Dead, ids[2])
 	got = restore(store.RestoreOptions{}, ids[2])
 	require.Empty(t, got.Refused)
-	require.Equal(t, 2, got.Jobs)
+	require.Equal(t, 1, got.Jobs)
 }
 
-// With Only or Detach, each entry restores only its own subtree.
-func TestInterruptedStepBlocksOnlyRestoresThatRepeatIt(t *testing.T) {
+// With Only or Detach, the rest of its subtree returns too.
+func TestInterruptedStepStaysBelowARestoredParent(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]store.RestoreOptions{"only": {Only: true}, "detached": {Detach: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -269,18 +264,18 @@ func TestInterruptedStepBlocksOnlyRestoresThatRepeatIt(t *testing.T) {
 			if o.Detach {
 				k.CompleteNext(w, "root", 1)
 			}
-			want := []store.Refusal{{ID: parent, Because: store.RefusedInFlight, Ancestor: paid}}
 			requested := []tree.ID{parent, beside}
 			if o.Detach {
-				want, requested = append(want, store.Refusal{ID: below, Because: store.RefusedInFlight, Ancestor: paid}), append(requested, below)
+				requested = append(requested, below)
 			}
 			plan, err := k.PlanRestore(t.Context(), requested, o)
 			require.NoError(t, err)
 			got, err := k.Restore(t.Context(), requested, o, storetest.Actor())
 			require.NoError(t, err)
-			require.Equal(t, want, got.Refused)
-			require.Equal(t, want, plan.Refused)
-			require.Equal(t, [2]int{1, 1}, [2]int{plan.Jobs, got.Jobs})
+			require.Empty(t, append(plan.Refused, got.Refused...))
+			require.Equal(t, [2]int{3, 3}, [2]int{plan.Jobs, got.Jobs})
+			k.RequireState(tree.Dead, paid)
+			k.RequireState(tree.Ready, below)
 			k.RequireState(tree.Ready, beside)
 		})
 	}
@@ -338,7 +333,7 @@ func TestRestoreSkipsStepThatEditCompleted(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&again))
 }
 
-// The dead descendants of a reopened finalizer are restored with it.
+// The other dead descendants of a reopened finalizer are restored with it.
 func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"", "pay"} {
@@ -353,10 +348,9 @@ func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Dead(&claims[1]))
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 		o := store.RestoreOptions{Reopen: true}
-		refused := []store.Refusal{{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}}
 		plan, err := k.PlanRestore(t.Context(), ids[1:2], o)
 		require.NoError(t, err)
-		require.Equal(t, refused, plan.Refused)
+		require.Equal(t, 1, plan.Jobs)
 		var got *store.Restored
 		if step == "" {
 			got, err = k.Restore(t.Context(), ids[1:2], o, storetest.Actor())
@@ -364,14 +358,14 @@ func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 			got, err = k.EditAndRestore(t.Context(), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Actor())
 		}
 		require.NoError(t, err)
-		require.Equal(t, refused, got.Refused)
-		require.Equal(t, []tree.State{tree.Completed, tree.Dead, tree.Dead}, k.States(ids...))
-		require.Equal(t, 2, k.MustRestore(o, ids[1:]...).Jobs, "both are named")
+		require.Empty(t, got.Refused)
+		require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Dead}, k.States(ids...))
+		require.Equal(t, 1, k.MustRestore(o, ids[2]).Jobs, "it is named")
 	}
 }
 
-// The dead children of live parents are restored without it.
-func TestRefusedReopenBlocksNoOtherEntry(t *testing.T) {
+// Its ancestors are reopened for the other entries.
+func TestInterruptedStepBlocksNoReopen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -388,16 +382,15 @@ func TestRefusedReopenBlocksNoOtherEntry(t *testing.T) {
 	k.CompleteNext(w, "inner", 1)
 	k.CompleteNext(w, "outer", 1)
 	o := store.RestoreOptions{Reopen: true}
-	want := []store.Refusal{{ID: deep, Because: store.RefusedInFlight, Ancestor: paid}}
 	plan, err := k.PlanRestore(t.Context(), []tree.ID{deep, beside}, o)
 	require.NoError(t, err)
-	require.Equal(t, want, plan.Refused)
 	got, err := k.Restore(t.Context(), []tree.ID{deep, beside}, o, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, want, got.Refused)
-	require.Equal(t, [3]int{1, 1, 0}, [3]int{plan.Jobs, got.Jobs, got.Reopened})
-	k.RequireState(tree.Ready, beside)
-	require.Equal(t, 3, k.MustRestore(o, deep, paid).Jobs+got.Jobs)
+	require.Empty(t, append(plan.Refused, got.Refused...))
+	require.Equal(t, [3]int{2, 2, 2}, [3]int{plan.Jobs, got.Jobs, got.Reopened})
+	k.RequireState(tree.Ready, beside, deep)
+	k.RequireState(tree.Dead, paid)
+	require.Equal(t, 1, k.MustRestore(o, paid).Jobs)
 }
 
 // Its handler ignored the step's error, so whether the step took effect is unknown.

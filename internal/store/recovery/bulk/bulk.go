@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -109,7 +110,7 @@ func (p Spec) checked() (Spec, error) {
 	if err := checkSelection(p.IDs, p.Filter.IsZero(), deadletter.ErrAll); err != nil {
 		return p, err
 	}
-	if p.Kind == KindDelete && (p.Options != deadletter.RestoreOptions{} || p.Canary != nil || p.Stop != nil) {
+	if p.Kind == KindDelete && (!reflect.ValueOf(p.Options).IsZero() || p.Canary != nil || p.Stop != nil) {
 		return p, errors.New("coppice: a bulk delete does not accept retry options, a canary or a stop condition")
 	}
 	if err := checkPace(p.Pace); err != nil {
@@ -234,6 +235,8 @@ type Bulk struct {
 	Outcomes *Outcomes
 	// Rerun is set for a bulk rerun. Its entries are the old trees, and CanaryTrees are new ones.
 	Rerun *RerunBulk
+
+	waited bool // WaitOutcomes has returned it
 }
 
 // Sums are additional totals of a retry. Except for Along, the fields have the same meaning as in [deadletter.Restored].
@@ -250,6 +253,8 @@ type Sums struct {
 	Along    int64 `json:"along"` // entries restored or changed along with another entry of their tree
 
 	Cancelled int64 `json:"cancelled"` // jobs that a retry or a delete cancelled, for want of a child or dependency
+
+	Handled int64 `json:"handled,omitempty"` // entries that someone else retried, completed, dismissed or changed before their turn
 }
 
 func (b *Sums) add(r *deadletter.Restored) {

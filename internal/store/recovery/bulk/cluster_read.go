@@ -210,13 +210,14 @@ func (b *Bulk) add(p *Bulk) {
 	s.Waiting, s.Again, s.Stopped, s.Reopened = s.Waiting+t.Waiting, s.Again+t.Again, s.Stopped+t.Stopped, s.Reopened+t.Reopened
 	s.Detached, s.Keys, s.Held, s.Released = s.Detached+t.Detached, s.Keys+t.Keys, s.Held+t.Held, s.Released+t.Released
 	s.Skipped, s.Along, s.Cancelled = s.Skipped+t.Skipped, s.Along+t.Along, s.Cancelled+t.Cancelled
+	s.Handled += t.Handled
 	refusedBy := map[deadletter.RefusedBecause]int64{}
 	maps.Copy(refusedBy, b.RefusedBy)
 	for because, n := range p.RefusedBy {
 		refusedBy[because] += n
 	}
 	refusals, failures := slices.Concat(b.Refusals, p.Refusals), slices.Concat(b.Failures, p.Failures)
-	b.RefusedBy, b.Refusals, b.Failures = refusedBy, refusals[:min(len(refusals), maxListed)], failures[:min(len(failures), maxListed)]
+	b.RefusedBy, b.Refusals, b.Failures = refusedBy, deadletter.FirstRefusals(refusals, maxListed), failures[:min(len(failures), maxListed)]
 	b.CanaryTrees, b.CanaryPassed = slices.Concat(b.CanaryTrees, p.CanaryTrees), b.CanaryPassed || p.CanaryPassed
 	b.FinishedAt, b.SteppedAt, b.Took = latest(b.FinishedAt, p.FinishedAt), latest(b.SteppedAt, p.SteppedAt), max(b.Took, p.Took)
 	if b.Rerun != nil && p.Rerun != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// refuse counts refusals and records the first maxListed.
+// refuse counts refusals and records maxListed of them.
 func (b *bulkRow) refuse(refused []deadletter.Refusal) {
 	if b.RefusedBy == nil {
 		b.RefusedBy = map[deadletter.RefusedBecause]int64{}
@@ -20,10 +20,8 @@ func (b *bulkRow) refuse(refused []deadletter.Refusal) {
 	for _, r := range refused {
 		b.Refused++
 		b.RefusedBy[r.Because]++
-		if len(b.Refusals) < maxListed {
-			b.Refusals = append(b.Refusals, r)
-		}
 	}
+	b.Refusals = deadletter.FirstRefusals(append(b.Refusals, refused...), maxListed)
 }
 
 // fail counts entries that the database rejected and records the first maxListed.

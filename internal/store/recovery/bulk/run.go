@@ -60,6 +60,14 @@ func Run(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, e
 // WaitOutcomes runs a bulk operation, and then counts its outcomes until they are final or all live jobs are held,
 // stalled or awaiting a signal. It calls progress, if not nil, after each step and count.
 func WaitOutcomes(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, error) {
+	b, err := waitOutcomes(ctx, db, id, progress)
+	if b != nil {
+		b.waited = true
+	}
+	return b, err
+}
+
+func waitOutcomes(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, error) {
 	if _, err := Run(ctx, db, id, progress); err != nil {
 		return nil, err
 	}

@@ -16,12 +16,16 @@ func TestErrSaysWhatWasLeftUndone(t *testing.T) {
 	const retry, done = bulk.KindRetry, bulk.StateDone
 	all := &store.DeadFilter{All: true}
 	for name, b := range map[string]*bulk.Bulk{
-		"nil":             nil,
-		"in progress":     {Kind: retry, State: bulk.StateRunning, Matched: 3},
-		"restored along":  {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Sums: bulk.Sums{Along: 2}},
-		"with ancestors":  {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Options: store.RestoreOptions{Only: true}},
-		"superseded":      {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Sums: bulk.Sums{Skipped: 3}},
-		"a few deaths":    {State: done, Stop: &bulk.Stop{Share: 0.2}, Outcomes: &bulk.Outcomes{Completed: 8, Died: 2}},
+		"nil":               nil,
+		"in progress":       {Kind: retry, State: bulk.StateRunning, Matched: 3},
+		"restored along":    {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Sums: bulk.Sums{Along: 2}},
+		"with ancestors":    {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 3, Options: store.RestoreOptions{Only: true}},
+		"superseded":        {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Sums: bulk.Sums{Skipped: 3}},
+		"a few deaths":      {State: done, Stop: &bulk.Stop{Share: 0.2}, Outcomes: &bulk.Outcomes{Completed: 8, Died: 2}},
+		"handled by others": {Kind: retry, State: done, Filter: all, Matched: 3, Done: 1, Jobs: 1, Sums: bulk.Sums{Handled: 2}},
+		"only orphans": {
+			Kind: retry, State: done, Filter: all, Matched: 3, Done: 3, Refused: 3, RefusedBy: map[store.RefusedBecause]int64{store.RefusedOrphan: 3},
+		},
 		"already deleted": {Kind: bulk.KindDelete, State: done, Matched: 3},
 	} {
 		require.NoError(t, b.Err(), name)
@@ -43,7 +47,7 @@ func TestErrCountsAllRefusalsAndWrapsTheListedOnes(t *testing.T) {
 	k.InsertDead(k.Worker(), 25)
 	k.Exec(`UPDATE coppice.dead_jobs SET restores = $1::integer`, store.MaxRestores)
 	b := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
-	require.ErrorContains(t, b.Err(), "coppice: bulk operation 1: it refused 25 of its entries; for example, ")
+	require.ErrorContains(t, b.Err(), "coppice: bulk operation 1: it refused 25 of its entries (died_often); for example, ")
 	var refused *deadletter.RefusedError
 	require.ErrorAs(t, b.Err(), &refused)
 	require.Equal(t, b.Refusals, refused.Refused)

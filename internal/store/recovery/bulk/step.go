@@ -151,7 +151,9 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, 
 		return err
 	}
 	out.Over = b.State.Ended()
-	b.explainVanished()
+	if err := b.traceVanished(ctx, db, tx); err != nil {
+		return err
+	}
 	if out.Over {
 		if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil {
 			return err

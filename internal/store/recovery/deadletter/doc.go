@@ -15,7 +15,7 @@
 //   - restore_join.go adds entries of later batches that must be restored with these.
 //   - restore_readset.go finds the parents to lock, locks them and reads them again.
 //   - restore_states.go refuses trees because of their reruns, undo jobs and failure jobs.
-//   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
+//   - restore_decide.go, restore_blocked.go, restore_undecided.go and restore_used.go accept or refuse each entry.
 //   - restore_gate.go passes scheduled runs through the gate, and has the checks of a strict retry.
 //   - restore_release.go lifts holds. restore_superseded.go cancels superseded dead letters.
 //     superseded_*.go find them by their dedup keys or by a field, and spare those that a parent requires.
@@ -42,5 +42,6 @@
 //   - edit*.go: [Edit], its patches, and edits of one or many dead letters.
 //   - missing.go: what happens to a parent when dead children leave it. dismissed.go keeps them as evidence.
 //   - refusal.go and skipped.go: the entries that an operation refuses, and those that it skips after an error.
+//   - verdict.go: whether a retry has done its selected work.
 //   - query.go and ids.go: named parameters, retries and lists of ids.
 package deadletter

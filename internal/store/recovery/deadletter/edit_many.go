@@ -124,6 +124,7 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 		o.previewed = true
 		spec.Retry = new(o)
 		o.Again = true // an edit resets the count of restores
+		o.stepDone = spec.Edit.StepDone
 		out.Plan, err = previewEdited(ctx, db, ids, o, func(id tree.ID) string { return cmp.Or(spec.Edits[id].StepDone, spec.Edit.StepDone) })
 	}
 	if err == nil && !spec.DryRun {

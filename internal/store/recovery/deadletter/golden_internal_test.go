@@ -16,7 +16,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"restore_stranded":       strandedSQL,
 		"restore_lock_live":      lockLiveSQL(forUpdate),
 		"restore_lock_dead":      lockIDsSQL(deadTable, forUpdate),
-		"restore_interrupted":    interruptedSQL().text,
+		"restore_undecided":      undecidedSQL().text,
 		"restore_detach":         detachSQL,
 		"restore_reopen":         reopenSQL(),
 		"restore_reopen_parents": reopenParentsSQL,

@@ -44,8 +44,8 @@ type RestorePlan struct {
 	ValuesUnknown int `json:"values_unknown,omitempty"`
 	// Differences says which of the selected dead letters may need other treatment than the rest. See [FindDifferences].
 	Differences Differences `json:"differences,omitzero"`
-	// HalfDone lists up to 10 dead letters to be restored that died during a once-only effect. The step would be repeated
-	// unless an edit marks it as done. InFlight is their total number.
+	// HalfDone lists up to 10 dead letters to be restored whose once-only work may have happened, and would be
+	// repeated. InFlight is their total number.
 	HalfDone []InterruptedStep `json:"half_done"`
 	InFlight int               `json:"in_flight"`
 	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
@@ -143,7 +143,7 @@ func (p *RestorePlan) trim() {
 	p.OrphanGroups = firstN(p.OrphanGroups, planExamples, func(a, b OrphanGroup) int {
 		return cmp.Or(b.Entries-a.Entries, cmp.Compare(a.ParentID, b.ParentID))
 	})
-	p.Refused = p.Refused[:min(len(p.Refused), MaxRestoreEntries)]
+	p.Refused = FirstRefusals(p.Refused, MaxRestoreEntries)
 	p.Roots = p.Roots[:min(len(p.Roots), MaxRestoreEntries)]
 }
 

@@ -138,6 +138,7 @@ func (p *batchPlanner) decide(ctx context.Context) (err error) {
 	p.out = &Restored{Refused: slices.Concat(refused, byState, p.rs.refused), Skipped: len(p.rs.skip.jobs), Released: len(p.rs.released)}
 	p.states.record(p.rs.changedTrees(), p.out)
 	sortRefusals(p.out.Refused, p.entries.order)
+	p.out.noteSelection(p.o)
 	p.addRefusals()
 	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(p.rs.skip.superseded))
 	p.leaving = pgdb.SortedKeys(p.rs.skip.jobs)
@@ -177,6 +178,7 @@ func (p *batchPlanner) addRefusals() {
 // addRestored counts what the chosen trees would restore.
 func (p *batchPlanner) addRestored(ctx context.Context) error {
 	p.out.Detached, p.out.Reopened = len(p.rs.detached), len(p.rs.reopened)
+	p.effects.AllowsUndecided = p.o.Allow.Has(tree.FindingUndecided)
 	p.rs.reportTrees(slices.Sorted(slices.Values(p.rs.chosen)), p.out)
 	held := p.rs.addAlike(p.alike, p.out)
 	skipped, err := json.Marshal(p.rs.skip.perParent)

@@ -29,6 +29,9 @@ type Note struct {
 // NoteOverlap is the code of the note that runs wait for their turn, which is always expected.
 const NoteOverlap tree.FindingCode = "overlap"
 
+// AllowUndecided is how a remedy names the option Allow with [tree.FindingUndecided].
+const AllowUndecided = "allow " + string(tree.FindingUndecided)
+
 // Findings returns what the retry would do that its caller may not expect.
 func (p *RestorePlan) Findings() []tree.Finding {
 	var own []tree.Finding
@@ -265,8 +268,8 @@ func (l *noteList) addCounts() {
 	note.Expected = true
 	note = l.count(tree.FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
 	note.Expected = l.Stopped == 0 // to run them again is the purpose of reopening
-	note = l.count(tree.FindingInFlight, l.InFlight, "job", "jobs", " would repeat an interrupted step that must not run twice")
-	note.Expected = l.InFlight == s.MarkedDone
+	note = l.count(tree.FindingInFlight, l.InFlight, "job", "jobs", " would repeat once-only work that may have happened")
+	note.Expected = l.InFlight == s.MarkedDone || s.AllowsUndecided
 	l.count(tree.FindingAlreadyRerun, l.AlreadyRerun, "tree is superseded by a rerun or a repair; its", "trees are superseded by reruns or repairs; their",
 		" work, including once-only effects, may be done twice, except that workers skip a pipeline file's on_failure")
 	note = l.count(tree.FindingGivenUp, l.GivenUp, "tree runs although its period was", "trees run although their periods were", " given up")
@@ -293,8 +296,7 @@ func (l *noteList) addRefusals() {
 		{RefusedGivenUp, "the period was given up, and runs only if selected by ID", nil},
 		{RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
 		{RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
-		{RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
-		{RefusedUndecided, "once-only work may have happened; complete each such job if it did, or else retry it by ID", nil},
+		{RefusedUndecided, "once-only work may have happened; complete the jobs where it did, and then retry the others", []string{AllowUndecided}},
 		{RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
 		{RefusedInputsGone, "a detached job would lack the results of its dependencies", nil},

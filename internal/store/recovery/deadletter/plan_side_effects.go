@@ -48,6 +48,8 @@ type SideEffects struct {
 	MarkedDone    int  // dead letters whose interrupted effect an edit marks as done
 	Local         int  // jobs of "coppice run"
 
+	AllowsUndecided bool // the option Allow has tree.FindingUndecided
+
 	OnceOnly      int // restored once-only jobs
 	DropsKeptKeys int // other restored jobs that lose a key with tree.DedupFor
 
@@ -91,6 +93,7 @@ func (s *SideEffects) add(more SideEffects) {
 	s.InterruptedJobs = firstN(slices.Concat(s.InterruptedJobs, more.InterruptedJobs), planSample, cmp.Compare[tree.ID])
 	s.OtherFailures += more.OtherFailures
 	s.WholeTrees = s.WholeTrees || more.WholeTrees
+	s.AllowsUndecided = s.AllowsUndecided || more.AllowsUndecided
 	s.MarkedDone += more.MarkedDone
 	s.Local += more.Local
 	s.Outlook = s.Outlook.Plus(more.Outlook)

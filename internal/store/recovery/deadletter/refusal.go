@@ -41,11 +41,10 @@ const (
 	RefusedClosing RefusedBecause = "closing"
 	// RefusedBusy means that the parent is running a once-only effect. Try again after the step.
 	RefusedBusy RefusedBecause = "busy"
-	// RefusedInFlight means that the restore would include another dead letter that died during a once-only effect. Name
-	// both to restore them.
+	// RefusedInFlight occurs only in stored bulk operations, where it means the same as RefusedUndecided.
 	RefusedInFlight RefusedBecause = "in_flight"
-	// RefusedUndecided means that the entry is a once-only job whose work may have happened, or would only wait for such a job. Only a
-	// retry of that job by its id runs it.
+	// RefusedUndecided means that the once-only work of the entry may have happened, or that the entry would only wait for such a job.
+	// A retry runs that job only if it names it, or selects it and allows tree.FindingUndecided.
 	RefusedUndecided RefusedBecause = "undecided"
 	// RefusedOften means that the entry died again after each of MaxRestores restores, or was stopped along with a job
 	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
@@ -104,8 +103,8 @@ func (b RefusedBecause) orphaned() bool {
 type Refusal struct {
 	ID      tree.ID        `json:"id"`
 	Because RefusedBecause `json:"because"`
-	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight, RefusedUndecided, RefusedOften and
-	// RefusedSuperseded, the other dead letter. Zero means none.
+	// Ancestor is the ancestor that caused the refusal or, for RefusedUndecided, RefusedOften and RefusedSuperseded,
+	// the other dead letter. Zero means none.
 	Ancestor tree.ID `json:"ancestor,omitempty"`
 	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
@@ -173,7 +172,7 @@ func (r Refusal) String() string {
 		return fmt.Sprintf("job %d is not dismissed", r.ID)
 	case RefusedRejected:
 		why = "was rejected; to ask again, retry it by id or by its reason"
-	case RefusedUndecided:
+	case RefusedUndecided, RefusedInFlight:
 		why = fmt.Sprintf("stays: the once-only work of job %d may have happened; complete that job if it did, or else retry it by id", r.Ancestor)
 	case RefusedWithRejected:
 		why = fmt.Sprintf("would also restore %d, which was rejected; dismiss that step, or retry by id", r.Ancestor)
@@ -209,9 +208,6 @@ func (r Refusal) String() string {
 		why = fmt.Sprintf("has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.Ancestor)
 	case RefusedBusy:
 		why = fmt.Sprintf("has to wait: its parent %d is running a step that must not be repeated; try again when that has ended", r.Ancestor)
-	case RefusedInFlight:
-		why = fmt.Sprintf("would also restore %d, which died in the middle of a step that must not be repeated; "+
-			"check that job first, then retry both by id", r.Ancestor)
 	case RefusedOften:
 		why = fmt.Sprintf("was retried %d times or more, and died again each time; check the error, or force the retry", MaxRestores)
 		if r.Ancestor != 0 {

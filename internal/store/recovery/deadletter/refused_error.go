@@ -28,12 +28,20 @@ func (e *RefusedError) Error() string {
 	return text.String()
 }
 
-// Err returns a [*RefusedError] if any entry was refused, and otherwise nil. r may be nil.
+// Err returns an error if the retry has left selected work undone, as [Tally.Shortfalls] judges it. If that is because of refusals, it is
+// a [*RefusedError] with those. r may be nil.
 func (r *Restored) Err() error {
-	if r == nil || len(r.Refused) == 0 {
+	if r == nil {
 		return nil
 	}
-	return &RefusedError{r.Refused}
+	t := r.tally()
+	if failing := t.Failing(); len(failing) > 0 {
+		return &RefusedError{failing}
+	}
+	if reasons := t.Shortfalls(); len(reasons) > 0 {
+		return fmt.Errorf("coppice: the retry is incomplete: %s", strings.Join(reasons, "; "))
+	}
+	return nil
 }
 
 // Err returns a [*RefusedError] if any entry was refused, and otherwise nil. d may be nil.

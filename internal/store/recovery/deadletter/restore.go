@@ -286,15 +286,20 @@ func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o Restore
 	var entries entrySet
 	err = db.Retry(ctx, pgdb.RetryConflicts, func() (err error) {
 		entries, out.Refused, err = loadEntries(ctx, db, db.Autocommit(), ids, nil, o, by)
-		if err == nil && !entries.fitOneBatch() {
-			entries.roots, err = schedule.SortByPeriod(ctx, db, db.Autocommit(), entries.roots)
+		if err != nil || entries.fitOneBatch() {
+			return err
 		}
+		if o.requestedAt, err = Now(ctx, db); err != nil {
+			return err
+		}
+		entries.roots, err = schedule.SortByPeriod(ctx, db, db.Autocommit(), entries.roots)
 		return err
 	})
 	if err == nil {
 		err = restoreAll(ctx, db, entries, o, by, skipped, out)
 	}
 	sortRefusals(out.Refused, entries.order)
+	out.noteSelection(o)
 	notify.Directives(ctx, db, out.Workers)
 	control.FinishCancellations(ctx, db, out.cancelling)
 	if err != nil {
@@ -348,8 +353,7 @@ func fitsInBatch(others, tree int) bool {
 	return others == 0 || others < restoreBatchSize && tree <= restoreBatchSize
 }
 
-// RestoreMatching is Restore for a subset of the dead letters that match f. Every match counts as requested, so one
-// that died during a once-only effect may be restored along with another. Trees that the database rejects are recorded in
+// RestoreMatching is Restore for a subset of the dead letters that match f. Trees that the database rejects are recorded in
 // skipped rather than in the error; use the same skipped in all calls for the filter.
 func RestoreMatching(ctx context.Context, db *pgdb.DB,
 	f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped,

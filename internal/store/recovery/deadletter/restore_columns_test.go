@@ -31,7 +31,7 @@ func allColumns(k *storetest.Fixture, id tree.ID) map[string]any {
 func resetByRestore(column string) bool {
 	return slices.Contains([]string{
 		"claim_seq", "run_at", "started_at", "age_from", "stalled_at", "deadline_at", "attempt", "lost", "snoozes",
-		"restores", "held", "hold_below",
+		"restores", "held", "hold_below", "once_decided_at",
 		"closing", "closing_by", "closing_why", "effect", "dedup_key", "worker_id", "state", "parked", "awaited", "pending", "dead",
 	}, column)
 }
@@ -137,6 +137,7 @@ func TestRestoreKeepsOrClearsEveryColumn(t *testing.T) {
 	} {
 		require.Nil(t, row[column], column)
 	}
+	require.NotNil(t, row["once_decided_at"], "it was named")
 	require.Equal(t, false, row["held"], "a hold is lifted")
 	require.Equal(t, false, row["hold_below"])
 	require.Equal(t, []tree.State{tree.Ready}, k.States(id))

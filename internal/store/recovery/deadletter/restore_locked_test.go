@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -132,6 +133,6 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, got.Jobs, "only: %v", only)
 		require.Len(t, got.Refused, 1)
-		require.Equal(t, store.RefusedInFlight, got.Refused[0].Because)
+		require.Equal(t, deadletter.RefusedUndecided, got.Refused[0].Because)
 	}
 }

@@ -291,6 +291,14 @@ func (o *RestoreOptions) auditDetail(queue string, jobs, finalizers, keys int) r
 	}
 }
 
+// encodeAudit returns a detail as JSON, with what the operator has allowed.
+func (o *RestoreOptions) encodeAudit(detail restoreDetail) ([]byte, error) {
+	return json.Marshal(struct {
+		restoreDetail
+		Allow tree.Allow `json:"allow,omitempty"`
+	}{detail, o.Allow})
+}
+
 // auditRestoreSQL writes an audit row for each tree $1 and entry $2. $3 indexes the queues $4 and the details $5.
 const auditRestoreSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 	SELECT root, entry, 'restore', ($4::text[])[n], $6::text, $7::text, (SELECT $5::text[]::json[])[n]
@@ -306,7 +314,7 @@ func (r *restorer) auditRestore(ctx context.Context, trees map[int64][]restoreDe
 		for _, detail := range trees[root] {
 			n, known := numbers[detail]
 			if !known {
-				text, err := json.Marshal(detail)
+				text, err := r.o.encodeAudit(detail)
 				if err != nil {
 					return err
 				}

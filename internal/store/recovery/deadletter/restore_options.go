@@ -43,6 +43,9 @@ type RestoreOptions struct {
 	Release bool `json:"release,omitempty"`
 	// AllowUndone also accepts trees whose undo job (tree.UndoOnFailure) has ended, whether or not it completed.
 	AllowUndone bool `json:"allow_undone,omitempty"`
+	// Allow lists the findings that do not stop the retry. With tree.FindingUndecided, it also runs the matches of a filter whose
+	// once-only work may have happened.
+	Allow tree.Allow `json:"allow,omitempty"`
 	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
 	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
 	Delay time.Duration `json:"delay_ns,omitempty"`
@@ -62,6 +65,9 @@ type RestoreOptions struct {
 	piecemeal bool        // see Piecemeal
 	previewed bool        // the first check of Strict is done
 	compared  *comparison // set by Compare
+
+	requestedAt time.Time // when a retry by id began, if it takes several transactions
+	stepDone    string    // in a plan, the effect that an edit of all the entries will mark as done
 }
 
 // skips reports whether superseded dead letters are cancelled.
@@ -74,7 +80,7 @@ func CheckOptions(o RestoreOptions) error {
 			return err
 		}
 	}
-	return cmp.Or(checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))
+	return cmp.Or(o.Allow.Check(), checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))
 }
 
 func checkDelay(name string, d time.Duration) error {
@@ -119,12 +125,18 @@ type Restored struct {
 	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
 	Workers []tree.WorkerID `json:"-"`
 
+	byFilter      bool          // the refused entries were not named
 	cancelling    []tree.ID     // trees that need a cascade
 	editApplied   bool          // the entry was restored with RestoreOptions.edit
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 	liveParents   []int64       // see LiveParents
 	outlook       gate.Outlook  // of the scheduled runs
+}
+
+// noteSelection follows the refusals of a restore or a plan.
+func (r *Restored) noteSelection(o RestoreOptions) {
+	r.byFilter = len(r.Refused) > 0 && !o.namesEntries()
 }
 
 // LiveParents returns the live and reopened jobs that regained children in a step of a bulk retry.
@@ -152,6 +164,7 @@ func (r *Restored) Add(more *Restored) {
 	r.AlreadyRerun += more.AlreadyRerun
 	r.GivenUp += more.GivenUp
 	r.BesideFailureJob += more.BesideFailureJob
+	r.byFilter = r.byFilter || more.byFilter
 	r.editApplied = r.editApplied || more.editApplied
 	r.Refused = append(r.Refused, more.Refused...)
 	r.Roots = pgdb.Union(r.Roots, more.Roots)

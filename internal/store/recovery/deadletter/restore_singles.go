@@ -3,7 +3,6 @@ package deadletter
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 
@@ -61,8 +60,8 @@ func (r *restorer) moveSingles(ctx context.Context, roots []int64, assessed gate
 	if err := r.admit(assessed); err != nil {
 		return err
 	}
-	withoutKey, errWithout := json.Marshal(r.o.auditDetail("", 1, 0, 0))
-	withKey, errWith := json.Marshal(r.o.auditDetail("", 1, 0, 1))
+	withoutKey, errWithout := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 0))
+	withKey, errWith := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 1))
 	if err := cmp.Or(errWithout, errWith); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), timeout_ms = 1, max_age_ms = 2, keep_ms = 5,
 		bulk_id = 7, attempt = 8,
 		lost = 10, snoozes = 11, restores = 2, progress = 0.75, priority = 15, held = true, hold_below = true, on_lost = 'dead_letter',
-		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', effect = 'e', tags = '{t}',
+		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', tags = '{t}',
 		meta = '{"m": "1"}',
 		checkpoint = '{"c": 1}', steps = '{"s": 1}', kept = true, dropped_key = 'k' WHERE id = $1`, int64(singles[0]))
 	k.Exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))

@@ -26,10 +26,15 @@ func FoundBy(f *DeadFilter, o RestoreOptions) RestoreOptions {
 	return o
 }
 
+// namesEntries reports whether the request is a retry by id.
+func (o *RestoreOptions) namesEntries() bool {
+	return !o.unnamed && (o.filter == nil || o.filter.namesEntries())
+}
+
 // operations returns the columns of the table of end states that apply to a restore.
 func (o *RestoreOptions) operations() []endstate.Operation {
 	ops := []endstate.Operation{endstate.RetryByID}
-	if o.unnamed || o.filter != nil && !o.filter.namesEntries() {
+	if !o.namesEntries() {
 		ops[0] = endstate.RetryByFilter
 	}
 	if o.Reopen {

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -21,7 +22,7 @@ const maxRecentRetries = 1_000
 
 // continuesRetry reports whether o has an option that overcomes a refusal, and a recently retried or skipped job has its field.
 func continuesRetry(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, o RestoreOptions, queues []string) (found bool, err error) {
-	if !o.Reopen && !o.Detach && !o.Again && !o.AllowUndone {
+	if !slices.Contains([]bool{o.Reopen, o.Detach, o.Again, o.AllowUndone, len(o.Allow) > 0}, true) {
 		return false, nil
 	}
 	search := func(node *pgdb.DB, tx pgdb.Tx) (err error) {

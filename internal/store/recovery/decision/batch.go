@@ -19,6 +19,7 @@ type entry struct {
 	kind                         string
 	producer, blocked, encrypted bool
 	undecided                    bool       // its once-only work may have happened
+	onceOnly                     bool       // that work is the whole job, and not just an effect
 	parentState                  tree.State // "": it has no live or dead parent
 }
 
@@ -62,9 +63,12 @@ func (b *batch) roots() []int64 {
 func (b *batch) read(ctx context.Context, table string, ids []int64) error {
 	b.entries = nil
 	var e entry
-	targets := []any{&e.id, &e.root, &e.parent, &e.pending, &e.dead, &e.kind, &e.producer, &e.blocked, &e.encrypted, &e.undecided, &e.parentState}
+	targets := []any{
+		&e.id, &e.root, &e.parent, &e.pending, &e.dead, &e.kind, &e.producer, &e.blocked, &e.encrypted, &e.undecided, &e.onceOnly, &e.parentState,
+	}
 	return b.query(ctx, `SELECT d.id, root_id, coalesce(parent_id, 0), pending, dead, kind,
 		`+jobsql.IsProducer+`, `+jobsql.Blocked+` IS TRUE, `+jobsql.KeyOf("args")+` IS NOT NULL, `+deadletter.Undecided+`,
+		`+jobsql.HasOnceEffect("d")+`,
 		coalesce((SELECT state FROM {s}.jobs WHERE id = d.parent_id), (SELECT state FROM {s}.dead_jobs WHERE id = d.parent_id), '')`+each(table),
 		pgdb.ScanEach(targets, func() { b.entries = append(b.entries, e) }), ids)
 }

@@ -85,13 +85,20 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		if err != nil {
 			return err
 		}
+		asking := b.countUndecided() - len(answered)
 		decideComplete(b, plaintext, reruns, answered, outliving)
+		b.Undecided = b.countUndecided()
+		b.LeftUndecided = asking - b.Undecided
 		assessed, err := gate.Resume(ctx, db, b.tx, gate.Complete, b.scheduledEntries()...)
 		b.Outlook = assessed
 		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result, outliving) }
 	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
+}
+
+func (b *batch) countUndecided() int {
+	return len(pgdb.Without(b.entries, func(e entry) bool { return !e.undecided }))
 }
 
 // scheduledEntries returns the entries that belong to runs of schedules.
@@ -154,7 +161,7 @@ func unfinishedReruns(ctx context.Context, b *batch) (map[int64]int64, error) {
 // outdate all that was built on the first.
 func answeredElsewhere(ctx context.Context, b *batch) (map[tree.ID]once.Completion, error) {
 	isReplaced := func(e entry) bool { return !e.parentState.Live() && b.trees[e.root].Find(endstate.Superseded) != nil }
-	asked := pgdb.Without(b.entries, func(e entry) bool { return !e.undecided || !isReplaced(e) })
+	asked := pgdb.Without(b.entries, func(e entry) bool { return !e.onceOnly || !isReplaced(e) })
 	if len(asked) == 0 {
 		return map[tree.ID]once.Completion{}, nil
 	}
@@ -176,7 +183,7 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, answered m
 			return deadletter.RefusedEncrypted, 0
 		case answered[tree.ID(e.id)].Job != 0:
 			return deadletter.RefusedRerun, int64(b.trees[e.root].Find(endstate.Superseded).Tree)
-		case e.undecided: // a later run learns of its completion when it comes to that work
+		case e.onceOnly: // a later run learns of its completion when it comes to that work
 		case reruns[e.root] != 0 && !e.parentState.Live(): // a live parent means that the operator has chosen to run both
 			return deadletter.RefusedRerun, reruns[e.root]
 		}

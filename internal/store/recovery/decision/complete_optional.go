@@ -8,7 +8,7 @@ import (
 )
 
 // No parent reads the result of an optional step whose run has completed. Completing the step still clears the run's mark, and meets
-// the needs of other pipelines. Nor does any parent read that of an undecided once-only job, if it has tolerated the job or was cancelled.
+// the needs of other pipelines. Nor does any parent read that of an undecided job, if it has tolerated the job or was cancelled.
 // Completing the job still records that its work has happened.
 
 const (

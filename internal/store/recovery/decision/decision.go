@@ -36,6 +36,8 @@ type Result struct {
 	Matched, Changed, Finalizers, Cancelled, DeadParents, Orphans int
 	Refused                                                       []deadletter.Refusal
 
+	Undecided, LeftUndecided int
+
 	Expired     int
 	FailureJobs *tree.FailurePreview
 	Outlook     gate.Outlook
@@ -48,6 +50,8 @@ func (r *Result) add(more Result) {
 	r.Cancelled += more.Cancelled
 	r.DeadParents += more.DeadParents
 	r.Orphans += more.Orphans
+	r.Undecided += more.Undecided
+	r.LeftUndecided += more.LeftUndecided
 	r.Expired += more.Expired
 	r.FailureJobs = onfailure.Sum(r.FailureJobs, more.FailureJobs)
 	r.Refused = append(r.Refused, more.Refused...)

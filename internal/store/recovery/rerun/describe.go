@@ -45,6 +45,7 @@ func (d *draft) describe(elsewhere []*job) {
 	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
 	byHand = pgdb.Without(byHand, d.staysOnce)
 	out.OnceOnly = len(onceOnly) + len(elsewhere) + len(byHand)
+	out.Effects = pgdb.Column(those(slices.Concat(onceOnly, elsewhere), func(j *job) bool { return j.steps != "" }), effects)
 	later := out.Warnings // those about once-only work come first
 	out.Warnings = slices.Concat(
 		warningAbout(onceOnly, "once-only effects run again, and idempotency keys made from job ids will differ", effects),
@@ -81,9 +82,13 @@ func warningAbout(jobs []*job, text string, name func(*job) string) []string {
 	if len(jobs) == 0 {
 		return nil
 	}
-	examples := pgdb.Column(jobs[:min(len(jobs), maxExamples)], name)
-	if more := len(jobs) - maxExamples; more > 0 {
-		examples = append(examples, fmt.Sprintf("and %d more", more))
+	return []string{text + ": " + listExamples(pgdb.Column(jobs, name))}
+}
+
+func listExamples(names []string) string {
+	text := strings.Join(names[:min(len(names), maxExamples)], ", ")
+	if more := len(names) - maxExamples; more > 0 {
+		text += fmt.Sprintf(", and %d more", more)
 	}
-	return []string{text + ": " + strings.Join(examples, ", ")}
+	return text
 }

@@ -63,8 +63,8 @@ type Options struct {
 	Strict  bool     // refuse if there is a finding
 	Allow   tree.Allow
 
-	// A bulk rerun or a repair refuses these two things unless they are accepted. A single rerun only warns of them.
-	Again, RepeatOnceOnly bool
+	Again          bool // in a bulk rerun or a repair, accept work that has been rerun before; a single rerun only warns of that
+	RepeatOnceOnly bool // accept that effects run again; a bulk rerun or a repair also needs it for jobs that an operator completed
 }
 
 // Job is a job of the old tree.
@@ -90,6 +90,8 @@ type Result struct {
 
 	Intent gate.Intent    // it has no path for a tree outside schedules
 	told   []tree.Finding // the warnings that have a code
+
+	Effects []string // the recorded once-only effects that run again, each with its job
 }
 
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
@@ -134,6 +136,10 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	d, err := prepare(ctx, db, tx, root, o)
 	if err != nil {
 		return Result{}, err
+	}
+	if len(d.out.Effects) > 0 && !o.RepeatOnceOnly {
+		return Result{}, Refuse(deadletter.RefusedOnceOnly, "once-only effects that have happened, or may have, would run again: %s; "+
+			"the option repeat-once-only accepts that", listExamples(d.out.Effects))
 	}
 	assessed, findings, err := Assess(ctx, db, tx, d.out)
 	d.out.Findings = findings

@@ -14,7 +14,7 @@ import (
 )
 
 // Selected reruns trees that a selection has found. Nobody has looked at each of them, so it refuses two things of which a single
-// rerun only warns: work that has been rerun before, and once-only effects.
+// rerun only warns: work that has been rerun before, and jobs that an operator completed.
 type Selected struct {
 	Options
 

@@ -275,6 +275,7 @@ export function BulkPage({ id }: { id: string }) {
                 <RerunOutcome bulk={bulk} />
                 {operator && bulk.state === "paused" && <PausedBy id={bulk.id} />}
                 {bulk.why && <Notice tone={bulk.state === "stopped" ? "bad" : "info"}>{capitalize(bulk.why)}</Notice>}
+                {bulk.state === "done" && bulk.shortfall && <Notice tone="bad">{`Incomplete: ${bulk.shortfall}.`}</Notice>}
                 <Problems bulk={bulk} />
               </div>
               <Settings bulk={bulk} />

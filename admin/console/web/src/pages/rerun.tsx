@@ -11,7 +11,7 @@ import { usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Check, useForm } from "../ui/form";
-import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useSticky, type PlanParts } from "../ui/plan";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
 import { useAbsentInput } from "./absent-input";
@@ -57,7 +57,13 @@ function partsOf(plan: Schema["Rerun"], remedy: ComponentChildren): PlanParts {
 export function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
-  const [form, bind] = useForm({ allow_undone: false, undo_reused: false, replace: root.place === "live", skip: "" });
+  const [form, bind] = useForm({
+    allow_undone: false,
+    undo_reused: false,
+    repeat_once_only: false,
+    replace: root.place === "live",
+    skip: "",
+  });
   const once = useRepeatOnce();
   const absent = useAbsentInput();
   const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat, allow: absent.allow };
@@ -69,6 +75,7 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const downstream = useDownstream({ tree: job.tree, from, skip, allow, allow_undone, undo_reused }, (body, signal) =>
     send("post", "/trees/rerun/downstream", body, { signal }),
   );
+  const repeatsEffects = useSticky(!!preview.error?.message.includes("repeat-once-only"));
   const replaces = downstream.dialog ? root.place !== "history" : form.replace;
   const canSkip = downstream.steps || steps.some(({ key }) => key);
   const canUndo = from && hasUndo;
@@ -113,6 +120,9 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
     >
       <p class="muted wrap">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. The old one, ${fullName(root)}, ${replaces ? "is cancelled" : "stays as it is"}.`}</p>
       {scheduleOf(root) && downstream.offer(preview.data?.outdates)}
+      {repeatsEffects && !downstream.dialog && (
+        <Check label="Repeat once-only effects" hint="They happen a second time." {...bind("repeat_once_only")} />
+      )}
       {root.place === "dead" && !downstream.dialog && (
         <Check label="Replace the failed tree" hint="Its dead letters are cancelled." {...bind("replace")} />
       )}

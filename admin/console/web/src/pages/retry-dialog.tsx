@@ -29,6 +29,7 @@ const defaults = {
   superseded_by: "",
   again: false,
   allow_undone: false,
+  undecided: false,
   orphans: "leave" as Orphans,
   only: false,
   delay: "",
@@ -49,6 +50,7 @@ function restoreOptions(form: Form) {
     superseded_by: form.superseded_by.trim() || undefined,
     again: form.again,
     allow_undone: form.allow_undone,
+    allow: form.undecided ? ["undecided"] : undefined,
     only: form.only,
     reopen: form.orphans === "reopen",
     detach: form.orphans === "detach",
@@ -76,7 +78,7 @@ function outcome(result: Schema["RetryResult"]): Outcome {
     result.cancelled > 0 && `cancelled ${plural(result.cancelled, "job")}`,
     refused > 0 && `refused ${count(refused)}`,
   ];
-  return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 ? "warn" : "good" };
+  return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 || result.shortfall ? "warn" : "good" };
 }
 
 /** Shows a quick first plan, and then continues it until it is complete. stopped is why it could not be continued. */
@@ -160,6 +162,17 @@ function remediesOf(form: Form, bind: <K extends keyof Form>(name: K) => Binding
       control: <Check label={label} hint={hint} {...bind(name)} />,
     })),
     {
+      options: ["allow undecided"],
+      chosen: form.undecided,
+      control: (
+        <Check
+          label="Their once-only work has not happened"
+          hint="The selected jobs do it again. First complete those where it has happened."
+          {...bind("undecided")}
+        />
+      ),
+    },
+    {
       options: ["detach", "reopen"],
       chosen: form.orphans !== "leave",
       control: <Choice<Orphans> label="Orphans" options={orphanChoices} {...bind("orphans")} />,
@@ -182,6 +195,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     form.skip_superseded,
     form.again,
     form.allow_undone,
+    form.undecided,
     form.orphans,
     form.only,
     form.delay,

@@ -74,8 +74,12 @@ func dlqComplete(a *app.App) *cobra.Command {
 
 A job's parent and dependents continue with the result, so give it the type that they expect. If the
 parent is itself a dead letter, it gets the result but still needs a retry. Completing a dead letter
-cannot be undone.`,
+cannot be undone.
+
+If a job's once-only work may have happened, this says that it did. The exit code is 1 if such a job
+is refused, so that a script does not go on to retry it.`,
 		Example: `  coppice dlq complete 4711 --result '{"receipt": "R-17"}' --why "paid manually"
+  coppice dlq complete --cause 5b1e90c4 --where 'args.payment=["p17","p18"]' --result null
   coppice dlq complete --kind notify --result null --dry-run`,
 	}
 	selection := newDecisionFlags(a, cmd)
@@ -135,7 +139,8 @@ func (d decision) run(a *app.App, cmd *cobra.Command, selection *filterFlags, ar
 		a.HintRerun(ctx, err)
 		text = d.describe(*r, " "+d.done)
 	}
-	if r.Changed == 0 && (sel.ByID || !s.DryRun && r.Total() > 0) {
+	missesAll := r.Changed == 0 && (sel.ByID || !s.DryRun && r.Total() > 0)
+	if missesAll || !s.DryRun && r.LeftUndecided > 0 {
 		err = app.ErrReported
 	}
 	return errors.Join(writeWithRefusals(a, r, r.RefusalSummary, text), err)
@@ -144,6 +149,7 @@ func (d decision) run(a *app.App, cmd *cobra.Command, selection *filterFlags, ar
 // describe counts the entries and the consequences.
 func (d decision) describe(r view.Decision, verb string) string {
 	return human.Plural(r.Changed, "dead letter") + verb +
+		app.TextIf(r.Undecided > 0, "; the once-only work of "+human.Plural(r.Undecided, "undecided job")+" counts as done") +
 		app.TextIf(r.Finalizers > 0, "; "+human.Plural(r.Finalizers, "finalizer")+" will "+d.finalizers) +
 		app.TextIf(r.Cancelled > 0, "; this cancels "+human.Inflect(r.Cancelled, "job that requires them", "jobs that require them")) +
 		app.DescribeFailureJobs(r.FailureJobs) + app.TextIf(d.verb == "dismiss", app.DescribeBlocks(r.Blocks)) +

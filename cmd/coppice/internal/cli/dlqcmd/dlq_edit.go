@@ -27,7 +27,7 @@ func dlqEdit(a *app.App) *cobra.Command {
 ` + jobcmd.EditHelp + `
 
 If a job was interrupted in a once-only effect that did take place, pass --step-done so that a retry
-skips the effect. Otherwise --retry asks for confirmation before it repeats the effect.
+skips the effect. Otherwise --retry asks before it repeats it, and a filter needs --allow undecided.
 
 If you pass --retry for one dead letter and the retry is refused, the edit is not made. With several
 dead letters, all are edited first, and the edits stay even if a retry is refused.`,
@@ -143,10 +143,10 @@ func editSummary(a *app.App, result view.Edit) []string {
 	return append([]string{text}, planLines(a, *result.Retry)...)
 }
 
-// writeEdited prints the result of an edit. A retry that restored nothing because of refusals fails the command.
+// writeEdited prints the result of an edit. The command fails if its retry does.
 func writeEdited(a *app.App, result view.Edit, withDiff bool) (err error) {
 	addRefusalHints(result.Refusals)
-	if len(result.Refusals) > 0 && result.Retry.Jobs+result.Retry.Skipped == 0 {
+	if result.Retry != nil && result.Retry.Shortfall != "" {
 		err = app.ErrReported
 	}
 	switch {

@@ -71,7 +71,8 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 	for _, w := range r.Warnings {
 		examples, total := warningExamples(a, r, w)
 		// These examples say what to do about each job, and the user may have named the refused ones.
-		all := w.Parts != nil || w.Type == view.WarnUnselected || w.Type == view.WarnInFlight || w.Type == view.WarnRefused && r.Matched == nil
+		isAboutNamed := r.Matched == nil && (w.Type == view.WarnInFlight || w.Type == view.WarnRefused)
+		all := w.Parts != nil || w.Type == view.WarnUnselected || isAboutNamed
 		if !r.DryRun {
 			w.Text = app.Decided(w.Text)
 		}

@@ -31,8 +31,9 @@ const retryCasesHelp = `What a retry does in special cases:
   - If a tree was rerun, a filter skips its dead letters. To retry them anyway, pass their IDs.
   - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
     letter and its descendants instead. --superseded-by does so for any field, such as args.sku.
-  - If a job was interrupted in a once-only effect, the command asks before it repeats the effect.
-    To skip the effect, see "coppice dlq edit --step-done".`
+  - A job whose once-only work may have happened stays dead, unless you pass its ID, or your filter
+    matches it and you pass --allow undecided. Both say that the work did not happen. So first use
+    "coppice dlq complete" where it did, or "coppice dlq edit --step-done" for an effect.`
 
 const bulkRetryHelp = `A bulk operation retries the dead letters that existed when it started, oldest first and once each.
 Neither --rate nor --canary splits a tree, so add --only if trees have many dead letters.
@@ -63,11 +64,15 @@ Start with --dry-run. It shows the plan for the whole selection, and the flag th
 line. If some jobs are out of date or got further than the rest, it gives a --where to select them.
 
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
-operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".`,
+operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
+
+The exit code is 1 if selected work is lost, undecided or refused, or if none of the given IDs is
+retried. Orphans, and work that was rejected, dismissed, given up or replaced, are no failure.`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --cause 37f06acd --dry-run
   coppice dlq retry --cause 37f06acd --canary 20 --rate 500 --why "smtp is back"
   coppice dlq retry --where 'error~connection refused' --where args.site=7 --wait
+  coppice dlq retry --cause 5b1e90c4 --allow undecided --why "the bank has none of these"
   coppice dlq retry --kind update_price --superseded-by args.sku`,
 	}
 	flags := cmd.Flags()
@@ -83,7 +88,7 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 	app.ExplainFlags(cmd, app.BulkGroup, bulkRetryHelp)
 	flags.Bool("dry-run", false, "show what would be restored, without changing anything")
 	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
-	flags.BoolVar(&failOnRefused, "fail-on-refused", false, "exit with status 1 if any dead letter is refused, or gone before its turn")
+	flags.BoolVar(&failOnRefused, "fail-on-refused", false, "exit with status 1 if any selected dead letter is left out, even an orphan")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -126,14 +131,9 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		}
 		bulk.WarnOfUnreachableStop(a, p.Result.Jobs+p.Result.Reopened)
 		if s.DryRun || p.Empty {
-			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
+			return errors.Join(WriteRetry(a, p.Result), endOfRetry(p.Result, strict).report(a))
 		}
-		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept, rejected or
-		// superseded job, or one that got further than the rest, or prevent a side effect.
-		others := p.Result.Unselected
-		maySpare := (others != nil && others.Kept+others.Rejected > 0) || p.Result.AlreadyRerun+p.Result.GivenUp > 0 || p.Result.SomeGotFurther() ||
-			p.Result.HasSideEffects()
-		showsPlan := !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && maySpare
+		showsPlan := needsConfirmation(p.Result, sel.ByID, a.InTerminal)
 		if showsPlan {
 			if err := a.Confirm(cmd, describePlan(a, sel.Filter.IDs, p.Result)); err != nil {
 				return err
@@ -151,10 +151,25 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		}
 		err = p.Apply(ctx)
 		a.HintRerun(ctx, err)
-		return errors.Join(WriteRetry(a, p.Result), cmp.Or(err, retryExitError(sel, p.Result, strict)))
+		return errors.Join(WriteRetry(a, p.Result), cmp.Or(err, endOfRetry(p.Result, strict).report(a)))
 	}
 	app.UsualFlags(cmd, "cause", "where", "dry-run", "canary", "rate", "wait", "why")
 	return cmd
+}
+
+// needsConfirmation reports whether a retry shows its plan and asks. A list of IDs does not, unless once-only work may be repeated, or
+// a person at a terminal can still prevent something.
+func needsConfirmation(r view.Retry, byID, inTerminal bool) bool {
+	switch {
+	case r.InFlight > 0, !byID && r.Jobs+r.Skipped > 0:
+		return true
+	case !inTerminal:
+		return false
+	}
+	bringsProtected := r.Unselected != nil && r.Unselected.Kept+r.Unselected.Rejected > 0
+	overrules := r.AlreadyRerun+r.GivenUp > 0
+	mayHarm := r.SomeGotFurther() || r.HasSideEffects()
+	return bringsProtected || overrules || mayHarm
 }
 
 // addRestoreFlags adds the options of a retry that "dlq edit" has too, and returns their names.
@@ -165,8 +180,9 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
 	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
 	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose undo job has ended, completed or not")
+	app.AddAllowFlag(flags, &o.Allow, "undecided: run the selected jobs although their once-only work may have happened")
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
-	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow-undone", "delay"}
+	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow", "allow-undone", "delay"}
 	app.GroupFlags(flags, app.RetryGroup, names...)
 	return names
 }
@@ -178,8 +194,11 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 		p.Result.SetBulk(b)
 		return WriteRetry(a, p.Result)
 	})
-	if err != nil || bulk.NoWait {
+	if err != nil {
 		return err
+	}
+	if bulk.NoWait { // the plan tells what the operation will not accept
+		return endOfRetry(plan, strict).report(a)
 	}
 	b, err := st.Bulk(ctx, p.Started.ID)
 	if err != nil {
@@ -192,30 +211,7 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 		a.Hint(`warning: %s held and will not run; see "coppice tree release"`,
 			human.Inflect(b.Sums.Held, "restored job is", "restored jobs are"))
 	}
-	switch {
-	case strict && b.Err() != nil:
-		return app.ErrReported
-	case strict && fallsShort(b, plan):
-		a.Hint("some of the planned dead letters were purged or otherwise handled before their turn")
-		return app.ErrReported
-	}
-	return nil
-}
-
-// fallsShort reports whether a retry found less than its plan. The operation cannot know what vanished while the prompt was open.
-func fallsShort(b *dlq.Bulk, plan view.Retry) bool {
-	return (plan.Matched != nil && b.Matched < *plan.Matched) || b.Trees+b.Sums.Skipped < int64(plan.Trees)
-}
-
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejected, kept, required or
-// rerun jobs alone, which is no failure. If strict is set, any refusal fails it.
-func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
-	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept] +
-		r.Refused[dlq.RefusedRequired] + r.Refused[dlq.RefusedGivenUp] + r.Refused[dlq.RefusedUndecided]
-	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
-		return app.ErrReported
-	}
-	return nil
+	return endOfBulk(b, plan, strict).report(a)
 }
 
 // describePlan describes a retry for the confirmation prompt.

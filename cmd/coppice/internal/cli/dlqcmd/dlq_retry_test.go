@@ -7,7 +7,6 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -21,25 +20,21 @@ func refusing(because dlq.RefusedBecause, restored int) *dlq.Plan {
 	return plan
 }
 
-func TestWhichRefusalsFailARetry(t *testing.T) {
+func TestTheExitCodeOfARetry(t *testing.T) {
 	t.Parallel()
+	const short = "it refused 1 of its entries (undecided)"
 	for name, test := range map[string]struct {
-		plan                *dlq.Plan
-		byID, dryRun, fails bool
+		end  retryEnd
+		want string
 	}{
-		"by ID, nothing is restored": {plan: refusing(dlq.RefusedRejected, 0), byID: true, fails: true},
-		"by ID, others are restored": {plan: refusing(dlq.RefusedGone, 3), byID: true},
-		"only orphans remain":        {plan: refusing(dlq.RefusedGone, 0), fails: true},
-		"the same in a dry run":      {plan: refusing(dlq.RefusedGone, 0), dryRun: true},
-		"only rejections remain":     {plan: refusing(dlq.RefusedRejected, 0)},
-		"only replaced runs remain":  {plan: refusing(dlq.RefusedRerun, 0)},
-		"the period was given up":    {plan: refusing(dlq.RefusedGivenUp, 0)},
+		"all is done":                    {retryEnd{failOnRefused: true}, ""},
+		"work is left undone":            {retryEnd{shortfall: short, leftOut: 1}, short},
+		"an orphan stays":                {retryEnd{leftOut: 1}, ""},
+		"an orphan with the flag":        {retryEnd{leftOut: 1, failOnRefused: true}, "it left out 1 dead letter"},
+		"the dry run of a filter":        {retryEnd{shortfall: short, leftOut: 1, onlyLooked: true}, ""},
+		"the same dry run with the flag": {retryEnd{shortfall: short, leftOut: 1, onlyLooked: true, failOnRefused: true}, short},
 	} {
-		selection := ops.DeadSelection{ByID: test.byID}
-		result := view.NewRetry(test.plan, nil, test.dryRun)
-		assert.Equal(t, test.fails, retryExitError(selection, result, false) != nil, name)
-		assert.Len(t, result.Findings, 1, "%s: a strict retry must not start", name)
-		assert.Error(t, retryExitError(selection, result, true), "%s, with --fail-on-refused", name)
+		assert.Equal(t, test.want, test.end.failure(), name)
 	}
 }
 

@@ -149,24 +149,28 @@ func RunBulk[R any](
 			return err
 		}
 	}
-	return errors.Join(writeJSON(*b), bulkExitError(b, flags.wait))
+	return errors.Join(writeJSON(*b), bulkExitError(a, b))
 }
 
-// bulkExitError fails the command if a bulk operation stopped, was cancelled, or had all its entries refused. If it waited for
-// the outcomes, it also fails unless every restored job completed.
-func bulkExitError(b *dlq.Bulk, waited bool) error {
+// bulkExitError fails the command if a bulk operation has ended with a shortfall. An operation of another kind than a retry fails only if
+// it stopped, was cancelled, or had all its entries refused.
+func bulkExitError(a *app.App, b *dlq.Bulk) error {
+	if !b.State.Ended() {
+		return nil
+	}
+	if b.Kind == store.BulkRetry {
+		if why := bulk.Shortfall(b); why != "" {
+			a.Hint("the retry is incomplete: %s", why)
+			return app.ErrReported
+		}
+		return bulk.StrictRetryError(b)
+	}
 	left := b.Refused + b.Failed
 	if b.Rerun != nil {
 		left -= alreadyRerun(b.RefusedBy)
 	}
-	if b.State.Ended() && (b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0) {
+	if b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0 {
 		return app.ErrReported
 	}
-	if err := bulk.StrictRetryError(b); err != nil {
-		return err
-	}
-	if o := b.Outcomes; waited && o != nil && o.Died+o.Cancelled+o.Live > 0 {
-		return app.ErrReported
-	}
-	return nil
+	return bulk.StrictRetryError(b)
 }

@@ -35,9 +35,9 @@ For a retry, the last line counts by outcome the restored jobs and those that fo
 as the next rounds of their finalizers. It is provisional while any is live.
 --wait waits until all have ended, or the rest are held, stalled or awaiting a signal.
 
-Ctrl-C stops watching; any reaper continues the operation. The exit code is 0 if the operation is
-done, and 1 if it stopped, was cancelled, or had all its entries refused. With --wait, it is also 1
-unless all these jobs completed.`,
+Ctrl-C stops watching; any reaper continues the operation. The exit code is 1 if the operation
+stopped, was cancelled, or had all its entries refused. A retry fails as "coppice dlq retry" does,
+and with --wait also unless all these jobs completed.`,
 		Example: "  coppice bulk watch 3\n  coppice bulk watch 3 --wait --json",
 		Args:    app.Operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -89,7 +89,7 @@ func watchBulk(ctx context.Context, a *app.App, st *store.Store, id store.BulkID
 			return err
 		}
 		w.writeJSON(*ended)
-		return errors.Join(w.err, bulkExitError(ended, wait))
+		return errors.Join(w.err, bulkExitError(a, ended))
 	}
 	if ended, err = st.Bulk(ctx, id); err != nil { // includes the latest failures
 		return err
@@ -114,10 +114,12 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 		}
 	}
 	if b.Kind != store.BulkRetry || b.Jobs == 0 {
-		return bulkExitError(b, wait)
+		return bulkExitError(a, b)
 	}
-	if wait && (b.Outcomes == nil || !b.Outcomes.Final) {
-		a.Hint("waiting for the restored jobs to end, and for the finalizers above them; Ctrl-C stops waiting")
+	if wait {
+		if b.Outcomes == nil || !b.Outcomes.Final {
+			a.Hint("waiting for the restored jobs to end, and for the finalizers above them; Ctrl-C stops waiting")
+		}
 		if b, err = bulk.WaitOutcomes(ctx, pgdb.Of(st), b.ID, nil); err != nil {
 			return err
 		}
@@ -144,7 +146,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 	if !wait && (o == nil || o.Live > o.Held+o.Stalled+o.Awaiting) {
 		a.Hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
 	}
-	return bulkExitError(b, wait)
+	return bulkExitError(a, b)
 }
 
 // bulkOutcomes returns an ended operation with its current outcomes or, if wait is set, its last ones.
@@ -210,7 +212,7 @@ func (w *bulkWatcher) update(b store.Bulk) {
 
 // writeJSON prints a line if the operation has changed.
 func (w *bulkWatcher) writeJSON(b store.Bulk) {
-	state := fmt.Sprint(bulkLabel(&b), b.Done, b.Jobs, b.Died)
+	state := fmt.Sprint(bulkLabel(&b), b.Done, b.Jobs, b.Died, b.State.Ended() && b.Err() != nil)
 	if b.Outcomes != nil {
 		state += describeOutcomes(b.Outcomes)
 	}

@@ -140,7 +140,11 @@ func (f *follower) ended(ctx context.Context, job *store.JobRow) (view.JobOutcom
 	out.Result = nil // until it is known to be plaintext
 	if job.State != tree.Completed {
 		if job.State == tree.Dead {
-			return out, fmt.Errorf("job %d is dead (%s): %s; to retry it, run coppice dlq retry %d", f.id, job.Reason, failureOf(job), f.id)
+			next := "to retry it, run coppice dlq retry"
+			if job.Effect != "" { // that would say that the work has not happened
+				next = "to decide about its once-only work, run coppice dlq show"
+			}
+			return out, fmt.Errorf("job %d is dead (%s): %s; %s %d", f.id, job.Reason, failureOf(job), next, f.id)
 		}
 		return out, fmt.Errorf("job %d was cancelled%s%s", f.id, app.TextIf(job.Actor != "", " by "+job.Actor),
 			app.TextIf(failureOf(job) != "", ": "+failureOf(job)))

@@ -183,7 +183,7 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 	}
 	text := human.OneLine(cmp.Or(named, "its once-only work"), tree.MaxKeyBytes)
 	if j.Place == store.PlaceDead {
-		text += "\nThis step may have completed. Check before retrying, because a retry repeats it. If it completed, run:"
+		text += "\nThis step may have completed. Check before retrying, because a retry by its ID repeats it. If it completed, run:"
 		for step := range strings.SplitSeq(j.Effect, ", ") {
 			if strings.Contains(step, "\n") { // indenting the lines would change the name
 				step = "NAME"

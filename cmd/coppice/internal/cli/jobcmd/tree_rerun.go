@@ -38,13 +38,14 @@ old tree is unchanged, but from then on a retry by filter skips its dead letters
 --downstream also repeats what was built on this work in any pipeline, and takes --skip
 PIPELINE:STEP. If the tree has already been rerun, it repeats only the outdated steps.
 
-The command asks before it cancels jobs, or repeats once-only effects or an operator's work. If the
-new tree reuses results and then fails, its undo job starts only with --undo-reused.
+Once-only effects run again only with --repeat-once-only. The command asks before it cancels jobs,
+or repeats an operator's work. If the new tree reuses results and then fails, its undo job starts
+only with --undo-reused.
 
 To rerun many trees, pass --where instead of an ID, and give --from as a key. The command finds jobs
 as "coppice job search" does, and reruns each of their trees once, oldest first. This is a bulk
 operation: after Ctrl-C, any reaper continues it. It omits work whose rerun is live, has completed
-or was cancelled halfway. Once-only effects need --repeat-once-only.`,
+or was cancelled halfway.`,
 		Example: `  coppice tree rerun 4711
   coppice tree rerun 4711 --from transform --downstream --dry-run
   coppice tree rerun 4711 --from extract --skip mail --replace
@@ -109,6 +110,7 @@ or was cancelled halfway. Once-only effects need --repeat-once-only.`,
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
 	cmd.Flags().StringArrayVar(&request.Skip, "skip", nil, "do not run this `step`; repeatable")
 	cmd.Flags().StringArrayVar(&request.Repeat, "repeat", nil, "run this once-only `step` although it has happened; repeatable")
+	cmd.Flags().BoolVar(&request.RepeatOnceOnly, "repeat-once-only", false, "accept trees in which once-only effects would run again")
 	cmd.Flags().BoolVar(&request.Replace, "replace", false, "cancel the live jobs and dead letters of a stalled tree")
 	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
 	cmd.Flags().BoolVar(&request.AllowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")

@@ -32,8 +32,7 @@ func (f *rerunBulkFlags) add(cmd *cobra.Command, request *ops.Rerun) {
 	flags.StringArrayVar(&f.where, "where", nil, "rerun the trees of the jobs that meet this `condition`; repeatable")
 	flags.BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on this work")
 	flags.BoolVar(&request.Again, "again", false, "accept trees whose work has been rerun before")
-	flags.BoolVar(&request.RepeatOnceOnly, "repeat-once-only", false, "accept trees in which once-only effects would run again")
-	app.GroupFlags(flags, app.BulkGroup, "again", "repeat-once-only")
+	app.GroupFlags(flags, app.BulkGroup, "again")
 	f.bulk.addRate(flags, "trees")
 	f.bulk.addCanary(flags, "rerun")
 }

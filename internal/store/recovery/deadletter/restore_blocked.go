@@ -11,20 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// interruptedSQL lists dead letters that died during a once-only effect and would be restored without being entries (@entries)
-// themselves, and all that are [Undecided]. It reads nothing else unless dead_jobs_effect shows an interrupted step in one of the trees (@trees). It
-// takes no locks.
-var interruptedSQL = sync.OnceValue(func() statement {
-	return named(`WITH RECURSIVE ` + pickedSQL + `
-SELECT b.id, d.undecided FROM subtree b
-CROSS JOIN LATERAL (SELECT ` + Undecided + ` AS undecided, d.effect FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) d
-WHERE d.effect IS NOT NULL AND (d.undecided OR b.id NOT IN (SELECT unnest(@entries::bigint[])))
-	AND (SELECT true FROM unnest(@trees::bigint[]) AS u(root)
-		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`)
-})
-
-// decideRestorable determines whether and how each entry is restored. It refuses entries that would repeat a once-only
-// step of a dead letter that was not requested, since an operator must review that one first, or revive a rejection.
+// decideRestorable determines whether and how each entry is restored. Undecided dead letters stay, unless the request answers for them
+// (restore_undecided.go). Entries that would revive a rejection are refused.
 func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
 	if err := rs.decide(e, roots, o); err != nil || len(rs.chosen) == 0 {
 		return err
@@ -32,17 +20,16 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	if len(e.branched(roots)) == 0 {
 		return nil
 	}
-	interrupted, undecided, err := findInterrupted(ctx, db, tx, rs, e, roots)
+	open, err := rs.findUnanswered(ctx, db, tx, e, roots, o)
 	if err != nil {
 		return err
 	}
-	undecided = rs.withoutNamed(undecided, e, roots, o)
-	if len(undecided) == 0 || o.skips() { // a tree in which superseded jobs are cancelled cannot also leave some behind
-		return refuseInterrupted(ctx, db, tx, rs, e, roots, o, interrupted, undecided)
+	if len(open) == 0 || o.skips() { // a tree in which superseded jobs are cancelled cannot also leave some behind
+		return refuseBlocked(ctx, db, tx, rs, e, roots, o, pgdb.SortedKeys(open))
 	}
-	e, refused, err := rs.leaveUndecided(ctx, db, tx, e, roots, undecided, o)
+	e, refused, err := rs.leaveUndecided(ctx, db, tx, e, roots, open, o)
 	if err == nil && len(rs.chosen) > 0 {
-		err = refuseInterrupted(ctx, db, tx, rs, e, e.roots, o, interrupted, nil)
+		err = refuseBlocked(ctx, db, tx, rs, e, e.roots, o, nil)
 	}
 	rs.refused = append(rs.refused, refused...)
 	if err != nil {
@@ -51,64 +38,34 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	return rs.excludeUndecided(ctx, db, tx)
 }
 
-// findInterrupted returns the dead letters of [interruptedSQL], in two lists.
-func findInterrupted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64) (ids, undecided []int64, err error) {
-	entries, _ := e.entriesOf(roots)
-	picked, _ := rs.pickedParams()
-	var id int64
-	var isUndecided bool
-	read := pgdb.ScanEach([]any{&id, &isUndecided}, func() {
-		if isUndecided {
-			undecided = append(undecided, id)
-		} else {
-			ids = append(ids, id)
-		}
-	})
-	err = interruptedSQL().query(ctx, db, tx, read, picked, params{"entries": entries, "trees": e.branched(roots)})
-	return ids, pgdb.SortedUnique(undecided), err
-}
-
-// refuseInterrupted refuses the entries that would bring back one of the interrupted or undecided dead letters, or a rejection.
-func refuseInterrupted(
-	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions, interrupted, undecided []int64,
-) error {
-	branched := e.branched(roots)
+// refuseBlocked refuses the entries that would bring back a rejection, or one of the undecided dead letters.
+func refuseBlocked(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions, undecided []int64) error {
 	entries, rootOf := e.entriesOf(roots)
 	picked, _ := rs.pickedParams()
-	if o.filter != nil && len(interrupted) > 0 {
-		matched, err := matchingIDs(ctx, db, tx, o.filter, interrupted)
-		if err != nil {
-			return err
-		}
-		interrupted = slices.DeleteFunc(interrupted, func(id int64) bool { return matched[id] })
-	}
-	rejections, err := findRejections(ctx, db, tx, o.filter, picked, branched)
-	if err != nil || len(interrupted)+len(rejections)+len(undecided) == 0 {
+	rejections, err := findRejections(ctx, db, tx, o.filter, picked, e.branched(roots))
+	if err != nil || len(rejections)+len(undecided) == 0 {
 		return err
 	}
-	interrupted = pgdb.SortedUnique(slices.Concat(interrupted, rejections, undecided))
-	isUndecided := pgdb.SetOf(undecided)
+	blocking := pgdb.SortedUnique(slices.Concat(rejections, undecided))
 	rejected := pgdb.SetOf(rejections)
 	chains := map[int64]deadNode{}
-	if err := readChain(ctx, db, tx, append(entries, interrupted...), chains); err != nil {
+	if err := readChain(ctx, db, tx, append(entries, blocking...), chains); err != nil {
 		return err
 	}
-	first := rs.firstInUnit(interrupted, chains)
+	first := rs.firstInUnit(blocking, chains)
 	if rs.only != nil {
-		first = firstOnPath(interrupted, chains)
+		first = firstOnPath(blocking, chains)
 	}
 	rs.chosen, rs.refused, rs.vanished = nil, nil, nil
 	refused := map[int64]bool{}
 	for i, id := range entries {
 		if other := first(id, rootOf[i]); other != 0 {
-			r := Refusal{ID: tree.ID(id), Because: RefusedInFlight, Ancestor: tree.ID(other)}
+			r := Refusal{ID: tree.ID(id), Because: RefusedUndecided, Ancestor: tree.ID(other)}
 			switch {
 			case rejected[id]:
 				r.Because, r.Ancestor = RefusedRejected, 0
 			case rejected[other]:
 				r.Because = RefusedWithRejected
-			case isUndecided[other]:
-				r.Because = RefusedUndecided
 			}
 			refused[id], rs.refused = true, append(rs.refused, r)
 		}
@@ -117,10 +74,10 @@ func refuseInterrupted(
 	return rs.decide(e, e.roots, o)
 }
 
-// firstInUnit returns a function that finds the first of interrupted that is restored with an entry, or 0. A whole tree
+// firstInUnit returns a function that finds the first of blocking that is restored with an entry, or 0. A whole tree
 // is restored as a unit, as is a detached orphan's subtree. The descendants of a reopened ancestor are restored with
-// any entry that reopens it. chains holds the dead ancestors of the entries and of interrupted.
-func (rs *readSet) firstInUnit(interrupted []int64, chains map[int64]deadNode) func(id, root int64) int64 {
+// any entry that reopens it. chains holds the dead ancestors of the entries and of blocking.
+func (rs *readSet) firstInUnit(blocking []int64, chains map[int64]deadNode) func(id, root int64) int64 {
 	topOf := nearest(func(id int64) (next, top int64) {
 		if _, dead := chains[chains[id].parent]; dead && !rs.detached[id] {
 			return chains[id].parent, 0
@@ -135,7 +92,7 @@ func (rs *readSet) firstInUnit(interrupted []int64, chains map[int64]deadNode) f
 		return root, chains[top].parent
 	}
 	with := map[int64]int64{} // by a unit's root
-	for _, id := range slices.Backward(interrupted) {
+	for _, id := range slices.Backward(blocking) {
 		unit, parent := unitOf(id, chains[id].root)
 		if rs.reopened[parent] {
 			unit = parent
@@ -158,10 +115,10 @@ func (rs *readSet) firstInUnit(interrupted []int64, chains map[int64]deadNode) f
 }
 
 // firstOnPath is firstInUnit for Only, which restores just an entry's ancestors and descendants. It finds the first of
-// interrupted below the entry, or else the nearest above it.
-func firstOnPath(interrupted []int64, chains map[int64]deadNode) func(id, root int64) int64 {
+// blocking below the entry, or else the nearest above it.
+func firstOnPath(blocking []int64, chains map[int64]deadNode) func(id, root int64) int64 {
 	below := map[int64]int64{}
-	for _, id := range interrupted {
+	for _, id := range blocking {
 		for at := id; below[at] == 0; at = chains[at].parent {
 			if _, dead := chains[at]; !dead {
 				break

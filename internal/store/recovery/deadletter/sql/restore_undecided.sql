@@ -20,8 +20,8 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.with_descendants AND b.round > 0
 )
-SELECT b.id, d.undecided FROM subtree b
-CROSS JOIN LATERAL (SELECT (starts_with(d.effect, 'coppice.once') IS TRUE) AS undecided, d.effect FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) d
-WHERE d.effect IS NOT NULL AND (d.undecided OR b.id NOT IN (SELECT unnest($9::bigint[])))
+SELECT b.id, d.effect = 'coppice.once' FROM subtree b
+CROSS JOIN LATERAL (SELECT d.effect FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) d
+WHERE d.effect <> $9::text
 	AND (SELECT true FROM unnest($10::bigint[]) AS u(root)
 		WHERE (SELECT true FROM "coppice".dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)
