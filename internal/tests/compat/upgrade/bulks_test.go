@@ -101,7 +101,8 @@ func (s site) addLetters(letters trees, queue, prefix string) {
 				"dedup_key": "%[2]s %[3]s", "tags": ["site", "site%[4]d"], "subject": "user:%[4]d", "origin": "site%[4]d"}`, kind, queue, name, site))
 		}
 	}
-	root := s.insertBySQL(fmt.Sprintf(`{"kind": "whole", "queue": %q, "on_dead": "proceed", "children": [{"kind": "part", "queue": %[1]q, "args": "orphan"}]}`, queue))
+	root := s.insertBySQL(fmt.Sprintf(`{"kind": "whole", "queue": %q, "on_dead": "proceed",
+		"children": [{"kind": "part", "queue": %[1]q, "args": "orphan"}]}`, queue))
 	letters[prefix+"orphan"] = s.value(`id FROM coppice.jobs WHERE parent_id = ` + root)
 }
 
