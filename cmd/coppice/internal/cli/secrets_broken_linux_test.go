@@ -40,14 +40,14 @@ steps:
     script: |
       echo "{\"checkpoint\": \"$WORD\"}" >> "$COPPICE_PROGRESS_FILE"
       exit 1
-  write: {script: 'printf "word\n%s\n" "$WORD" > rows.csv'}
+  write: {script: 'printf "name\n%s\n" "$WORD" > rows.csv'}
   read: {after: write, each: rows.csv, script: 'true'}
 `)
 	w.put("b", "secrets: [WORD]\nsteps: {")
 	assert.Contains(t, w.reload(), "reload failed")
 	w.trigger("a")
 	w.awaitColumn("[redacted]", `SELECT args ->> 'word' FROM {s}.history WHERE kind = 'child'`)
-	w.awaitColumn("[redacted]", `SELECT args ->> 'word' FROM {s}.history WHERE kind = 'a:read' AND parent_id <> root_id`)
+	w.awaitColumn("[redacted]", `SELECT args ->> 'name' FROM {s}.history WHERE kind = 'a:read' AND parent_id <> root_id`)
 	w.awaitColumn(`"[redacted]"`, `SELECT checkpoint::text FROM {s}.dead_jobs WHERE kind = 'a:save'`)
 }
 
