@@ -41,7 +41,7 @@ type Config struct {
 	// Propagator writes the trace context to a job's metadata, and reads it. Nil means W3C Trace Context, with the keys
 	// traceparent and tracestate.
 	Propagator propagation.TextMapPropagator
-	// OmitErrorText keeps the text of errors out of spans. Set it if errors may quote confidential data.
+	// OmitErrorText keeps the text of all errors out of spans. Those of hidden queues are always left out.
 	OmitErrorText bool
 
 	// MaxQueues is the number of queues that get their own label value, from 1 to 10,000. Zero means DefaultMaxQueues.

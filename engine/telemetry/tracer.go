@@ -134,13 +134,18 @@ func (t *tracer) inject(ctx context.Context, in *engine.Insertion) {
 	}
 }
 
-func (t *tracer) afterInsert(ctx context.Context, _ *engine.Insertion, result engine.InsertResult) {
+func (t *tracer) afterInsert(ctx context.Context, in *engine.Insertion, result engine.InsertResult) {
 	span, ok := ctx.Value(sendKey{t}).(trace.Span)
 	if !ok { // an earlier hook refused the insert
 		return
 	}
 	if result.Err != nil {
-		t.fail(span, insertErrorType(result.Err), fmt.Sprint(result.Err)) // fmt recovers if the Error method panics
+		queues := map[string]bool{}
+		for _, job := range in.Jobs() {
+			queues[job.Queue] = true
+		}
+		text := fmt.Sprint(result.Err) // fmt recovers if the Error method panics
+		fail(span, insertErrorType(result.Err), t.shown(span, text, t.db, result.Began.Add(result.Took), slices.Collect(maps.Keys(queues))...))
 	}
 	if len(result.Receipts) == 1 {
 		id := formatID(result.Receipts[0].ID)
@@ -178,14 +183,16 @@ func (t *tracer) middleware(next engine.Next) engine.Next {
 // have completed its job in a transaction, and its result or children may be refused.
 func (t *tracer) endWithOutcome(span trace.Span, job *engine.JobInfo) {
 	returned, watchers := time.Now(), probe.WatchersOf(job)
+	db := pgdb.Of(job.Client().Store()) // of its node
 	*watchers = append(*watchers, func(a probe.Attempt, errorText string) {
+		failWith := func(errorType string) { fail(span, errorType, t.shown(span, errorText, db, returned, a.Queue)) }
 		switch {
 		case a.Status == string(engine.StatusLost):
-			t.fail(span, a.Status, errorText)
+			failWith(a.Status)
 		case a.Failure != "":
-			t.fail(span, string(a.Failure), errorText)
+			failWith(string(a.Failure))
 		case a.Status == string(engine.StatusDead):
-			t.fail(span, string(a.Reason), errorText)
+			failWith(string(a.Reason))
 		}
 		span.End(trace.WithTimestamp(returned))
 	})
@@ -231,11 +238,16 @@ func (t *tracer) describe(ctx context.Context, span trace.Span, job *engine.JobI
 	}
 }
 
-// fail marks a span as failed.
-func (t *tracer) fail(span trace.Span, errorType, text string) {
-	if t.config.OmitErrorText {
-		text = ""
+// shown returns the text of an error in some queues if a span may have it, and otherwise "".
+func (t *tracer) shown(span trace.Span, text string, db *pgdb.DB, failedAt time.Time, queues ...string) string {
+	if text == "" || t.config.OmitErrorText || !span.IsRecording() || !mayShowErrors(db, failedAt, queues...) {
+		return ""
 	}
+	return text
+}
+
+// fail marks a span as failed.
+func fail(span trace.Span, errorType, text string) {
 	span.SetAttributes(keyErrorType.String(errorType))
 	span.SetStatus(codes.Error, tree.CleanText(text, maxStatusBytes))
 }
