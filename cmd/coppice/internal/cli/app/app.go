@@ -68,10 +68,10 @@ func (a *App) runCommand(ctx context.Context, newRoot func(*App) *cobra.Command,
 	return a.nameNodes(root.ExecuteContext(ctx))
 }
 
-// DataOut returns the writer for output that programs read verbatim. It escapes only for a terminal.
+// DataOut returns the writer for output that programs read verbatim. On a terminal, it lets no control character pass.
 func (a *App) DataOut() io.Writer {
 	if a.OutTerminal {
-		return a.Out
+		return term.Sanitize(a.rawOut)
 	}
 	return a.rawOut
 }

@@ -75,7 +75,7 @@ func HintNextPage[Row any](a *App, rows []Row, limit int, flag func(last Row) st
 
 // Hint prints advice that may suggest commands to stderr.
 func (a *App) Hint(format string, args ...any) {
-	fmt.Fprintln(a.Err, a.Invocation.Rewrite(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(a.Err, human.Sanitize(a.Invocation.Rewrite(fmt.Sprintf(format, args...))))
 }
 
 // HintRerun says how to continue an action that was interrupted. Other errors get no such hint, because the database

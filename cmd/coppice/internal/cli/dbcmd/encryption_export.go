@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
 )
 
@@ -25,11 +24,7 @@ func encryptionDecryptExport(a *app.App) *cobra.Command {
 			if a.InTerminal {
 				return app.Usage(cmd, "pass the file on standard input")
 			}
-			out := a.DataOut()
-			if a.OutTerminal {
-				out = term.Sanitize(out)
-			}
-			return dlq.DecryptExport(codec, out, a.In)
+			return dlq.DecryptExport(codec, a.DataOut(), a.In)
 		},
 	}
 }

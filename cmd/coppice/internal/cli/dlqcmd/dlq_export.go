@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -96,12 +95,9 @@ func writeExport(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter, 
 		n, err = s.Export(ctx, out, f, o)
 		return err
 	}
-	switch {
-	case path != "" && path != "-":
+	if path != "" && path != "-" {
 		err = export.WriteFile(path, write)
-	case a.OutTerminal:
-		err = write(term.Sanitize(a.DataOut()))
-	default:
+	} else {
 		err = write(a.DataOut())
 	}
 	return n, err

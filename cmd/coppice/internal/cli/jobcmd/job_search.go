@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
@@ -176,7 +175,7 @@ func (f *searchFlags) export(ctx context.Context, a *app.App, s *ops.Session) er
 	out, progress := a.DataOut(), newScanProgress(a)
 	request := ops.JobExport{Search: f.JobSearch, Format: f.format, Columns: columns, Progress: progress.set, ToFile: !a.OutTerminal}
 	if a.OutTerminal { // a bar would overwrite the rows
-		out, request.Progress = term.Sanitize(out), nil
+		request.Progress = nil
 	}
 	rows, leftOut, err := s.ExportJobs(ctx, out, request)
 	if err = progress.finish(err); err != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -75,12 +74,8 @@ func WriteResults(ctx context.Context, a *app.App, st *store.Store, id tree.ID, 
 	if !a.Flags.Reveal && slices.ContainsFunc(results.Queues, func(queue string) bool { return slices.Contains(hidden, queue) }) {
 		a.Hint("warning: the data of hidden queues is exported as %q; pass --reveal to include it", store.Hidden)
 	}
-	out := a.DataOut()
-	if a.OutTerminal {
-		out = term.Sanitize(out)
-	}
 	results.Decrypt = true
-	err = results.Write(ctx, out, format)
+	err = results.Write(ctx, a.DataOut(), format)
 	if errors.Is(err, payload.ErrDecrypt) {
 		return fmt.Errorf("%w; check %s", err, app.KeysEnv)
 	}

@@ -124,7 +124,7 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	} else if step := s.run.StepOf(job.Kind); step != nil {
 		row, _ := db.Cipher().Decrypt(payload.Args(job.Kind), job.Args) // without it, the step's name will do
 		if args, err := step.Fill(workconfig.Values{Params: s.run.Values, Row: row}); err == nil && row != nil {
-			name += ", row " + job.ChildKey + ": " + human.OneLine(commandLine(step, args), 300)
+			name += ", row " + job.ChildKey + ": " + human.OneLine(s.run.Masker().Mask(commandLine(step, args)), 300)
 		}
 	}
 	logs, err := joblog.Read(ctx, db, id, joblog.Query{NoWait: true})
@@ -136,7 +136,7 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 		lines = strings.Split(strings.TrimSpace(logs.Attempts[n-1].Log.String()), "\n")
 	}
 	lines = append(lines[max(0, len(lines)-maxLogLines):], headline.Line(cmp.Or(job.Error, string(job.Reason)), 400))
-	fmt.Fprintf(s.Err, "--- %s (%s)\n", name, s.Invocation.Rewrite(fmt.Sprintf("coppice job logs %d", id)))
+	fmt.Fprintf(s.Err, "--- %s (%s)\n", human.Sanitize(name), s.Invocation.Rewrite(fmt.Sprintf("coppice job logs %d", id)))
 	for _, line := range lines {
 		fmt.Fprintln(s.Err, "  "+human.Sanitize(tree.Clip(line, 2000)))
 	}
