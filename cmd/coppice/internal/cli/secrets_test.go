@@ -89,7 +89,8 @@ func TestSecretsReachNeitherTheDatabaseNorTheOutput(t *testing.T) {
 	assert.Empty(t, leaksIn(dump))
 	assert.Contains(t, dump, "out [redacted]", "the search sees the logs")
 
-	d.write("p.yaml", strings.ReplaceAll(leakyPipeline, "secrets:", "pass_env:"))
+	d.env["PHRASE"] = d.env["TOKEN"] // a name that gives nothing away
+	d.write("p.yaml", strings.NewReplacer("secrets:", "pass_env:", "TOKEN", "PHRASE").Replace(leakyPipeline))
 	d.insertRun()
 	assert.NotEmpty(t, leaksIn(d.serveFile().err))
 	assert.Contains(t, d.dumpData(), "out zqzq")

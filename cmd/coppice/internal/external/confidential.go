@@ -46,12 +46,16 @@ func Quote(ctx context.Context, text string) string {
 	if job == nil || text == "" {
 		return text
 	}
-	log := job.LogWriter()
-	fmt.Fprintln(log, strings.TrimSpace(text))
-	if log, ok := log.(interface{ Keep() }); ok { // a queue would drop the log of a skip or a cancellation
+	fmt.Fprintln(job.LogWriter(), strings.TrimSpace(text))
+	KeepLog(job)
+	return LogReference(ctx)
+}
+
+// KeepLog keeps the log to which an error or a reason refers. A queue would drop that of a skip or a cancellation.
+func KeepLog(job *Job) {
+	if log, ok := job.LogWriter().(interface{ Keep() }); ok {
 		log.Keep()
 	}
-	return LogReference(ctx)
 }
 
 // QuoteError is [Quote] for an error that may repeat such a text. It also masks it.

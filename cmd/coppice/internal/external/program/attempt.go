@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/util/bounded"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // request is what a launcher needs to start a program.
@@ -44,6 +45,8 @@ type attempt struct {
 	slot      *slot
 	dir       string
 	finalizer bool
+
+	logReference string // see [external.LogReference]
 
 	stdout    head
 	printed   joblog.Buffer // both ends of standard output, masked
@@ -185,7 +188,7 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lineWriter writes whole lines with a prefix. It splits long ones.
+// lineWriter writes whole lines with a prefix, and without the characters that control a terminal. It splits long ones.
 type lineWriter struct {
 	out     io.Writer
 	prefix  string
@@ -203,7 +206,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 
 func (w *lineWriter) flush() {
 	if len(w.pending) > 0 {
-		fmt.Fprintf(w.out, "%s%s\n", w.prefix, bytes.TrimRight(w.pending, "\r\n"))
+		fmt.Fprintf(w.out, "%s\n", human.Sanitize(w.prefix+string(bytes.TrimRight(w.pending, "\r\n"))))
 		w.pending = w.pending[:0]
 	}
 }

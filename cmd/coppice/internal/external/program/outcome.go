@@ -40,7 +40,7 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 	case ended.Signal != "":
 		return nil, a.failure("killed by " + ended.Signal)
 	}
-	switch err := a.chosenOutcome(ended.Code); {
+	switch err := a.chosenOutcome(ctx, ended.Code); {
 	case errors.Is(err, errComplete):
 	case err != nil:
 		return nil, err
@@ -70,8 +70,15 @@ func (e *stoppedError) Error() string { return e.text }
 func (e *stoppedError) Unwrap() error { return e.err }
 
 // failure adds the end of standard error to a summary. Its last line also comes first, where lists show it, because a
-// traceback ends with its cause.
+// traceback ends with its cause. The error of an encrypted job only refers to the log, which has all the output.
 func (a *attempt) failure(summary string) error {
+	if a.logReference != "" {
+		if len(a.stderr.data)+len(a.stdout.data) > 0 && !strings.HasSuffix(summary, a.logReference) {
+			summary += ": " + a.logReference
+			external.KeepLog(a.job)
+		}
+		return errors.New(summary)
+	}
 	text := strings.TrimSpace(strings.ReplaceAll(string(a.stderr.data), "\r\n", "\n"))
 	if _, rest, found := strings.Cut(text, "\n"); a.stderr.cut && found {
 		text = "[...]\n" + rest
@@ -106,7 +113,7 @@ func (a *attempt) exitFailure(code int, reason string) error {
 }
 
 // chosenOutcome returns the error that the program wrote to its outcome file, or nil if it wrote none.
-func (a *attempt) chosenOutcome(code int) error {
+func (a *attempt) chosenOutcome(ctx context.Context, code int) error {
 	var words []string
 	_, err := a.readFile(outcomeFile, maxStderrBytes, func(r io.ReadSeeker) error {
 		text, err := input.Text(r, maxStderrBytes)
@@ -118,7 +125,7 @@ func (a *attempt) chosenOutcome(code int) error {
 	}
 	var outcome error
 	if err == nil {
-		outcome, err = a.parseOutcome(words, code)
+		outcome, err = a.parseOutcome(ctx, words, code)
 	}
 	if err != nil {
 		const forms = `"complete", "retry [DELAY]", "snooze DELAY", "skip [REASON]", "fatal [REASON]", "cancel [REASON]" or "not_done [REASON]"`
@@ -128,29 +135,29 @@ func (a *attempt) chosenOutcome(code int) error {
 }
 
 // parseOutcome returns what a handler returns for the words of an outcome file, or else what is wrong with them.
-func (a *attempt) parseOutcome(words []string, code int) (outcome, invalid error) {
+func (a *attempt) parseOutcome(ctx context.Context, words []string, code int) (outcome, invalid error) {
 	name, rest := strings.ToLower(words[0]), strings.Join(words[1:], " ")
 	status := a.exitStatus(code)
 	delay, delayErr := input.DurationOrSeconds(rest)
 	switch {
 	case name == "not_done":
-		return a.parseNotDone(words[1:], code)
+		return a.parseNotDone(ctx, words[1:], code)
 	case name == "complete" && rest == "":
 		return errComplete, nil
 	case name == "complete":
 		return nil, errors.New("text follows complete, but the result is standard output")
 	case name == "fatal":
-		return engine.Fatal(a.failure(cmp.Or(rest, status))), nil
+		return engine.Fatal(a.failure(cmp.Or(external.Quote(ctx, rest), status))), nil
 	case name == "cancel":
-		return external.Cancel(a.failure(cmp.Or(rest, "cancelled by its program"))), nil
+		return external.Cancel(a.failure(cmp.Or(external.Quote(ctx, rest), "cancelled by its program"))), nil
 	case name == "skip":
-		return engine.Skip(cmp.Or(rest, "skipped by its program")), nil
+		return engine.Skip(cmp.Or(external.Quote(ctx, rest), "skipped by its program")), nil
 	case name == "retry" && rest == "":
 		return a.failure(status), nil
 	case name != "retry" && name != "snooze":
-		return nil, fmt.Errorf("unknown outcome %q", tree.Clip(words[0], 60))
+		return nil, fmt.Errorf("unknown outcome %q", external.Quote(ctx, tree.Clip(words[0], 60)))
 	case delayErr != nil:
-		return nil, delayErr
+		return nil, external.QuoteError(ctx, delayErr)
 	case delay < 0:
 		return nil, errors.New("the delay is negative")
 	case name == "retry":
@@ -160,17 +167,17 @@ func (a *attempt) parseOutcome(words []string, code int) (outcome, invalid error
 }
 
 // parseNotDone is parseOutcome for the words after not_done: another outcome, a reason, or none.
-func (a *attempt) parseNotDone(words []string, code int) (outcome, invalid error) {
+func (a *attempt) parseNotDone(ctx context.Context, words []string, code int) (outcome, invalid error) {
 	reason := strings.Join(words, " ")
 	switch first, _, _ := strings.Cut(strings.ToLower(reason), " "); first {
 	case "complete":
 		return nil, errors.New("complete contradicts not_done")
 	case "retry", "fatal", "cancel", "skip", "snooze":
-		outcome, invalid = a.parseOutcome(words, code)
+		outcome, invalid = a.parseOutcome(ctx, words, code)
 	case "":
 		outcome = a.exitFailure(code, "not done, with "+a.exitStatus(code))
 	default:
-		outcome = a.exitFailure(code, reason)
+		outcome = a.exitFailure(code, external.Quote(ctx, reason))
 	}
 	return engine.NotDone(outcome), invalid
 }

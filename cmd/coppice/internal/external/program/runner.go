@@ -85,6 +85,7 @@ func (r *Runner) Handler(c *Command) external.Handler {
 			return nil, fmt.Errorf("create the job's directory: %w", err)
 		}
 		a := &attempt{config: &r.config, command: c, job: job, secrets: secret.From(ctx), slot: s, dir: dir, finalizer: kids != nil}
+		a.logReference = external.LogReference(ctx)
 		defer func() { s.releaseJobDir(dir, a.leftNoFiles) }()
 		inputs, err := writeInputs(ctx, job, dir)
 		if err != nil {

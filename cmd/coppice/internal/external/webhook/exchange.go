@@ -129,8 +129,10 @@ func (e *Endpoint) interrupted(ctx context.Context, what string, err error) erro
 		return e.errorf("%s: %w", what, contextError{cause: context.Cause(ctx), err: ctx.Err()})
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return e.errorf("%s: the server closed the connection", what)
+	case strings.Contains(err.Error(), `"`): // net/http quotes a malformed response
+		return e.errorf("%s: %s", what, e.quotable(ctx, err.Error(), false))
 	}
-	return e.errorf("%s: %s", what, e.quotable(ctx, err.Error(), false)) // net/http quotes a malformed response
+	return e.errorf("%s: %s", what, e.excerpt(ctx, err.Error(), false))
 }
 
 // contextError reads as a context's cause, and also matches its error.
@@ -167,8 +169,13 @@ func (e *Endpoint) refusal(ctx context.Context, response *http.Response) error {
 	return err
 }
 
-// quotable returns the start of a text from the server as one line without secrets.
+// quotable returns what an error or a reason may say for a text from the server. See [external.Quote].
 func (e *Endpoint) quotable(ctx context.Context, text string, cut bool) string {
+	return external.Quote(ctx, e.excerpt(ctx, text, cut))
+}
+
+// excerpt returns the start of a text as one line without secrets.
+func (e *Endpoint) excerpt(ctx context.Context, text string, cut bool) string {
 	cut = cut || len(text) > excerptBytes
 	secrets := e.private.Join(secret.From(ctx))
 	mask := secrets.Mask

@@ -219,7 +219,7 @@ func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
 	}
 	if !json.Valid(body) {
 		_, err := input.JSON(string(body)) // for the position of the mistake
-		return nil, fmt.Errorf("the response: %w", err)
+		return nil, fmt.Errorf("the response: %w", external.QuoteError(ctx, err))
 	}
 	children, err := external.Children(ctx, bytes.NewReader(body))
 	if invalid, ok := errors.AsType[*external.ChildError](err); ok {
