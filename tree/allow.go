@@ -11,11 +11,12 @@ import (
 //
 //   - [FindingUndecided]: the once-only work of the selected dead letters has not happened, so it may run.
 //   - [FindingAbsentInput]: a step may run without an input.
+//   - [FindingPlaintext]: a command may store payloads without keys, although the queue's recent jobs are encrypted.
 type Allow []FindingCode
 
 // AllowableCodes returns the codes that an [Allow] may list, in alphabetical order.
 func AllowableCodes() []FindingCode {
-	return []FindingCode{FindingAbsentInput, FindingUndecided}
+	return []FindingCode{FindingAbsentInput, FindingPlaintext, FindingUndecided}
 }
 
 // Has reports whether a lists the code.

@@ -16,6 +16,6 @@ func TestAllowAcceptsOnlyCodesThatStopAnAction(t *testing.T) {
 	for _, code := range []tree.FindingCode{"", "all", "Undecided", tree.FindingOrphans} {
 		err := tree.Allow{tree.FindingUndecided, code}.Check()
 		require.ErrorContains(t, err, `cannot allow "`+string(code)+`"`)
-		assert.ErrorContains(t, err, "absent_input, undecided")
+		assert.ErrorContains(t, err, "absent_input, plaintext, undecided")
 	}
 }

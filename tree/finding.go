@@ -35,6 +35,9 @@ const (
 	FindingUndecided         FindingCode = "undecided"          // make a dead letter of a once-only step whose work may have happened
 )
 
+// FindingPlaintext is the code with which "--allow" lets a command that has no keys store plaintext among encrypted jobs.
+const FindingPlaintext FindingCode = "plaintext"
+
 // Informs reports whether findings with this code only say what the jobs' own options will do, so that a strict action goes ahead.
 func (c FindingCode) Informs() bool { return c == FindingOnceOnly || c == FindingKeysDropped }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -53,6 +54,9 @@ type Config struct {
 	Metrics http.Handler
 	// Archiver is that of the reaper passes that a request runs: see [reaper.Config].
 	Archiver reaper.Archiver
+	// AllowPlaintext lets a store without a codec accept payloads for queues whose recent jobs are encrypted. By default, such a
+	// request gets status 409.
+	AllowPlaintext bool
 	// ShareMemoryWith, if not nil, is an earlier result of [New]. The requests of both handlers then share one memory budget.
 	ShareMemoryWith http.Handler
 }
@@ -71,7 +75,7 @@ type server struct {
 	outcomes outcomeCounter
 	exports  atomic.Int32 // being sent
 
-	plaintextCheckedAt atomic.Pointer[time.Time] // nil: never
+	plaintext ops.PlaintextGuard
 
 	// During an outage every request fails, so these logs are rate-limited. They report no recovery, because a request that
 	// succeeds may not have used the database.
@@ -105,6 +109,7 @@ func New(config Config) (http.Handler, error) {
 
 func newServer(config Config) *server {
 	s := &server{config: config, mux: http.NewServeMux(), recheck: recheckInterval, memory: newMemory()}
+	s.plaintext.Allow = config.AllowPlaintext
 	if other, ok := config.ShareMemoryWith.(*server); ok {
 		s.memory = other.memory
 	}

@@ -1,11 +1,8 @@
 package api_test
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,12 +39,4 @@ func TestEncryptedPayloads(t *testing.T) {
 	job := with.MustJob(decode[struct{ ID tree.ID }](with.post("/jobs", object{"kind": "task", "args": args})).ID)
 	require.NoError(t, encryption.DecryptJob(st, job))
 	assert.JSONEq(t, `{"card": "`+secret+`", "name": "`+secret+`"}`, string(job.Args))
-
-	var log bytes.Buffer
-	keyless := serveFixture(t, without.Fixture, func(c *api.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	for range 2 {
-		decode[object](keyless.post("/jobs", object{"kind": "task", "args": object{"card": secret}}))
-	}
-	assert.Equal(t, 1, strings.Count(log.String(), "stores payloads as plaintext"))
-	assert.NotContains(t, log.String(), secret)
 }

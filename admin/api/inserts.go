@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -66,7 +67,7 @@ type insertInput[Document any] struct {
 	DryRun bool `query:"dry_run" doc:"Only return the findings about the run of a pipeline file. All IDs are 0."`
 	Strict bool `query:"strict" doc:"Insert nothing if there is a finding, or if a job would be left out as a duplicate."`
 
-	Allow []tree.FindingCode `query:"allow" doc:"With absent_input, steps may run without the expired result of a once-only step."`
+	Allow []tree.FindingCode `query:"allow" doc:"absent_input: steps may run without an expired result. plaintext: args need no keys."`
 
 	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
@@ -129,6 +130,14 @@ func (in *insertion) takePlan(c *call) (plan *tree.Plan, err error) {
 	return plan, c.db.Cipher().EncryptArgs(plan)
 }
 
+// plaintextGuard returns the server's guard, unless the request allows plaintext.
+func (c *call) plaintextGuard(allow tree.Allow) *ops.PlaintextGuard {
+	if allow.Has(tree.FindingPlaintext) {
+		return &ops.PlaintextGuard{Allow: true}
+	}
+	return &c.server.plaintext
+}
+
 // checkInsert refuses jobs that would reach beyond the caller's queues.
 func (c *call) checkInsert(plan *tree.Plan) error {
 	if err := c.checkQueues(plan.Queues()...); err != nil {
@@ -158,7 +167,6 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(v
 			return none, err
 		}
 		c.moveTo(node)
-		c.warnOfPlaintext(ctx)
 		return insertOnce(ctx, c, in, respond)
 	}
 	out, err = onNode()
@@ -201,6 +209,9 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		if in.plan, err = in.parse(in.body); err != nil {
 			return out, err
 		}
+	}
+	if err := c.plaintextGuard(in.allow).CheckPlan(ctx, c.store, in.plan); err != nil {
+		return out, err
 	}
 	// A strict insert checks in its transaction instead, or a repeat with the same key would be refused because of its own run.
 	findings, err := enqueue.Preview(ctx, c.db, in.plan, in.strict && in.dryRun, in.allow)

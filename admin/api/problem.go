@@ -213,6 +213,9 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	if parent, ok := errors.AsType[*store.HasChildrenError](err); ok {
 		return problemHasChildren.errorf(`job %d has live children; set "below": true to include its descendants`, parent.ID)
 	}
+	if isType[*ops.PlaintextError](err) {
+		return problemEncrypted.errorf("%v; give the server the keys, in COPPICE_ENCRYPTION_KEYS or as the codec of its store", err)
+	}
 	if t := libraryProblem(err); t != "" {
 		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}

@@ -76,7 +76,7 @@ type triggerRequest struct {
 	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, wait, cancel or allow."`
 	Params  map[string]string `json:"params,omitempty" doc:"Values for declared params. The others get their defaults."`
 	Strict  bool              `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if the run is skipped."`
-	Allow   tree.Allow        `json:"allow,omitempty" doc:"With absent_input, steps may run without the expired result of a once-only step."`
+	Allow   tree.Allow        `json:"allow,omitempty" doc:"absent_input: steps may run without an expired result. plaintext: params need no keys."`
 }
 
 func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequest]) (out view.ScheduleTrigger, err error) {
@@ -107,8 +107,8 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap, waiting...); err != nil {
 		return out, err
 	}
-	if len(in.Body.Params) > 0 && !in.Body.DryRun {
-		c.warnOfPlaintext(ctx)
+	if err := c.plaintextGuard(in.Body.Allow).CheckTrigger(ctx, c.store, s, in.Body.Params); err != nil {
+		return out, err
 	}
 	options := schedule.TriggerOptions{Overlap: overlap, Params: in.Body.Params, DryRun: in.Body.DryRun, Strict: in.Body.Strict, Allow: in.Body.Allow}
 	run, err := c.scheduler().TriggerWith(ctx, in.Name, options, by)

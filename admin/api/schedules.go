@@ -146,10 +146,12 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 	if err != nil {
 		return out, err
 	}
-	c.warnOfPlaintext(ctx)
 	def := schedule.Definition{Name: in.Body.Name, Paused: in.Body.Paused}
 	var s schedule.Schedule
-	switch err = in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(&def, now); {
+	if err = in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(&def, now); err == nil {
+		err = c.server.plaintext.CheckDefinition(ctx, c.store, schedule.Definition{}, def)
+	}
+	switch {
 	case err != nil:
 	case in.Body.DryRun:
 		s, err = schedules.PreviewCreate(ctx, c.db, def, by)
@@ -197,7 +199,6 @@ type updateScheduleRequest struct {
 func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateScheduleRequest]) (out view.ScheduleChange, err error) {
 	before, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	if err == nil && in.Body.Job.data != nil {
-		c.warnOfPlaintext(ctx)
 		err = c.checkScheduledJob(ctx, in.Body.Job.data)
 	}
 	if err != nil {
@@ -218,6 +219,9 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 		err := in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(def, now)
 		edited = *def
 		return err
+	}
+	if err := c.server.plaintext.CheckUpdate(ctx, c.store, in.Name, edit, by); err != nil {
+		return out, bodyProblem(err)
 	}
 	var s schedule.Schedule
 	if in.Body.DryRun || c.limited() {

@@ -109,8 +109,8 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	if in.Body.DryRun {
 		send = c.store.PlanSignal
 	}
-	if len(in.Body.Payload) > 0 {
-		c.warnOfPlaintext(ctx)
+	if err := c.server.plaintext.CheckSignal(ctx, c.store, d, in.ID); err != nil {
+		return out, err
 	}
 	receipt, err := send(ctx, in.ID, d)
 	switch {
@@ -157,8 +157,8 @@ func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signals
 		if err != nil {
 			return out, err
 		}
-		if len(in.Body.Payload) > 0 {
-			c.warnOfPlaintext(ctx)
+		if err := c.server.plaintext.CheckSignal(ctx, c.store, store.Delivery{Payload: in.Body.Payload}, steps...); err != nil {
+			return out, err
 		}
 		err = p.Apply(ctx)
 		c.evaluation.LeftOut = p.Result.LeftOut

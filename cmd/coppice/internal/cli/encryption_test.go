@@ -20,7 +20,7 @@ func TestEncryptionCommands(t *testing.T) {
 	first, second := f.run("encryption", "keygen", "k1").ok(), f.run("encryption", "keygen", "k2").ok()
 	f.run("encryption", "keygen", "a:b").fails(exitUsage, "a key id must be")
 	assert.Contains(t, f.run("encryption", "status").ok(), "(plaintext)")
-	const create, warning = "create s --kind k --cron @daily --dry-run", "stored as plaintext"
+	const create, warning = "create s --kind k --queue q --args 1 --cron @daily --dry-run", "would store plaintext"
 	assert.NotContains(t, f.schedule(create).err, warning, "nothing is encrypted")
 	f.run("encryption", "reencrypt", "--yes").fails(exitUsage, app.KeysEnv+" is not set")
 
@@ -42,7 +42,7 @@ func TestEncryptionCommands(t *testing.T) {
 
 	assert.NotContains(t, f.schedule(create).err, warning, "it has keys")
 	delete(f.env, app.KeysEnv)
-	assert.Contains(t, f.schedule(create).err, warning)
+	f.schedule(create).fails(exitFailed, warning)
 	require.Equal(t, []view.KeyUse{{Key: "k2", Table: "dead_jobs", Payloads: 1}},
 		readJSON[[]view.KeyUse](f.run("encryption", "status", "--json")))
 	f.run("encryption", "decrypt", "1").fails(exitFailed, `cannot decrypt the args with key "k2"`)
@@ -53,5 +53,5 @@ func TestEncryptionCommands(t *testing.T) {
 	assert.Len(t, readJSON[view.DeadLetters](f.run("dlq", "list", "--args", `{"card": "4242"}`, "--json")).Letters, 1)
 	f.run("job", "search", "coppice").ok()
 	f.exec(`SELECT setval('{s}.job_ids', 100)`)
-	assert.Contains(t, f.run("job", "insert", "--kind", "task").err, warning)
+	f.run("job", "insert", "--kind", "task", "--queue", "q").fails(exitFailed, warning)
 }

@@ -51,7 +51,7 @@ func TestFinishedImportIsUnchangedWhateverTheEncryptionKeys(t *testing.T) {
 	for _, keys := range []string{first, second + "," + first, ""} {
 		c.env[app.KeysEnv] = keys
 		require.Equal(t, view.Import{ID: id, Status: "unchanged", Rows: 2}, c.insertRows())
-		id = c.insertRows("--new").ID
+		id = c.insertRows("--new", "--allow", "plaintext").ID
 	}
 }
 

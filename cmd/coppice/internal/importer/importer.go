@@ -45,6 +45,8 @@ type Request struct {
 	Wait bool
 	// Tenant keeps apart the imports of tenants that share a node of a cluster.
 	Tenant string
+	// Admit may refuse a new tree in some queues. It is not asked if the import finds its tree, and may be nil.
+	Admit func(ctx context.Context, queues ...string) error
 }
 
 // recordName returns the name of one of the import's records.
@@ -307,6 +309,11 @@ func (im *Import) insertParent(ctx context.Context, own found, others []found) e
 	parent, err := tree.NewPlan(node.With(tree.Open(im.Open)))
 	if err != nil {
 		return err
+	}
+	if im.Admit != nil {
+		if err := im.Admit(ctx, append(parent.Queues(), *cmp.Or(im.Child.Queue, new(tree.DefaultQueue)))...); err != nil {
+			return err
+		}
 	}
 	return im.db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
 		rows, err := enqueue.InsertTx(ctx, im.db, pgdb.PgxTx(tx), parent)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -90,6 +91,9 @@ func nextStep(err error) string {
 	var ended *store.NotLiveError
 	if errors.As(err, &ended) && ended.State == tree.Dead {
 		return fmt.Sprintf("see coppice dlq show %d", ended.ID)
+	}
+	if HasType[*ops.PlaintextError](err) {
+		return "set " + KeysEnv + ", or pass --allow plaintext"
 	}
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) || strings.Contains(err.Error(), "; ask ") {

@@ -1,15 +1,18 @@
 package app
 
 import (
-	"context"
+	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/ops"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// WarnOfPlaintext warns if the command would store a payload as plaintext among encrypted ones. Call it before storing one.
-func (a *App) WarnOfPlaintext(ctx context.Context, st *store.Store) {
-	if ops.LacksKeys(ctx, st) {
-		a.Hint("warning: recent jobs are encrypted, but %s is not set, so payloads are stored as plaintext", KeysEnv)
-	}
+// AddPlaintextFlag adds --allow to a command that stores payloads, and has no other use for that flag.
+func (a *App) AddPlaintextFlag(cmd *cobra.Command) {
+	AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "with the `code` plaintext, store payloads without keys")
+}
+
+// PlaintextGuard returns the checks that a command makes before it stores a payload.
+func (a *App) PlaintextGuard() *ops.PlaintextGuard {
+	return &ops.PlaintextGuard{Allow: a.Flags.Allow.Has(tree.FindingPlaintext)}
 }

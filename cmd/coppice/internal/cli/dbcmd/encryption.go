@@ -36,7 +36,8 @@ func EncryptionCommand(a *app.App) *cobra.Command {
 		`Manage encrypted payloads: the args, results, checkpoints and effect results of jobs.
 
 `+app.KeysEnv+` lists keys as ID:SECRET, separated by commas. The first encrypts, and all
-decrypt. If it is set, commands encrypt what they store; otherwise they store plaintext.
+decrypt. If it is set, commands encrypt what they store; otherwise they store plaintext,
+but not in a queue whose recent jobs are encrypted, unless you pass --allow plaintext.
 Only commands that decrypt, export, show logs or wait for a result print plaintext.`,
 		`  coppice encryption keygen 2026-01
   coppice encryption status

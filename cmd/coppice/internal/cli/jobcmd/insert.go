@@ -30,7 +30,7 @@ type insertFlags struct {
 
 func addInsertFlags(a *app.App, cmd *cobra.Command, f *insertFlags) {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the input and show it as JSON, without connecting")
-	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "with the `code` absent_input, let steps run without an expired result")
+	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "go ahead despite this `code`: absent_input or plaintext")
 	f.tenant.Declare(cmd)
 	f.wait.declare(cmd)
 	a.AddJSONFlag(cmd)
@@ -67,6 +67,9 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 	if err != nil {
 		return err
 	}
+	if err := a.PlaintextGuard().CheckPlan(ctx, st, doc.plan); err != nil {
+		return err
+	}
 	findings, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, a.Flags.Strict, a.Flags.Allow)
 	if err != nil {
 		return err
@@ -75,7 +78,6 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		return writeDryRun(a, doc)
 	}
 	a.WarnOfFindings(findings.All())
-	a.WarnOfPlaintext(ctx, st)
 	insert := enqueue.Insert
 	if a.Flags.Strict {
 		insert = enqueue.InsertStrict

@@ -112,6 +112,7 @@ func signalSend(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&payload, "payload", "", "the step's result: JSON, @FILE, or @- for standard input")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without sending it")
+	a.AddPlaintextFlag(cmd)
 	a.AddStrictFlag(cmd)
 	addSignalFilter(cmd, &filter)
 	a.AddChangeFlags(cmd)
@@ -159,10 +160,10 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if err == nil {
 		failing, failureJobs, err = ops.EffectsOfSignal(cmd.Context(), st, d, receipt)
 	}
+	if err == nil && receipt.Status != store.SignalRepeated {
+		err = a.PlaintextGuard().CheckSignal(cmd.Context(), st, d, receipt.JobID)
+	}
 	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
-		if d.Payload != nil {
-			a.WarnOfPlaintext(cmd.Context(), st)
-		}
 		if a.Asks() { // otherwise the result says the same
 			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true)+describeFailing(failing)+app.DescribeFailureJobs(failureJobs))
 		}

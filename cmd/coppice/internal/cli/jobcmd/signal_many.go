@@ -49,7 +49,10 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 	if f.Where, err = s.ResolveWhere(cmd.Context(), f.Where); err != nil {
 		return app.AsUsage(cmd, err)
 	}
-	p, _, err := s.PlanSignals(cmd.Context(), f, d)
+	p, steps, err := s.PlanSignals(cmd.Context(), f, d)
+	if err == nil {
+		err = a.PlaintextGuard().CheckSignal(cmd.Context(), s.Store, d, steps...)
+	}
 	if err != nil {
 		return app.AsUsage(cmd, err)
 	}
@@ -67,8 +70,6 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 		return a.WriteResult(p.Result, "no waiting steps match; no changes made")
 	case s.DryRun:
 		return a.WriteResult(p.Result, "would %s; no changes made", change)
-	case d.Payload != nil:
-		a.WarnOfPlaintext(cmd.Context(), s.Store)
 	}
 	if err := a.Confirm(cmd, change+"."); err != nil {
 		return err

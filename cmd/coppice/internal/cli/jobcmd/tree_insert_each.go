@@ -161,7 +161,9 @@ func importRows(ctx context.Context, a *app.App, r importer.Request, f *insertFl
 	if err != nil {
 		return err
 	}
-	a.WarnOfPlaintext(ctx, st)
+	r.Admit = func(ctx context.Context, queues ...string) error {
+		return a.PlaintextGuard().CheckQueues(ctx, st, queues...)
+	}
 	client, err := engine.NewClient(a.DB.Pool, engine.ClientConfig{Schema: a.DB.Schema, Codec: a.DB.Codec})
 	if err != nil {
 		return err

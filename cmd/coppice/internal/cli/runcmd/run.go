@@ -112,6 +112,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	workcmd.AddVersionFlag(cmd, &f.appVersion)
 	f.tenant.Declare(cmd)
 	jobcmd.AddImportFlags(cmd, strings.Fields(formatFlags)...)
+	a.AddPlaintextFlag(cmd)
 	a.AddJSONFlag(cmd)
 	a.AddYesFlag(cmd)
 	app.UsualFlags(cmd, "param", "dry-run", "from", "new", "each", "concurrency")

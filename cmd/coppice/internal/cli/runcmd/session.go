@@ -63,9 +63,11 @@ func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bo
 	if err != nil {
 		return err
 	}
-	s.WarnOfPlaintext(ctx, s.store)
 	defer s.run.Close()
 	unhandled, err := s.open(ctx)
+	if err == nil {
+		err = s.checkPlaintext(ctx)
+	}
 	if err == nil && unhandled {
 		err = s.handleEarlierFailure(ctx, programs)
 	}
@@ -113,6 +115,16 @@ func (s *session) open(ctx context.Context) (unhandled bool, err error) {
 		return false, fmt.Errorf("the run's queue %s is hidden, and this command prints its results and logs; add --reveal", s.run.Queue)
 	}
 	return unhandled, err
+}
+
+// checkPlaintext refuses to run without keys what earlier runs have encrypted, here or on the workers that serve the file.
+func (s *session) checkPlaintext(ctx context.Context) error {
+	queues := []string{s.run.Queue}
+	if s.run.Name != "" {
+		served := pipelinefile.File{Pipeline: s.run.Pipeline}
+		queues = append(queues, served.QueueNames()...)
+	}
+	return s.PlaintextGuard().CheckQueues(ctx, s.store, queues...)
 }
 
 // handleEarlierFailure works on the failed tree as it is, so that only on_failure runs.

@@ -15,6 +15,7 @@ import (
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func schedulePause(a *app.App) *cobra.Command {
@@ -132,8 +133,9 @@ operator has dismissed. With --strict, it then starts nothing.`,
 			if err := schedules.CheckGiven(target.Params, options.Params); err != nil {
 				return app.Usage(cmd, "--param: %v", err)
 			}
-			if len(values) > 0 && !options.DryRun {
-				a.WarnOfPlaintext(cmd.Context(), target.store)
+			guard := ops.PlaintextGuard{Allow: options.Allow.Has(tree.FindingPlaintext)}
+			if err := guard.CheckTrigger(cmd.Context(), target.store, target.Schedule, options.Params); err != nil {
+				return err
 			}
 			options.Strict = a.Flags.Strict
 			preview := options
@@ -189,7 +191,7 @@ operator has dismissed. With --strict, it then starts nothing.`,
 	cmd.Flags().StringArrayVar(&values, "param", nil, "value of a declared param, as `NAME=VALUE`; repeatable")
 	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "show the findings, without changing anything")
-	app.AddAllowFlag(cmd.Flags(), &options.Allow, "with the `code` absent_input, let steps run without an expired result")
+	app.AddAllowFlag(cmd.Flags(), &options.Allow, "go ahead despite this `code`: absent_input or plaintext")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	return cmd

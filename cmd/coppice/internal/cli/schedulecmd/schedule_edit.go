@@ -216,10 +216,12 @@ replaces the default of a param. For a date or time, give an offset from the tic
 			if err != nil {
 				return err
 			}
-			a.WarnOfPlaintext(ctx, st)
 			def := schedule.Definition{Name: args[0], Paused: paused}
 			var s schedule.Schedule
-			switch err = f.apply(&def, now); {
+			if err = f.apply(&def, now); err == nil {
+				err = a.PlaintextGuard().CheckDefinition(ctx, st, schedule.Definition{}, def)
+			}
+			switch {
 			case err != nil:
 			case f.dryRun:
 				s, err = schedules.PreviewCreate(ctx, pgdb.Of(st), def, a.Flags.By)
@@ -237,6 +239,7 @@ replaces the default of a param. For a date or time, give an offset from the tic
 		},
 	}
 	f.declare(cmd)
+	a.AddPlaintextFlag(cmd)
 	cmd.Flags().BoolVar(&paused, "paused", false, "create the schedule paused")
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "cron", "zone", "kind", "args", "job", "dry-run")
@@ -273,12 +276,14 @@ setting that the file changes, and asks first in a terminal.
 			if err != nil {
 				return err
 			}
-			a.WarnOfPlaintext(cmd.Context(), target.store)
 			var edited schedule.Definition // unlike the result, it has the job of a hidden queue
 			edit := func(def *schedule.Definition) error {
 				err := f.apply(def, now)
 				edited = *def
 				return err
+			}
+			if err := a.PlaintextGuard().CheckUpdate(cmd.Context(), target.store, target.Name, edit, a.Flags.By); err != nil {
+				return scheduleUsage(cmd, err)
 			}
 			warnings, err := f.confirmReplaced(a, cmd, target, edit)
 			if err != nil {
@@ -300,6 +305,7 @@ setting that the file changes, and asks first in a terminal.
 		}),
 	}
 	f.declare(cmd)
+	a.AddPlaintextFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "cron", "zone", "args", "job", "dry-run")
 	return cmd

@@ -90,6 +90,7 @@ worker has registered, or with --archive-dir, it also runs a reaper.`,
 	flags.StringVar(&f.keysFile, "signing-keys", "", "JSON file with the keys of signed requests")
 	flags.BoolVar(&f.noReaper, "no-reaper", false, "run no reaper")
 	a.AddArchiveFlag(cmd)
+	a.AddPlaintextFlag(cmd)
 	f.proxy.declare(cmd)
 	app.Repeatable(cmd, &f.schemas, "add-schema", "string", "also serve [NAME=]SCHEMA of this database; may be repeated")
 	app.Repeatable(cmd, &f.databases, "add-database", "string", "also serve the database NAME[=URL]; may be repeated")

@@ -145,6 +145,7 @@ func (s *Server) handler(ctx context.Context, link *api.LoginLink, logger *slog.
 		handler, err := api.New(api.Config{
 			Store: site.Store, Authenticator: authenticator, Context: ctx, Archiver: s.App.Archiver, Logger: logger.With("database", site.Name),
 			Timeout: s.Timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site), Metrics: metrics, ShareMemoryWith: previous,
+			AllowPlaintext: s.App.PlaintextGuard().Allow,
 		})
 		if err != nil {
 			return nil, err
