@@ -61,11 +61,9 @@ func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
 		job.Key = m.again
 	}
 	again := func(j *modelJob) bool { return j.Key == job.Key }
-	if slices.ContainsFunc(d.jobs, again) && rapid.IntRange(0, 3).Draw(t, "twice") > 0 {
+	yields := spec.onHeld == tree.Skip && (parent >= 0 || d.children)
+	if slices.ContainsFunc(d.jobs, again) && !yields && rapid.IntRange(0, 3).Draw(t, "twice") > 0 {
 		job.Key = "" // most such plans would be rejected at once
-	}
-	if slices.ContainsFunc(d.jobs, again) && spec.onHeld == tree.Skip && (parent >= 0 || d.children) {
-		job.Key = "" // it would yield to a job of its own plan, whose id the model does not know yet
 	}
 	width := -1 // a leaf
 	if depth > 0 && rapid.Bool().Draw(t, "finalizes") {
@@ -132,11 +130,13 @@ func (d *drawn) inTree(i int) bool {
 	return d.children || d.parents[i] >= 0 || d.jobs[i].Pending > 0
 }
 
-// refused requires that a plan is rejected if and only if a node in a tree repeats an earlier node's key, and reports which.
+// refused requires that a plan is rejected if and only if a node in a tree repeats an earlier node's key, unless it is a child that
+// yields. It reports whether the plan is rejected.
 func (d *drawn) refused(t *rapid.T, err error) bool {
 	taken := map[string]bool{}
 	for i, j := range d.jobs {
-		if taken[j.Key] && d.inTree(i) {
+		yields := d.specs[i].onHeld == tree.Skip && (d.parents[i] >= 0 || d.children)
+		if taken[j.Key] && d.inTree(i) && !yields {
 			require.ErrorContains(t, err, "only one live job holds a key")
 			return true
 		}
@@ -146,15 +146,16 @@ func (d *drawn) refused(t *rapid.T, err error) bool {
 	return false
 }
 
-// conflicts describes the nodes whose keys are held by live jobs.
+// conflicts describes the nodes whose keys are held by live jobs, or by earlier nodes.
 type conflicts struct {
-	held map[int]tree.ID // by node in a tree, the holder of its key
+	held map[int]tree.ID // by node in a tree, the live holder of its key
 	out  map[int]bool    // skipped nodes, including descendants
 	node int             // the node whose key fails the whole insert, or -1
 }
 
 func (m *model) findConflicts(d *drawn) *conflicts {
 	f := &conflicts{held: map[int]tree.ID{}, out: map[int]bool{}, node: -1}
+	taken := map[string]bool{}
 	for i, j := range d.jobs {
 		holder := m.holder(j.Key)
 		if holder != nil && d.inTree(i) {
@@ -163,7 +164,8 @@ func (m *model) findConflicts(d *drawn) *conflicts {
 		switch {
 		case d.parents[i] >= 0 && f.out[d.parents[i]]:
 			f.out[i] = true
-		case f.held[i] == 0:
+		case f.held[i] == 0 && (!taken[j.Key] || !d.inTree(i)):
+			taken[j.Key] = j.Key != ""
 		case d.specs[i].onHeld == tree.Skip:
 			f.out[i] = true
 		case f.node < 0:
@@ -328,7 +330,7 @@ func (m *machine) inserted(t *rapid.T, d *drawn, f *conflicts, rows []store.Inse
 		case f.out[i]:
 			out[i] = true
 			if want[i].Skipped = true; d.specs[i].onHeld == tree.Skip { // otherwise an ancestor was skipped
-				want[i].ID, want[i].Duplicate = f.held[i], f.held[i] != 0
+				want[i].ID, want[i].Duplicate = held[j.Key], dup
 				want[i].Closing = f.held[i] != 0 && m.jobs[f.held[i]].Closing != ""
 			}
 		case dup:

@@ -194,9 +194,11 @@ func (k *keyedInsert) try(ctx context.Context, tx pgdb.Tx) error {
 }
 
 // chooseConfirmed is choose, except that it looks up all keys before it refuses one of several plans. That plan's keys may never have
-// been tried, and the node in conflict may be below one that is to be skipped.
+// been tried, and the node in conflict may be below one that is to be skipped. It does the same if a node yields to an earlier node of its
+// plan, which may be a duplicate itself.
 func (k *keyedInsert) chooseConfirmed(ctx context.Context, tx pgdb.Tx) ([]newJob, error) {
-	if jobs := k.choose(); len(k.batch) == 1 || !slices.ContainsFunc(k.batch, (*insertion).refused) {
+	isUnconfirmed := func(in *insertion) bool { return in.yieldsToOwn || (in.refused() && len(k.batch) > 1) }
+	if jobs := k.choose(); !slices.ContainsFunc(k.batch, isUnconfirmed) {
 		return jobs, nil
 	}
 	keyed := members(k.batch, func(m member) bool { return m.DedupKey != "" })
@@ -245,8 +247,9 @@ func (in *insertion) yield(held map[string]holder) {
 	for i := range in.plan.Specs {
 		s := &in.plan.Specs[i]
 		h, isHeld := held[s.DedupKey]
-		if !isHeld {
-			h, isHeld = own[s.DedupKey]
+		first, isRepeated := own[s.DedupKey]
+		if isRepeated && !isHeld && in.plan.InTree(i) {
+			h, isHeld, in.yieldsToOwn = first, true, true
 		}
 		isHeld = isHeld && in.plan.InTree(i)
 		switch {
@@ -263,7 +266,7 @@ func (in *insertion) yield(held map[string]holder) {
 		case isHeld:
 			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
 			return
-		case s.DedupKey != "" && len(in.plan.Specs) > 1:
+		case s.DedupKey != "" && !isRepeated && len(in.plan.Specs) > 1:
 			own[s.DedupKey] = holder{id: tree.ID(in.ids[i]), once: s.OnceFor > 0}
 		}
 	}

@@ -268,3 +268,13 @@ func TestDuplicateBelowASkippedNodeReportsItsHolder(t *testing.T) {
 	out := in.MustInsert(optional("a").Add(optional("b")))
 	require.Equal(t, store.Inserted{ID: held[1].ID, Duplicate: true, Skipped: true}, out[1])
 }
+
+func TestChildThatYieldsToADuplicateReportsTheRealHolder(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	held := in.MustInsert(storetest.Deduped("a"))
+	out := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"), storetest.Deduped("b"),
+		storetest.Deduped("parent").Add(optional("a"), optional("b")))
+	require.Equal(t, store.Inserted{ID: held[0].ID, Duplicate: true, Skipped: true}, out[4])
+	require.Equal(t, store.Inserted{ID: out[1].ID, Duplicate: true, Skipped: true}, out[5])
+}

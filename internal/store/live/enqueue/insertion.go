@@ -20,7 +20,8 @@ type insertion struct {
 	made    *tree.Plan // plan without the skipped specs
 	refusal error      // if set, nothing of the plan is written
 
-	keyless map[int64]bool // the ids of once-only children that are written without their dedup keys, which are held
+	keyless     map[int64]bool // the ids of once-only children that are written without their dedup keys, which are held
+	yieldsToOwn bool           // a node in a tree has the dedup key of an earlier node
 }
 
 func (in *insertion) refused() bool { return in.refusal != nil }
@@ -28,6 +29,7 @@ func (in *insertion) refused() bool { return in.refusal != nil }
 // reset gives the insertion the results of a plan that is written in full.
 func (in *insertion) reset() {
 	in.out, in.made, in.refusal, in.keyless = newResults(in.ids), in.plan, nil, nil
+	in.yieldsToOwn = false
 }
 
 // newID returns the id of a spec that was inserted, and 0 for one that was left out.
