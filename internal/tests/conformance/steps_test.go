@@ -79,4 +79,14 @@ func frozenInAOnceOnlyJob(r *trial) {
 	r.reaches(r.begin(r.job().inQueue(queue)), tree.Completed) // with one slot, the late outcome has been dealt with by then
 	r.dies(id, tree.ReasonEffectInFlight)
 	assert.Len(r.t, r.events(id, "start"), 1)
+
+	// An operator may well cancel a job that hangs.
+	id = r.begin(r.job(do("wait", "never")).inQueue(queue), tree.Dedup(queue+" cancelled"), tree.OnceFor(time.Hour))
+	r.await(id, "waiting never")
+	r.freeze(r.t, worker)
+	r.coppice(r.t, "job", "cancel", id.String(), "--yes")
+	r.rescue(r.t, r.row(id).Worker)
+	question := r.dies(id, tree.ReasonEffectInFlight).Error
+	assert.Contains(r.t, question, "the attempt may still be running")
+	assert.Equal(r.t, tree.Fingerprint(question), query[string](r.t, r.cluster, `SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, id))
 }

@@ -85,12 +85,11 @@ func (l *loss) errorOf(j *lostJob) string {
 
 // doubt returns the end of the error of a job whose once-only work or effect was in flight, or else "".
 func (j *lostJob) doubt() string {
-	const advice = "; the attempt may still be running, so make sure that it has ended before you decide"
 	switch named, isOnce := jobsql.CutOnceEffect(j.step); {
 	case named != "":
-		return fmt.Sprintf(", in the middle of the step %q", named) + advice
+		return fmt.Sprintf(", in the middle of the step %q", named) + settle.MayStillRun
 	case isOnce:
-		return ", so its once-only work may have happened" + advice
+		return ", so its once-only work may have happened" + settle.MayStillRun
 	}
 	return ""
 }

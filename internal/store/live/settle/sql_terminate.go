@@ -52,6 +52,7 @@ const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcom
 		WHEN term_outcome = 'signal_timeout' THEN '` + fingerprintNoSignal + `'
 		WHEN term_outcome = 'need_timeout' THEN '` + fingerprintUnmetNeed + `'
 		WHEN term_error = '` + onceStoppedError + `' THEN '` + fingerprintOnceStopped + `'
+		WHEN term_error = '` + onceLostError + `' THEN '` + fingerprintOnceLost + `'
 		WHEN term_outcome = 'effect_in_flight' THEN '` + fingerprintInFlight + `'
 		ELSE '` + fingerprintStopped + `' END`
 
@@ -63,6 +64,9 @@ const StepInFlightErrorSQL = `CASE WHEN j.effect = '` + reserved.OnceEffect + `'
 // NeverSealedError is the error text for a job that was not sealed in time.
 const NeverSealedError = "it was not sealed in time: whoever added its children stopped half-way"
 
+// MayStillRun ends the error text for a job whose worker was lost during once-only work.
+const MayStillRun = "; the attempt may still be running, so make sure that it has ended before you decide"
+
 // SignalTimeoutError is the error text for a step whose signal did not arrive.
 const SignalTimeoutError = "no signal arrived in time"
 
@@ -71,6 +75,7 @@ const (
 	rejectedError = "it was rejected"
 
 	onceStoppedError = "it was stopped, so its once-only work may have happened"
+	onceLostError    = "it was stopped and its worker was lost, so its once-only work may have happened" + MayStillRun
 
 	fingerprintFailFast    = "f3bfc9cdff87ef8b"
 	fingerprintFailCause   = "b30cbf4f308e9b7b" // of failFastErrorSQL
@@ -83,6 +88,7 @@ const (
 	fingerprintUnmetNeed   = "3ccaf7b8ef6fb70f" // of "a need was not met in time: `...`"
 	fingerprintInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
 	fingerprintOnceStopped = "6ade82000cb96ec2" // of onceStoppedError
+	fingerprintOnceLost    = "3be5447ea68137c7" // of onceLostError
 )
 
 // keepsHistory is true for a job g that goes to the history when it ends.
@@ -127,7 +133,8 @@ var stopSQL = sync.OnceValue(func() string {
 ), removed AS (` + deleteFencedSQL + ` AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
 	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS final_state,
 		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS term_outcome, j.closing_by AS term_actor,
-		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE ` + StepInFlightErrorSQL + ` END AS term_reason,
+		CASE WHEN j.effect IS NULL THEN j.closing_why WHEN b.new_outcome = 'lost' THEN '` + onceLostError + `'
+			ELSE ` + StepInFlightErrorSQL + ` END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
 		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE ` + StepInFlightErrorSQL + ` END AS new_error,
 		b.new_stack, b.logged, now() AS failed_at, ` + workerVersion + ` AS app_version

@@ -85,6 +85,7 @@ WITH RECURSIVE given AS MATERIALIZED (
 		WHEN term_outcome = 'signal_timeout' THEN 'e7258da84fefaf00'
 		WHEN term_outcome = 'need_timeout' THEN '3ccaf7b8ef6fb70f'
 		WHEN term_error = 'it was stopped, so its once-only work may have happened' THEN '6ade82000cb96ec2'
+		WHEN term_error = 'it was stopped and its worker was lost, so its once-only work may have happened; the attempt may still be running, so make sure that it has ended before you decide' THEN '3be5447ea68137c7'
 		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (

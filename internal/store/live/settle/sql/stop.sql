@@ -6,7 +6,8 @@ WITH b AS (
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
 	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS final_state,
 		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS term_outcome, j.closing_by AS term_actor,
-		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE CASE WHEN j.effect = 'coppice.once' THEN 'it was stopped, so its once-only work may have happened'
+		CASE WHEN j.effect IS NULL THEN j.closing_why WHEN b.new_outcome = 'lost' THEN 'it was stopped and its worker was lost, so its once-only work may have happened; the attempt may still be running, so make sure that it has ended before you decide'
+			ELSE CASE WHEN j.effect = 'coppice.once' THEN 'it was stopped, so its once-only work may have happened'
 		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, 'coppice.once, ', ''), '"' || chr(92), '') || '"' END END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
 		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE CASE WHEN j.effect = 'coppice.once' THEN 'it was stopped, so its once-only work may have happened'
@@ -62,6 +63,7 @@ WITH b AS (
 		WHEN term_outcome = 'signal_timeout' THEN 'e7258da84fefaf00'
 		WHEN term_outcome = 'need_timeout' THEN '3ccaf7b8ef6fb70f'
 		WHEN term_error = 'it was stopped, so its once-only work may have happened' THEN '6ade82000cb96ec2'
+		WHEN term_error = 'it was stopped and its worker was lost, so its once-only work may have happened; the attempt may still be running, so make sure that it has ended before you decide' THEN '3be5447ea68137c7'
 		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
