@@ -2,7 +2,7 @@ package reaper
 
 import (
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/util/export"
 	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
@@ -19,14 +19,14 @@ import (
 // Archiver stores the dead letters of queues that require archiving. It gets only those whose purge has committed.
 type Archiver interface {
 	// Archive must return nil only once the whole batch is durable. After an error, a panic or the end of ctx, the database keeps
-	// the records for a later pass, and the queue is not purged further. After a crash, the same records may come again under another name.
-	// The calls of one reaper never overlap.
+	// the records for a later pass, and the queue is not purged further. A batch that comes again, also after a crash,
+	// has the same name and records. The calls of one reaper never overlap.
 	Archive(ctx context.Context, batch Batch) error
 }
 
 // Batch holds up to 1,000 dead letters of one queue, and fewer once they exceed a few megabytes.
 type Batch struct {
-	Name    string    // a unique path for a file or object: DATE/TIME-SCHEMA-QUEUE-RANDOM.jsonl
+	Name    string    // a path for a file or object, which no other batch has: DATE/TIME-SCHEMA-QUEUE-HASH.jsonl
 	Queue   string    // the queue's exact name
 	IDs     []tree.ID // in the order of Records
 	Records []byte    // JSON Lines, as from dlq.Letters.Export. Hidden data is included, and encrypted data stays encrypted
@@ -82,17 +82,13 @@ func (s archiveSink) Check(ctx context.Context) error {
 	return nil
 }
 
-// Write implements archive.Sink.
-func (s archiveSink) Write(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
+// Write implements archive.Sink. The name depends only on the batch, so a write that is repeated after a crash replaces the first.
+func (s archiveSink) Write(ctx context.Context, b archive.Batch) error {
 	r := s.reaper
-	now, err := deadletter.Now(ctx, r.db) // one clock, so that the names of all reapers sort by age
-	if err != nil {
-		return err
-	}
-	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", now.UTC().Format("2006-01-02/150405.000000"),
-		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+queue, "_"), rand.Text())
+	name := fmt.Sprintf("%s-%.150s-%.5x.jsonl", b.PurgedAt.UTC().Format("2006-01-02/150405.000000"),
+		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+b.Queue, "_"), sha256.Sum256(b.Records))
 	return r.callArchiver(ctx, func() error {
-		return r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: queue, IDs: ids, Records: records})
+		return r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: b.Queue, IDs: b.IDs, Records: b.Records})
 	})
 }
 

@@ -94,7 +94,7 @@ func TestRecordsOutliveAReaperThatEndsDuringTheWrite(t *testing.T) {
 	defer crash()
 	first := make(chan string, 1)
 	r := newReaper(t, s, reaper.Config{Archiver: archiverFunc(func(b reaper.Batch) error {
-		first <- string(b.Records)
+		first <- b.Name + string(b.Records)
 		crash()
 		<-t.Context().Done()
 		return nil
@@ -106,7 +106,7 @@ func TestRecordsOutliveAReaperThatEndsDuringTheWrite(t *testing.T) {
 			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`) == 0
 	}, time.Minute, 5*time.Millisecond)
 	var again string
-	require.NoError(t, passWith(t, s, func(b reaper.Batch) error { again += string(b.Records); return nil }))
+	require.NoError(t, passWith(t, s, func(b reaper.Batch) error { again += b.Name + string(b.Records); return nil }))
 	require.Equal(t, <-first, again, "the record is written, although the queue has lost its retention")
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestBulkRetryReportsDeadLettersThatWerePurgedMeanwhile(t *testing.T) {
+func TestAPausedRetryLosesDeadLettersOnlyAfterSevenDaysAndSaysSo(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	handlers := engine.NewRegistry()
@@ -27,19 +27,20 @@ func TestBulkRetryReportsDeadLettersThatWerePurgedMeanwhile(t *testing.T) {
 	env.Insert(t, tree.NewGroup().Add(tree.New(weeklyDigest{"bob"}), tree.New(weeklyDigest{"cy"})))
 	_, err := letters.SetRetention(ctx, by, "brief", time.Hour)
 	require.NoError(t, err)
-	retryAfterPause := func() *dlq.Bulk {
+	retryAfterPause := func(pause time.Duration) *dlq.Bulk {
 		env.RunUntilBlocked(t)
 		bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}})
 		require.NoError(t, err)
 		_, err = letters.Pause(ctx, by, bulk.ID)
 		require.NoError(t, err)
-		env.Advance(t, 2*time.Hour)
+		env.Advance(t, pause)
 		_, err = letters.Resume(ctx, by, bulk.ID)
 		require.NoError(t, err)
 		bulk, err = letters.Run(ctx, bulk.ID, nil)
 		require.NoError(t, err)
 		return bulk
 	}
-	require.Contains(t, retryAfterPause().Why, "did not restore at least 1 of its dead letters")
-	require.Empty(t, retryAfterPause().Why)
+	require.Empty(t, retryAfterPause(6*24*time.Hour).Why)
+	require.Contains(t, retryAfterPause(8*24*time.Hour).Why, "did not restore at least 1 of its dead letters")
+	require.Empty(t, retryAfterPause(time.Hour).Why)
 }

@@ -24,6 +24,7 @@ type NodeContents struct {
 	DeadLetters     int64 `json:"dead_letters"`
 	Dismissed       int64 `json:"dismissed"`
 	Bulks           int64 `json:"unfinished_bulks"`
+	Unarchived      int64 `json:"unarchived"`
 	DedupKeys       int64 `json:"dedup_keys"`
 	Groups          int64 `json:"groups"`
 	IdempotencyKeys int64 `json:"idempotency_keys"`

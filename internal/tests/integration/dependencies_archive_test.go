@@ -25,8 +25,8 @@ type textSink struct{ bytes.Buffer }
 
 func (*textSink) Check(context.Context) error { return nil }
 
-func (s *textSink) Write(_ context.Context, _ string, _ []tree.ID, records []byte) error {
-	_, err := s.Buffer.Write(records)
+func (s *textSink) Write(_ context.Context, b archive.Batch) error {
+	_, err := s.Buffer.Write(b.Records)
 	return err
 }
 

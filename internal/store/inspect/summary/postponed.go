@@ -44,7 +44,7 @@ func readPostponed(db *pgdb.DB, queues []string, limit int, into *[]postponed) p
 
 func (e postponed) problem() Problem {
 	p := Problem{Type: PostponedPurge, Queue: e.Queue, Count: e.Count, PurgeAt: &e.Until, Command: []string{"dlq", "list", "--queue", e.Queue}}
-	owner := "an unfinished retry in a Go program"
+	owner := "an unfinished retry"
 	if e.Bulk != 0 {
 		owner, p.Command = fmt.Sprintf("bulk operation %d", e.Bulk), []string{"bulk", "show", strconv.FormatInt(e.Bulk, 10)}
 	}

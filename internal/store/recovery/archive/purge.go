@@ -46,8 +46,16 @@ func Queues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 type Sink interface {
 	// Check fails if Write is known to fail. The dead letters then stay where they can be retried.
 	Check(ctx context.Context) error
-	// Write durably stores the records of the dead letters ids, which are in JSON Lines.
-	Write(ctx context.Context, queue string, ids []tree.ID, records []byte) error
+	// Write durably stores a batch. It may get the same batch again.
+	Write(ctx context.Context, batch Batch) error
+}
+
+// Batch is a row of archive_batches: the dead letters that one transaction has purged.
+type Batch struct {
+	Queue    string
+	PurgedAt time.Time
+	IDs      []tree.ID
+	Records  []byte // JSON Lines, in the order of IDs
 }
 
 // These statements use archive_batches_pkey.
@@ -59,7 +67,7 @@ const (
 	storeBatchSQL = `INSERT INTO {s}.archive_batches (queue, id, job_ids, records) VALUES ($1::text, ($2::bigint[])[1], $2::bigint[], $3::bytea)
 		RETURNING set_config('coppice.may_purge', queue, true)`
 	waitingQueuesSQL = `SELECT DISTINCT queue FROM {s}.archive_batches WHERE queue > '' ORDER BY queue`
-	nextBatchSQL     = `SELECT job_ids, records FROM {s}.archive_batches WHERE queue = $1::text ORDER BY id DESC LIMIT 1`
+	nextBatchSQL     = `SELECT queue, purged_at, job_ids, records FROM {s}.archive_batches WHERE queue = $1::text ORDER BY id DESC LIMIT 1`
 	deleteBatchSQL   = `DELETE FROM {s}.archive_batches WHERE queue = $1::text AND id = $2::bigint`
 )
 
@@ -177,17 +185,13 @@ func (p *purge) storeBatch(ctx context.Context, tx pgdb.Tx, locked []int64) ([]i
 
 // flush gives the queue's stored batches to the sink, and deletes each that it has accepted.
 func (p *purge) flush(ctx context.Context) error {
-	type batch struct {
-		IDs     []tree.ID
-		Records []byte
-	}
 	for {
-		next, err := pgdb.QueryAll(ctx, p.db, pgdb.TxOptions{}, pgx.RowToStructByPos[batch], nextBatchSQL, p.queue)
+		next, err := pgdb.QueryAll(ctx, p.db, pgdb.TxOptions{}, pgx.RowToStructByPos[Batch], nextBatchSQL, p.queue)
 		if err != nil || len(next) == 0 {
 			return err
 		}
 		step := pgdb.Step{SQL: p.db.SQL(deleteBatchSQL), Args: []any{p.queue, int64(next[0].IDs[0])}}
-		if err := p.sink.Write(ctx, p.queue, next[0].IDs, next[0].Records); err != nil {
+		if err := p.sink.Write(ctx, next[0]); err != nil {
 			return fmt.Errorf("archive: %w", err)
 		}
 		if err := p.db.Batch(context.WithoutCancel(ctx), pgdb.TxOptions{Timeout: deleteTimeout}, step); err != nil {

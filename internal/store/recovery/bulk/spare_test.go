@@ -166,6 +166,20 @@ func TestRetentionSparesTheMatchesOfARetryInOneCall(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.selected_trees`))
 }
 
+func TestRetentionSparesTheLaterBatchesOfARetryByIDs(t *testing.T) {
+	t.Parallel()
+	k, ids := expiredLetters(t, 5_002)
+	purged := -1
+	caller := k.WithHooks(
+		storetest.Hook{Before: "selected_trees", Do: func() {}},
+		storetest.Hook{Before: "dead_jobs d USING", Do: func() { purged = k.MustPurgeDead(tree.DefaultQueue) }})
+	got, err := dlq.New(caller).Retry(t.Context(), storetest.Actor(), dlq.Options{}, ids[1:]...)
+	require.NoError(t, err)
+	require.Equal(t, 1, purged)
+	require.Equal(t, 5_001, got.Jobs)
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.selected_trees`))
+}
+
 func TestTheHistoryStaysForAnUnfinishedBulkRerun(t *testing.T) {
 	t.Parallel()
 	f := newRerunFixture(t, 3)

@@ -310,6 +310,11 @@ func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o Restore
 
 // restoreAll restores trees, batching small ones into transactions of about restoreBatchSize dead letters.
 func restoreAll(ctx context.Context, db *pgdb.DB, e entrySet, o RestoreOptions, by jobsql.By, skipped *Skipped, out *Restored) error {
+	release, err := spareBatches(ctx, db, e)
+	if err != nil {
+		return err
+	}
+	defer release()
 	restoreBatch := func(roots []int64) error {
 		var batch *Restored
 		options := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}

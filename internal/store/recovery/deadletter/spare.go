@@ -61,6 +61,7 @@ const (
 		ON CONFLICT (list, bulk_id, call_id) DO UPDATE SET roots = sel.roots || excluded.roots`
 
 	spareTreesSQL = spareSQL + `SELECT $1::bigint, 0, unnest($2::bigint[])` + spareEnd
+	spareCallSQL  = spareSQL + `SELECT 0, $1::bigint, unnest($2::bigint[])` + spareEnd
 	// spareNamedSQL uses dead_jobs_pkey.
 	spareNamedSQL = spareSQL + `SELECT $1::bigint, 0, d.root_id FROM unnest($2::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT root_id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d` + spareEnd
@@ -105,26 +106,44 @@ func spareTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk BulkID, roots
 	return pgdb.ExecSteps(ctx, tx, []pgdb.Step{{SQL: db.SQL(spareTreesSQL), Args: []any{int64(bulk), roots}}})
 }
 
-// releaseTimeout bounds the end of [SpareMatches], which must outlive the context of its retry.
-const releaseTimeout = 5 * time.Second
-
-// SpareMatches has retention spare the trees of the matches of f until release is called, for a retry that is not a bulk operation.
-// If the process dies first, they are spared for seven days. It reads like [Matches], and only if some queue has a retention.
+// SpareMatches has retention spare the trees of the matches of f, as [spareForCall] does. It reads like [Matches].
 func SpareMatches(ctx context.Context, db *pgdb.DB, f DeadFilter) (release func(), err error) {
-	if expiring, err := PurgeableQueues(ctx, db); err != nil || len(expiring) == 0 {
-		return func() {}, err
-	}
 	if err := Prepare(ctx, db, &f); err != nil {
 		return nil, err
 	}
-	call := 1 + rand.Int64N(math.MaxInt64) //nolint:gosec // it only has to differ from those of other calls
+	return spareForCall(ctx, db, func(tx pgx.Tx, call int64) error {
+		return readDeadTx(ctx, db, tx, &f, false, func() sq.Sqlizer {
+			return f.withQueueAndTimes(f.selectFrom("0").Column("?::bigint", call).Column("d.root_id")).Prefix(spareSQL).Suffix(spareEnd)
+		}, nil)
+	})
+}
+
+// spareBatches has retention spare the trees of a retry that takes several transactions, as [spareForCall] does.
+func spareBatches(ctx context.Context, db *pgdb.DB, e entrySet) (release func(), err error) {
+	if e.fitOneBatch() {
+		return func() {}, nil
+	}
+	return spareForCall(ctx, db, func(tx pgx.Tx, call int64) error {
+		_, err := tx.Exec(ctx, db.SQL(spareCallSQL), call, e.roots)
+		return err
+	})
+}
+
+// releaseTimeout bounds the release of a call's lists, which must outlive the context of its retry.
+const releaseTimeout = 5 * time.Second
+
+// spareForCall has retention spare the trees that list writes until release is called, for a retry that is not a bulk operation.
+// If the process dies first, they are spared for seven days. It writes nothing unless some queue has a retention.
+func spareForCall(ctx context.Context, db *pgdb.DB, list func(tx pgx.Tx, call int64) error) (release func(), err error) {
+	if expiring, err := PurgeableQueues(ctx, db); err != nil || len(expiring) == 0 {
+		return func() {}, err
+	}
+	call := 1 + rand.Int64N(math.MaxInt64)
 	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, func(tx pgx.Tx) error {
 		if err := AwaitPurges(ctx, db, tx); err != nil {
 			return err
 		}
-		return readDeadTx(ctx, db, tx, &f, false, func() sq.Sqlizer {
-			return f.withQueueAndTimes(f.selectFrom("0").Column("?::bigint", call).Column("d.root_id")).Prefix(spareSQL).Suffix(spareEnd)
-		}, nil)
+		return list(tx, call)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("protect the selected dead letters from retention: %w", err)

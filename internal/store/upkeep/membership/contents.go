@@ -14,6 +14,7 @@ import (
 // Contents counts what is on a node.
 type Contents struct {
 	Jobs, DeadLetters, Dismissed, Bulks int64 // these keep the node in service
+	Unarchived                          int64 // so do the records of purged dead letters that the archive has not accepted
 	DedupKeys, Groups, IdempotencyKeys  int64 // these do not follow a tenant
 	Schedules, Tokens                   int64
 }
@@ -22,6 +23,7 @@ type Contents struct {
 const contentsSQL = `SELECT count(*), (SELECT count(*) FROM {s}.dead_jobs), (SELECT count(*) FROM {s}.dismissed_jobs),
 		(SELECT count(*) FROM {s}.bulks WHERE finished_at IS NULL) + (SELECT count(*) FROM {s}.job_bulks WHERE finished_at IS NULL)
 			+ (SELECT count(*) FROM {s}.rerun_bulks WHERE finished_at IS NULL),
+		(SELECT coalesce(sum(cardinality(job_ids)), 0) FROM {s}.archive_batches),
 		count(dedup_key) + (SELECT count(*) FROM {s}.kept_keys WHERE expires_at > now())
 			+ (SELECT count(*) FROM {s}.once_work w WHERE once_ms > 0 AND due_at > now()
 				AND NOT EXISTS (SELECT FROM {s}.kept_keys WHERE dedup_key = w.name AND expires_at > now())),
@@ -31,7 +33,7 @@ const contentsSQL = `SELECT count(*), (SELECT count(*) FROM {s}.dead_jobs), (SEL
 
 func count(ctx context.Context, node *pgdb.DB, on migrations.Querier) (*Contents, error) {
 	var c Contents
-	err := on.QueryRow(ctx, node.SQL(contentsSQL)).Scan(&c.Jobs, &c.DeadLetters, &c.Dismissed, &c.Bulks,
+	err := on.QueryRow(ctx, node.SQL(contentsSQL)).Scan(&c.Jobs, &c.DeadLetters, &c.Dismissed, &c.Bulks, &c.Unarchived,
 		&c.DedupKeys, &c.Groups, &c.IdempotencyKeys, &c.Schedules, &c.Tokens)
 	if err != nil {
 		return nil, err
@@ -48,7 +50,7 @@ func (n *Node) Records(ctx context.Context) (history, audit int64, err error) {
 // Left lists what keeps the node in service. It is empty if nothing does.
 func (c *Contents) Left() string {
 	return list(amount{c.Jobs, "live job"}, amount{c.DeadLetters, "dead letter"}, amount{c.Dismissed, "dismissed dead letter"},
-		amount{c.Bulks, "unfinished bulk operation"})
+		amount{c.Bulks, "unfinished bulk operation"}, amount{c.Unarchived, "unwritten archive record"})
 }
 
 type amount struct {

@@ -184,6 +184,7 @@ func (d drain) advise(n membership.Node) {
 	hint(c.DeadLetters > 0, "retry or delete the dead letters", "dlq", "list")
 	hint(c.Dismissed > 0, "delete the dismissed ones", "dlq", "list", "--dismissed")
 	hint(c.Bulks > 0, "finish or cancel the bulk operations", "bulk", "list")
+	hint(c.Unarchived > 0, "let a reaper with an archive write the records", "reaper", "status")
 }
 
 func (d drain) giveUp(_ *membership.Survey, n membership.Node) error {
