@@ -59,7 +59,7 @@ func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bul
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
 // job of the retry that is still live is held, stalled or awaiting a signal, because those need a person.
-// progress is also called after each count.
+// For a rerun, it waits until the new trees have ended or stalled. progress is also called after each count.
 func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
 	return failIfStrict(bulk.WaitOutcomes(ctx, l.db, id, progress))
 }

@@ -68,6 +68,15 @@ type DownstreamPlan struct {
 // Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
 func (p DownstreamPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
+// Err is like [RerunBulkPlan.Err]. It also returns an error if a backfill leaves out a period that has failed or is half done, or if a named
+// tree or period repeats nothing.
+func (p DownstreamPlan) Err() error {
+	if p.planned == nil {
+		return nil
+	}
+	return bulk.RerunPlanError(p.planned.Part.Rerun.Shortfall())
+}
+
 // DownstreamRun is a run that has steps to repeat.
 type DownstreamRun struct {
 	Schedule string

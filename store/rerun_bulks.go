@@ -18,6 +18,7 @@ const BulkRerun = bulk.KindRerun
 // Reasons for which a bulk rerun refuses a tree, besides those that package dlq has for superseded trees and failure jobs.
 const (
 	RefusedRerunBefore   = deadletter.RefusedRerunBefore   // a bulk rerun has repeated one of its runs; Again accepts that
+	RefusedCutShort      = rerun.RefusedCutShort           // its latest rerun was cancelled halfway; Again accepts that
 	RefusedOnceOnly      = deadletter.RefusedOnceOnly      // once-only work would run again; RepeatOnceOnly accepts that
 	RefusedNotEnded      = deadletter.RefusedNotEnded      // the tree, or another of its runs, has live jobs
 	RefusedNoSuchJob     = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey, or a key of Skip
@@ -73,6 +74,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 //   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace, Allow: as in [RerunBulkSpec].
 //   - Downstream (bool): [Store.StartDownstream] started it. Where then describes only where its plan began.
 //   - Unevaluated (int64): as in [RerunBulkPlan].
+//   - LeftUndone (string): the periods that its plan left out, or that a named tree repeats nothing, if that makes it fail.
 //   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,
 //     Failed (dead or stalled), Cancelled, Live and Unknown. It is zero in reports of progress.
 type RerunBulk = bulk.RerunBulk
@@ -106,6 +108,10 @@ type RerunBulkPlan struct {
 
 // Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
 func (p RerunBulkPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
+
+// Err returns an error if the plan refuses a tree, unless that has been rerun already, was given up or needs a dismissed job. The Err
+// method of the [Bulk] does the same.
+func (p RerunBulkPlan) Err() error { return bulk.RerunPlanError(rerun.Shortfall(p.RefusedBy)) }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.

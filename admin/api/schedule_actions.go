@@ -189,7 +189,7 @@ func cancelBackfill(ctx context.Context, c *call, in *scheduleInput[param.Action
 		backfill, err := c.scheduler().CancelBackfill(ctx, in.Name, by)
 		return view.NewScheduleBackfill(backfill), err
 	case s.Backfill == nil || !s.Backfill.FinishedAt.IsZero():
-		return out, problemScheduleState.errorf("the schedule has no backfill in progress")
+		return out, problemScheduleState.errorf("the schedule has no backfill in progress with runs left to start")
 	}
 	return view.NewScheduleBackfill(*s.Backfill), nil
 }

@@ -94,8 +94,8 @@ func (s *Scheduler) TriggerWith(ctx context.Context, name string, options Trigge
 
 // Backfill plans the past ticks or periods that the options select, at most 100,000, and has schedulers run them, oldest
 // first. It returns at once, and [Schedule] has the progress. Unless the schedule allows overlap, each run waits for the
-// one before. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if a backfill is in progress, the schedule was removed,
-// or more than MaxTicks would run.
+// one before. The result's Err method says whether it has accepted all the work. Errors: [ErrNotFound], [ErrInvalid],
+// [ErrConflict] if a backfill is in progress, the schedule was removed, or more than MaxTicks would run.
 func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillOptions, by By) (Backfill, error) {
 	home, err := s.home(ctx)
 	if err != nil {

@@ -235,7 +235,7 @@ type BackfillOptions = rows.BackfillOptions
 //	Done       int64     // ticks handled so far
 //	Actor      string
 //	StartedAt  time.Time // zero in a dry run
-//	FinishedAt time.Time // zero: in progress
+//	FinishedAt time.Time // when it had started its last run, which frees the schedule for another; zero: not yet
 //	Cancelled  bool
 //	Paused     bool      // the schedule was paused after the backfill began, and it waits for the resume
 //	Zone       string    // of the schedule
@@ -244,6 +244,13 @@ type BackfillOptions = rows.BackfillOptions
 //	Missing    bool
 //	Skip       string
 //	Omitted    int64     // of Ticks, those that were left out at their turn, as when they had completed meanwhile
+//	Dropped    int64     // of Ticks, those that got no run although their work is not done
+//	Completed  int64     // of its runs, those that have completed, or that a later run has made up
+//	Live       int64     // those in progress
+//	Failed     int64     // those that have failed or were cancelled, unless their periods were given up
+//
+// Its Err method returns an error if it was cancelled, or Dropped or Failed is not zero. In the result of [Scheduler.Backfill], it also does
+// if the plan leaves out a period that has failed or is half done, or if Rerun repeats nothing or leaves out a period that is named alone.
 //
 // In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
 // It also says if stalled runs are replaced and therefore cancelled, and the int64 CancelsJobs counts their live jobs.

@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -47,6 +48,7 @@ func (s *Session) PlanReruns(ctx context.Context, r Rerun) (*Plan[view.Reruns], 
 	if err := s.ReviewWhere(ctx, spec.Where, SearchSource(store.JobSearch{Queues: spec.Queues}), false); err != nil {
 		return nil, err
 	}
+	p.Result.Shortfall = rerun.Shortfall(p.Result.RefusedBy)
 	ownParts := p.bulkParts
 	p.bulkParts = func() []bulk.Part { // a node with nothing to rerun gets no part, so the first part records what it left out
 		parts := ownParts()

@@ -11,7 +11,7 @@ import (
 
 // ScheduleBackfill is the plan and the progress of a backfill.
 type ScheduleBackfill struct {
-	State      string     `json:"state"` // planned (a dry run), running, paused, done or cancelled
+	State      string     `json:"state"` // planned (a dry run), running, paused, cancelled, failed, or done once its runs have completed
 	From       time.Time  `json:"from"`
 	To         time.Time  `json:"to"`
 	Pace       float64    `json:"pace"` // ticks started per second
@@ -22,7 +22,12 @@ type ScheduleBackfill struct {
 	Done       int64      `json:"done"`               // ticks handled so far
 	Actor      string     `json:"actor,omitempty"`
 	StartedAt  *time.Time `json:"started_at"`
-	FinishedAt *time.Time `json:"finished_at"`
+	FinishedAt *time.Time `json:"finished_at"` // when it had started its last run
+
+	Completed int64  `json:"completed"`           // its runs that have completed, or that a later run has made up
+	Live      int64  `json:"live"`                // those in progress
+	Failed    int64  `json:"failed"`              // those that have failed, were cancelled or could not start, unless they were given up
+	Shortfall string `json:"shortfall,omitempty"` // the selected work that it leaves undone; if set, it has failed
 
 	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
 	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
@@ -49,21 +54,27 @@ type BackfillNote struct {
 	Command string   `json:"command,omitempty"` // the usual next step
 }
 
-// NewScheduleBackfill returns the view of a backfill.
-func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
-	state := "running"
+func backfillState(b schedule.Backfill) string {
 	switch {
 	case b.StartedAt.IsZero():
-		state = "planned"
+		return "planned"
 	case b.Cancelled:
-		state = "cancelled"
-	case !b.FinishedAt.IsZero():
-		state = "done"
+		return "cancelled"
 	case b.Paused:
-		state = "paused"
+		return "paused"
+	case b.FinishedAt.IsZero(), b.Live > 0:
+		return "running"
+	case b.Err() != nil:
+		return "failed"
 	}
+	return "done"
+}
+
+// NewScheduleBackfill returns the view of a backfill.
+func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 	return ScheduleBackfill{
-		State: state, From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
+		State: backfillState(b), From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
+		Completed: b.Completed, Live: b.Live, Failed: b.Failed + b.Dropped, Shortfall: schedule.Shortfall(b),
 		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
 		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
 		Skip: schedule.SplitList(b.Skip), Repeat: schedule.SplitList(b.Repeat), Omitted: b.Omitted, Outdates: b.Outdates,

@@ -21,6 +21,9 @@ type Downstream struct {
 
 	PlanDigest string `json:"plan_digest" doc:"Identifies the runs and their steps. Send it with the request that confirms a dry run."`
 
+	Shortfall string `json:"shortfall,omitempty" doc:"The selected work that it leaves undone. If set, it has failed."`
+	LeavesOut bool   `json:"-"` // selected work, for any reason
+
 	Bulk *Bulk `json:"bulk"` // null: a dry run, or there is nothing to repeat
 }
 
@@ -57,7 +60,7 @@ func NewDownstream(name string, p *bulk.DownstreamPlan) Downstream {
 	out := Downstream{
 		Steps: p.Steps(), Runs: List(p.Runs, newDownstreamRun), Warnings: orEmpty(p.Warnings), Notes: NewBackfillPlan(name, p.Backfill).Notes,
 		LeftOut:    List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
-		PlanDigest: p.Digest(), RerunFindings: RerunFindings(p.Findings),
+		PlanDigest: p.Digest(), RerunFindings: RerunFindings(p.Findings), Shortfall: p.Part.Rerun.Shortfall(), LeavesOut: p.LeavesOut,
 	}
 	for i, r := range p.Runs {
 		if i == 0 || r.Schedule != p.Runs[i-1].Schedule {
@@ -76,4 +79,7 @@ func newDownstreamRun(r downstream.Run) DownstreamRun {
 }
 
 // SetBulk records the operation that was started.
-func (d *Downstream) SetBulk(b store.Bulk) { d.Bulk = new(NewBulk(b)) }
+func (d *Downstream) SetBulk(b store.Bulk) {
+	d.Bulk = new(NewBulk(b))
+	d.Shortfall = d.Bulk.Shortfall
+}

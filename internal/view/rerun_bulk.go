@@ -34,13 +34,18 @@ type Reruns struct {
 	Refusals  []store.Refusal                `json:"refusals" doc:"The first few of each reason."`
 	Warnings  []string                       `json:"warnings" doc:"For people. Their wording may change."`
 
+	Shortfall string `json:"shortfall,omitempty" doc:"The selected work that it leaves undone. If set, it has failed."`
+
 	Bulk *Bulk `json:"bulk"` // null: a dry run, or there is nothing to rerun
 
 	Selected []tree.ID `json:"-"` // the trees of all matching jobs
 }
 
 // SetBulk records the operation that was started.
-func (r *Reruns) SetBulk(b store.Bulk) { r.Bulk = new(NewBulk(b)) }
+func (r *Reruns) SetBulk(b store.Bulk) {
+	r.Bulk = new(NewBulk(b))
+	r.Shortfall = r.Bulk.Shortfall
+}
 
 // Add adds the plan of another node.
 func (r *Reruns) Add(o Reruns) {

@@ -16,6 +16,7 @@ type backfillState struct {
 	Backfill
 	PacedAt time.Time     `json:"paced_at"`       // the next run does not start before
 	Plan    *backfillPlan `json:"plan,omitempty"` // nil once it has finished, or if a release up to 0.4.0 wrote the row
+	Runs    startedRuns   `json:"runs,omitzero"`
 
 	// Releases up to 0.4.0 go by these instead of the plan.
 	Cursor  time.Time           `json:"cursor"`            // every tick of the range up to this time has been handled
@@ -140,7 +141,7 @@ func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by jobsql.By)
 	}
 	err = modify(ctx, db, "cancel the backfill of", name, func(s *locked) error {
 		if !s.backfill.open() {
-			return conflictf("no backfill is in progress")
+			return conflictf("no backfill is in progress with runs left to start")
 		}
 		err := s.cancelBackfill(ctx, by)
 		b = s.backfill.Backfill

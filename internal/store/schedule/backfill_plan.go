@@ -74,7 +74,8 @@ func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 		return err
 	}
 	for _, c := range s.Periods {
-		c.overruled = c.isGivenUp() && list.single[c.Start]
+		c.named = list.single[c.Start]
+		c.overruled = c.isGivenUp() && c.named
 		if err := s.decide(ctx, c); err != nil {
 			return err
 		}
@@ -274,6 +275,7 @@ func (s *Selection) RunsLeftOut() (partlyDone, withheld []tree.ID) {
 func (s *Selection) Plan() Backfill {
 	b := s.state.Backfill
 	b.Warning = s.warning
+	b.planShortfall = s.Shortfall((*BackfillPeriod).Runs)
 	b.Continued = s.list(runRest)
 	b.Retryable = s.list(leaveToRetry)
 	b.PartlyDone = s.list(leavePartlyDone)

@@ -182,12 +182,17 @@ func (r *backfillRules) decide(ctx context.Context, c *BackfillPeriod) (err erro
 		c.verdict = runWhole
 	case obstacle != nil:
 		c.verdict, err = r.verdictOnObstacle(ctx, obstacle)
+		c.old.halfUndone = obstacle.State != endstate.GivenUp
+		return err
 	case b.Rerun, c.states.Find(endstate.Undone) != nil:
 		err = r.readRepeated(ctx, c)
 		c.verdict = c.verdictOnRepeat()
 	default:
 		err = r.readUnfinished(ctx, c)
 		c.verdict = c.verdictOnUnfinished()
+	}
+	if err == nil && c.verdict == leaveWithheld {
+		err = pgdb.QueryTx(ctx, r.tx, r.db.SQL(undoSQL), []any{int64(c.record.Root)}, pgdb.ScanTxRow(new(bool), &c.old.halfUndone))
 	}
 	return err
 }

@@ -37,6 +37,7 @@ type BackfillPeriod struct {
 	states    endstate.Tree // of its current run
 	steps     []period.Step // likewise
 	old       oldRun        // likewise
+	named     bool          // the operator has named it alone, instead of in a range
 	overruled bool          // the operator wants it to run although it was given up
 
 	verdict  verdict
@@ -49,6 +50,8 @@ type oldRun struct {
 	rest      Continued // whether a new tree can finish it
 	losesSkip bool      // the definition no longer lets a run skip what it skipped, as after a step was renamed
 	mayUndo   bool      // it is live, and has an undo job
+
+	halfUndone bool // it is withheld for an undo that did not complete, rather than for an operator's decision
 
 	// Skips can avoid these decisions only in a pipeline file, because any other root may do work of its own. No skip makes an
 	// incomplete undo safe.

@@ -147,6 +147,11 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 	case runWhole, runRest:
 		err = s.startPeriod(ctx, rules, c, r)
 		b.Done++
+		if r.State == RunSkipped {
+			b.Dropped++
+		} else {
+			b.Runs.add(c.Start, r.JobID)
+		}
 		b.PacedAt = paced(b.PacedAt, s.now, b.Pace)
 		b.Plan.Started = t.extend(b.Plan.Started, stretch{First: next.First, Last: next.First})
 	default:
@@ -155,6 +160,9 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 		}
 		if !next.Withheld && !b.Plan.Unchecked {
 			b.Omitted++
+			if c.failure(b.Rerun) != "" {
+				b.Dropped++
+			}
 		}
 	}
 	b.advance(t)

@@ -52,6 +52,12 @@ type Backfill struct {
 	Skip    string `json:"skip,omitempty"`
 	Repeat  string `json:"repeat,omitempty"`
 	Omitted int64  `json:"omitted,omitempty"`
+	Dropped int64  `json:"dropped,omitempty"`
+
+	// These count its runs when the schedule is read.
+	Completed int64 `json:"-"`
+	Live      int64 `json:"-"`
+	Failed    int64 `json:"-"`
 
 	// These lists of periods are only part of a plan.
 	Continued       string `json:"-"`
@@ -61,6 +67,7 @@ type Backfill struct {
 	WithheldPeriods string `json:"-"`
 	OutOfBounds     string `json:"-"`
 
+	planShortfall   string // only a plan has it, because a retry or another backfill may soon do that work
 	retryTrees      string // the runs of Retryable, with commas
 	unfinishedTrees string // see UnfinishedTrees; text keeps the struct comparable
 

@@ -10,6 +10,7 @@
 //
 // backfill_plan.go selects the periods of a backfill, backfill_read.go reads their facts, and backfill_rules.go decides about each.
 // backfill_gate.go takes them through the gate, backfill_warnings.go words the result, and backfill_run.go starts them.
+// backfill_shortfall.go says what a backfill has left undone.
 // period_list.go parses and formats lists of periods.
 //
 // The restored runs of a schedule that allows no overlap take turns. overlap_restore.go finds them among the trees of a restore and

@@ -83,6 +83,9 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 	if err := addRecent(ctx, db, found); err != nil {
 		return nil, err
 	}
+	if err := addBackfillOutcomes(ctx, db, found); err != nil {
+		return nil, err
+	}
 	names := pgdb.Column(found, func(s Schedule) string { return s.Name })
 	owners := map[*run]string{}
 	last, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(row pgx.CollectableRow) (*run, error) {

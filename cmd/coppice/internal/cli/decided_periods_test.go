@@ -51,11 +51,11 @@ func TestADismissedPeriodIsGivenUpOrRunsWithoutItsStep(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.history`)
 	k.Exec(`DELETE FROM coppice.dismissed_jobs`)
 	const rerun = "backfill p --period 2025-03-01 --rerun --yes"
-	require.Contains(t, f.schedule(rerun+" --skip load").ok(), "1 withheld")
+	require.Contains(t, f.schedule(rerun+" --skip load").fallsShort(t, "withheld"), "1 withheld")
 	require.NotContains(t, f.schedule(rerun+" --skip mail").ok(), "withheld")
 	f.schedule("run --once").ok()
 	require.Equal(t, "load", k.QueryText(`SELECT string_agg(child_key, ',') FROM coppice.jobs`))
-	require.Contains(t, f.schedule(rerun).ok(), "1 withheld", "the dismissal outlasts the run that skipped the step")
+	require.Contains(t, f.schedule(rerun).fallsShort(t, "withheld"), "1 withheld", "the dismissal outlasts the run that skipped the step")
 }
 
 func TestDoctorCountsAGroupOfProblemsOnce(t *testing.T) {

@@ -237,3 +237,11 @@ func (f *fixture) addAlbumTree() {
 	f.exec(`INSERT INTO {s}.job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 		VALUES (6, 1, 9, 1, 0, 'panic', 'panic: nil map', E'goroutine 1\n\tmain.go:3')`)
 }
+
+// fallsShort requires that a rerun or backfill fails for a reason, and returns what it printed.
+func (r result) fallsShort(t *testing.T, reason string) string {
+	t.Helper()
+	require.Equal(t, exitFailed, r.code, r.out+r.err)
+	require.Regexp(t, "is incomplete: .*"+reason, r.err)
+	return r.out
+}

@@ -40,6 +40,17 @@ func (d *pipelineDir) rerunPayday() string {
 	return "tree rerun --yes " + d.column("SELECT root_id FROM {s}.periods")
 }
 
+// backfillPaydayAfter repeats the day. If an operator has completed a job, the day is withheld, and so the command fails.
+func (d *pipelineDir) backfillPaydayAfter(decision string) {
+	d.t.Helper()
+	if got := d.runWords(backfillPayday); strings.Contains(decision, "dlq complete") {
+		got.fallsShort(d.t, "withheld")
+	} else {
+		got.ok()
+	}
+	d.serveFile()
+}
+
 // undecided returns the dead letters that wait for a decision.
 func (d *pipelineDir) undecided() []string {
 	return strings.Fields(d.column("SELECT id FROM {s}.dead_jobs WHERE reason = 'effect_in_flight' ORDER BY id"))
@@ -122,7 +133,7 @@ func TestAnInterruptedOnceOnlyStepWaitsForADecision(t *testing.T) {
 
 			d.runAndServe(decision + pay[0])
 			d.ran(want)
-			d.runAndServe(backfillPayday)
+			d.backfillPaydayAfter(decision)
 			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
 			assert.Empty(t, d.undecided())
 		})
@@ -319,7 +330,7 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			if c.decision != "" {
 				d.runAndServe(strings.ReplaceAll(c.decision, "ID", bob))
 			}
-			d.runAndServe(backfillPayday)
+			d.backfillPaydayAfter(c.decision)
 			d.ran(c.ran)
 			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
 		})

@@ -140,7 +140,7 @@ func TestATreeIsIncompleteAfterADeadLetterLeftItAtAnyDepth(t *testing.T) {
 		t.Run(action, func(t *testing.T) {
 			t.Parallel()
 			d := newServedDir(t, "")
-			d.run("schedule", "create", "s", "--cron", "0 0 1 1 *", "--job", d.writeTree()).ok()
+			d.run("schedule", "create", "s", "--cron", "0 0 1 1 *", "--job", nestedRowsTree).ok()
 			d.runWords("schedule backfill s --period 2025-01-01T00:00:00Z --yes").ok()
 			d.workOnNestedRows()
 			root, row := d.column("SELECT root_id FROM {s}.dead_jobs"), d.column("SELECT id FROM {s}.dead_jobs")
@@ -168,9 +168,4 @@ func TestATreeIsIncompleteAfterADeadLetterLeftItAtAnyDepth(t *testing.T) {
 			}
 		})
 	}
-}
-
-func (d *pipelineDir) writeTree() string {
-	d.write("tree.json", nestedRowsTree)
-	return d.path("tree.json")
 }

@@ -58,6 +58,8 @@ type DownstreamPlan struct {
 	Backfill schedule.Backfill // the plan of the selected periods
 	Part     Part              // for [StartParts]
 
+	LeavesOut bool // selected work, for any reason
+
 	spec RerunSpec
 }
 
@@ -100,7 +102,12 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 		return nil, ErrPlanChanged
 	}
 	leftOut := out.PassedOver
+	if spec.Tree != 0 && len(out.Runs) == 0 {
+		p.leftUndone = "it repeats nothing of tree " + spec.Tree.String()
+	}
 	if selection != nil {
+		repeated := out.PeriodsOf(spec.Schedule)
+		p.leftUndone = selection.Shortfall(func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] })
 		out.addBackfill(selection)
 		leftOut = selection.LeftOut()
 	}
@@ -118,6 +125,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 		p.refuse(l.Tree, refusal)
 	}
 	p.Findings = out.Findings
+	out.LeavesOut = leftOut != "" || p.Refused > 0
 	return out, p.checkStrict(leftOut)
 }
 

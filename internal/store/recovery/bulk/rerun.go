@@ -75,6 +75,7 @@ type RerunBulk struct {
 	Allow          tree.Allow      `json:"allow,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
 	Downstream     bool            `json:"downstream,omitempty"`
+	LeftUndone     string          `json:"left_undone,omitempty"` // the shortfall of its plan, besides the refused trees
 
 	Outcomes RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // RerunOutcomes counts what has become of the trees that a bulk rerun inserted.
@@ -43,6 +44,22 @@ func (b *Bulk) countRerunOutcomes(ctx context.Context, db *pgdb.DB) (err error) 
 		return fmt.Errorf("count the outcomes of bulk operation %d: %w", b.ID, err)
 	}
 	return nil
+}
+
+// waitForTrees reads a bulk rerun that is done until none of its new trees is live. It returns any other operation as it is.
+func waitForTrees(ctx context.Context, db *pgdb.DB, b *Bulk, progress func(Bulk)) (_ *Bulk, err error) {
+	for try := 0; b.Rerun != nil && b.State == StateDone && b.Rerun.Outcomes.Live > 0; try++ {
+		if err := backoff.Sleep(ctx, backoff.Delay(pollInterval/20, pollInterval, try)); err != nil {
+			return nil, err
+		}
+		if b, err = Get(ctx, db, b.ID); err != nil {
+			return nil, err
+		}
+		if progress != nil {
+			progress(*b)
+		}
+	}
+	return b, nil
 }
 
 // ScheduleProgress counts the runs of one schedule in a bulk rerun.

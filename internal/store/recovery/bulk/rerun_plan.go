@@ -49,6 +49,7 @@ type RerunPlan struct {
 
 	downstream   *downstream.Plan // nil: the trees are all that it reruns
 	refusedTrees []tree.ID
+	leftUndone   string // as in [RerunBulk]
 
 	repeatsUnfinished bool // a tree is accepted without Again, although it has other runs
 	newestRun         tree.ID
@@ -60,7 +61,7 @@ func (p *RerunPlan) parameters() *RerunBulk {
 	return &RerunBulk{
 		Where: s.Where, Queues: s.Queues, FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused,
 		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated, Skip: s.Skip, Replace: s.Replace,
-		Downstream: p.downstream != nil, Repeat: s.Repeat, Allow: s.Allow,
+		Downstream: p.downstream != nil, Repeat: s.Repeat, Allow: s.Allow, LeftUndone: p.leftUndone,
 	}
 }
 

@@ -58,9 +58,12 @@ func Run(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, e
 }
 
 // WaitOutcomes runs a bulk operation, and then counts its outcomes until they are final or all live jobs are held,
-// stalled or awaiting a signal. It calls progress, if not nil, after each step and count.
+// stalled or awaiting a signal. For a rerun, it waits until no new tree is live. It calls progress, if not nil, after each step and count.
 func WaitOutcomes(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, error) {
 	b, err := waitOutcomes(ctx, db, id, progress)
+	if err == nil {
+		b, err = waitForTrees(ctx, db, b, progress)
+	}
 	if b != nil {
 		b.waited = true
 	}

@@ -41,6 +41,8 @@ func (b *Bulk) shortfallsOfKind() (reasons []string, failing []deadletter.Refusa
 	case b.Kind == KindRetry:
 		t := b.tally()
 		return append(t.Shortfalls(), b.unfinishedJobs()...), t.Failing()
+	case b.Rerun != nil:
+		return b.rerunShortfalls()
 	case b.Refused > 0:
 		return []string{fmt.Sprintf("it refused %d of its entries", b.Refused)}, b.Refusals
 	}

@@ -13,6 +13,7 @@
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
+//   - shortfall.go: which of its refusals are failures
 //   - repair.go, rebuild.go, skipped_needs.go: the new trees of package downstream
 //
 // The new tree may also have another shape, as when a pipeline continues after its file was edited:

@@ -49,6 +49,9 @@ var outcomesSQL = `SELECT u.root, CASE WHEN outcome <> 'cancelled' THEN outcome 
 // cancelled, the same command must not pay again.
 const cutShort = "cut short"
 
+// RefusedCutShort is the reason for a tree whose latest rerun has that outcome.
+const RefusedCutShort deadletter.RefusedBecause = "cut_short"
+
 // runOutcome is a row of outcomesSQL.
 type runOutcome struct {
 	outcome string
@@ -75,15 +78,23 @@ type Candidate struct {
 	Refused error     // why its other runs rule it out; nil: they do not
 
 	unfinished bool // it has other runs, and has failed or was cancelled
+	isCutShort bool
 }
 
 const againRemedy = "the option again repeats it all the same"
+
+func refuseCutShort(run tree.ID, remedy string) error {
+	return Refuse(RefusedCutShort, "tree %d was cancelled after it had done some of the work; %s", run, remedy)
+}
 
 // RefuseRepaired returns the refusal of a tree that matches only through the copies that it reused, or nil. Those keep the version
 // and the result of the old run, and say nothing about what the rerun did.
 func (s Selected) RefuseRepaired(c Candidate) error {
 	if s.Again || c.unfinished {
 		return nil
+	}
+	if c.isCutShort {
+		return refuseCutShort(c.Root, againRemedy)
 	}
 	return Refuse(deadletter.RefusedRerun, "it is already a rerun, and only jobs that it reused match; "+againRemedy)
 }
@@ -109,7 +120,7 @@ func (s Selected) Candidates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots
 		root := tree.ID(id)
 		return Candidate{
 			Root: root, Runs: pgdb.Union(states[id].SameWork(), []tree.ID{root}),
-			Refused: s.compare(root, states[id], outcomes), unfinished: !outcomes[root].counts(),
+			Refused: s.compare(root, states[id], outcomes), unfinished: !outcomes[root].counts(), isCutShort: outcomes[root].outcome == cutShort,
 		}
 	}), nil
 }
@@ -133,18 +144,19 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 		}
 	}
 	remedy := againRemedy
-	if last := max(repeated, root); outcomes[last].outcome == cutShort {
-		remedy = fmt.Sprintf("tree %d was cancelled after it had done some of the work; %s", last, againRemedy)
-	}
+	last := max(repeated, root)
+	isRerun := (bulk != 0 || repeated != 0) && !s.Again
 	if live != 0 {
 		remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
 	}
 	switch givenUp := state.Find(endstate.GivenUp); {
 	case state.FailureJobOf != 0: // only the plans of older releases select one
 		return refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
-	case bulk != 0 && !s.Again:
+	case isRerun && outcomes[last].outcome == cutShort && givenUp == nil:
+		return refuseCutShort(last, remedy)
+	case isRerun && bulk != 0:
 		return Refuse(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulk, remedy)
-	case repeated != 0 && !s.Again:
+	case isRerun:
 		return Refuse(deadletter.RefusedRerun, "%v; %s", endstate.Fact{State: endstate.Superseded, Tree: repeated}, remedy)
 	case newest > max(root, s.NewestRun):
 		return Refuse(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", newest)

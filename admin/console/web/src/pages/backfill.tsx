@@ -218,7 +218,11 @@ export function BackfillCard({ schedule, backfill: b }: { schedule: Schedule; ba
       <Bar
         large
         total={b.ticks}
-        parts={[{ name: `of ${count(b.ticks)} handled`, count: handled(b), tone: b.state === "done" ? "good" : "info" }]}
+        parts={[
+          { name: "completed", count: b.completed, tone: "good" },
+          { name: "failed", count: b.failed, tone: "bad" },
+          { name: "in progress", count: b.live, tone: "info" },
+        ]}
       />
       <p class="muted">
         {`${count(b.done)} of ${plural(b.ticks, unitOf(schedule))}`}

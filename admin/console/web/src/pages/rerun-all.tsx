@@ -20,7 +20,7 @@ type Plan = Answer<"/trees/rerun", "post">;
 const overrides = [
   {
     name: "again",
-    reasons: ["rerun_before", "rerun"],
+    reasons: ["rerun_before", "rerun", "cut_short"],
     label: "Include trees that were rerun before, and reruns",
     hint: "Their work is repeated once more.",
   },

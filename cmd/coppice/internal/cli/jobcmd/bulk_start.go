@@ -25,6 +25,8 @@ type BulkFlags struct {
 	stopSet bool // --stop was set
 	NoWait  bool
 	wait    bool // for the final outcomes of a retry
+
+	FailOnRefused bool // of a rerun
 }
 
 // addRate adds the flags of every bulk operation. unit is what the rate counts.
@@ -152,23 +154,20 @@ func RunBulk[R any](
 	return errors.Join(writeJSON(*b), bulkExitError(a, b))
 }
 
-// bulkExitError fails the command if a bulk operation has ended with a shortfall. An operation of another kind than a retry fails only if
+// bulkExitError fails the command if a bulk operation has ended with a shortfall. An operation that is neither a retry nor a rerun fails only if
 // it stopped, was cancelled, or had all its entries refused.
 func bulkExitError(a *app.App, b *dlq.Bulk) error {
 	if !b.State.Ended() {
 		return nil
 	}
-	if b.Kind == store.BulkRetry {
+	if b.Kind == store.BulkRetry || b.Kind == store.BulkRerun {
 		if why := bulk.Shortfall(b); why != "" {
-			a.Hint("the retry is incomplete: %s", why)
+			a.Hint("the %s is incomplete: %s", b.Kind, why)
 			return app.ErrReported
 		}
 		return bulk.StrictRetryError(b)
 	}
 	left := b.Refused + b.Failed
-	if b.Rerun != nil {
-		left -= alreadyRerun(b.RefusedBy)
-	}
 	if b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0 {
 		return app.ErrReported
 	}

@@ -36,8 +36,8 @@ as the next rounds of their finalizers. It is provisional while any is live.
 --wait waits until all have ended, or the rest are held, stalled or awaiting a signal.
 
 Ctrl-C stops watching; any reaper continues the operation. The exit code is 1 if the operation
-stopped, was cancelled, or had all its entries refused. A retry fails as "coppice dlq retry" does,
-and with --wait also unless all these jobs completed.`,
+stopped, was cancelled, or had all its entries refused. A retry or rerun fails as its own command
+does, and with --wait also unless all these jobs, or all its new trees, completed.`,
 		Example: "  coppice bulk watch 3\n  coppice bulk watch 3 --wait --json",
 		Args:    app.Operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -108,9 +108,14 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 		a.Hint("to see what was refused and why, run: coppice bulk show %d", b.ID)
 	}
 	if b.Rerun != nil && b.Trees > 0 {
+		if wait {
+			if b, err = bulk.WaitOutcomes(ctx, pgdb.Of(st), b.ID, nil); err != nil {
+				return err
+			}
+		}
 		fmt.Fprintf(a.Out, "outcomes: %s\n", describeRerunOutcomes(b.Rerun))
 		if b.Rerun.Outcomes.Live > 0 {
-			a.Hint("for the final outcomes, run this later: coppice bulk show %d", b.ID)
+			a.Hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
 		}
 	}
 	if b.Kind != store.BulkRetry || b.Jobs == 0 {
@@ -215,6 +220,9 @@ func (w *bulkWatcher) writeJSON(b store.Bulk) {
 	state := fmt.Sprint(bulkLabel(&b), b.Done, b.Jobs, b.Died, b.State.Ended() && b.Err() != nil)
 	if b.Outcomes != nil {
 		state += describeOutcomes(b.Outcomes)
+	}
+	if b.Rerun != nil {
+		state += describeRerunOutcomes(b.Rerun)
 	}
 	if state != w.last {
 		if b.Rerun != nil {

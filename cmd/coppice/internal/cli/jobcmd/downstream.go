@@ -3,7 +3,6 @@ package jobcmd
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,27 +42,27 @@ func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []st
 	return app.NotFound(RunDownstream(a, cmd, s, request, f.bulk), "tree", request.Tree)
 }
 
-// RunDownstream plans a rerun or backfill with --downstream, asks for confirmation, and starts and watches it. Outside a dry run, it
-// fails if all runs are left out, unless their periods were given up.
+// RunDownstream plans a rerun or backfill with --downstream, asks for confirmation, and starts and watches it.
 func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.Rerun, flags BulkFlags) error {
 	request.Strict = a.Flags.Strict
 	p, err := s.PlanDownstream(cmd.Context(), request)
 	if err != nil {
 		return app.AsUsage(cmd, err)
 	}
+	end := PlanEnd{Shortfall: p.Result.Shortfall, LeavesOut: p.Result.LeavesOut, FailOnRefused: flags.FailOnRefused, DryRun: s.DryRun}
 	if p.Empty || s.DryRun {
-		err = a.WriteResult(p.Result, "%s\n%sno changes made", describeDownstream(p.Result, false), app.TextIf(s.DryRun, "dry run: "))
-	} else if err = a.Confirm(cmd, describeDownstream(p.Result, true)); err == nil {
-		if a.Asks() {
-			p.Confirm()
+		if err := a.WriteResult(p.Result, "%s\n%sno changes made", describeDownstream(p.Result, false), app.TextIf(s.DryRun, "dry run: ")); err != nil {
+			return err
 		}
-		err = runRerunBulk(cmd.Context(), a, s.Store, p, flags, p.Result.SetBulk)
+		return end.Report(a, "rerun")
 	}
-	remains := func(l view.DownstreamRefusal) bool { return l.Because != dlq.RefusedGivenUp }
-	if err == nil && !s.DryRun && p.Empty && slices.ContainsFunc(p.Result.LeftOut, remains) {
-		return app.ErrReported
+	if err := a.Confirm(cmd, describeDownstream(p.Result, true)); err != nil {
+		return err
 	}
-	return err
+	if a.Asks() {
+		p.Confirm()
+	}
+	return runRerunBulk(cmd.Context(), a, s.Store, p, flags, end, p.Result.SetBulk)
 }
 
 func describeDownstream(d view.Downstream, short bool) string {

@@ -33,6 +33,7 @@ func (f *rerunBulkFlags) add(cmd *cobra.Command, request *ops.Rerun) {
 	flags.BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on this work")
 	flags.BoolVar(&request.Again, "again", false, "accept trees whose work has been rerun before")
 	app.GroupFlags(flags, app.BulkGroup, "again")
+	AddFailOnRefused(flags, &f.bulk.FailOnRefused)
 	f.bulk.addRate(flags, "trees")
 	f.bulk.addCanary(flags, "rerun")
 }
@@ -73,8 +74,12 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) 
 		return app.AsUsage(cmd, err)
 	}
 	a.WarnOfUnevaluated(p.Result.LeftOut, "job")
+	end := PlanEnd{Shortfall: p.Result.Shortfall, LeavesOut: p.Result.Refused > 0, FailOnRefused: f.bulk.FailOnRefused, DryRun: s.DryRun}
 	if p.Empty || s.DryRun {
-		return writeRerunsPlan(a, p.Result)
+		if err := writeRerunsPlan(a, p.Result); err != nil {
+			return err
+		}
+		return end.Report(a, "rerun")
 	}
 	runs := view.List(p.Result.Trees, func(r view.Rerun) view.NamedRun { return view.NamedRun{RunLabel: r.RunLabel, Tree: r.Source} })
 	writeRuns(a, runs)
@@ -86,23 +91,31 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) 
 			return err
 		}
 	}
-	return runRerunBulk(cmd.Context(), a, s.Store, p, f.bulk, p.Result.SetBulk)
+	return runRerunBulk(cmd.Context(), a, s.Store, p, f.bulk, end, p.Result.SetBulk)
 }
 
 // runRerunBulk starts and watches a bulk rerun. With --strict, it fails if a tree was left out in its turn.
-func runRerunBulk[R any](ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, setBulk func(store.Bulk)) error {
+func runRerunBulk[R any](
+	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, end PlanEnd, setBulk func(store.Bulk),
+) error {
 	err := RunBulk(ctx, a, st, p, flags, func(b store.Bulk) error {
 		setBulk(b)
 		return a.WriteJSON(p.Result)
 	})
-	if err != nil || !a.Flags.Strict || flags.NoWait {
+	if err != nil {
 		return err
 	}
-	b, err := st.Bulk(ctx, p.Started.ID)
-	if err == nil && b.Trees < b.Matched {
-		return &tree.StrictError{LeftOut: human.Plural(b.Matched-b.Trees, "tree")}
+	if !flags.NoWait && (a.Flags.Strict || flags.FailOnRefused) {
+		b, err := st.Bulk(ctx, p.Started.ID)
+		if err != nil {
+			return err
+		}
+		if a.Flags.Strict && b.Trees < b.Matched {
+			return &tree.StrictError{LeftOut: human.Plural(b.Matched-b.Trees, "tree")}
+		}
+		end.LeavesOut = end.LeavesOut || b.Refused > 0
 	}
-	return err
+	return end.Report(a, "rerun")
 }
 
 // planProgress returns a function that reports on a long scan every few seconds.
@@ -121,7 +134,7 @@ func planProgress(a *app.App) func(examined int) {
 	}
 }
 
-// writeRerunsPlan prints a plan that is not applied. Outside a dry run, it fails if work was refused that remains to be done.
+// writeRerunsPlan prints a plan that is not applied.
 func writeRerunsPlan(a *app.App, r view.Reruns) error {
 	if !a.Flags.JSON && len(r.Trees) > 0 {
 		t := term.NewTable("tree>", "kind~", "repeated>", "reused>")
@@ -134,16 +147,7 @@ func writeRerunsPlan(a *app.App, r view.Reruns) error {
 		more := r.Matched - int64(len(r.Trees))
 		fmt.Fprintln(a.Out, app.TextIf(more > 0, "and "+human.Count(more)+" more\n"))
 	}
-	err := a.WriteResult(r, "%s\n%sno changes made", describeReruns(r), app.TextIf(r.DryRun, "dry run: "))
-	if err == nil && !r.DryRun && r.Refused > alreadyRerun(r.RefusedBy) {
-		return app.ErrReported
-	}
-	return err
-}
-
-// alreadyRerun counts the refusals that are no failure, because the work has been repeated or given up.
-func alreadyRerun(refusedBy map[store.RefusedBecause]int64) int64 {
-	return refusedBy[store.RefusedRerunBefore] + refusedBy[dlq.RefusedRerun] + refusedBy[dlq.RefusedGivenUp]
+	return a.WriteResult(r, "%s\n%sno changes made", describeReruns(r), app.TextIf(r.DryRun, "dry run: "))
 }
 
 func describeReruns(r view.Reruns) string {

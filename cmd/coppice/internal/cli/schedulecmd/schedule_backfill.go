@@ -3,6 +3,7 @@ package schedulecmd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ type backfillFlags struct {
 	from, to, pace                 string
 	rerun, missing, dryRun, cancel bool
 
-	downstream, repeatOnceOnly, noWait bool
+	downstream, repeatOnceOnly, noWait, failOnRefused bool
 }
 
 func scheduleBackfill(a *app.App) *cobra.Command {
@@ -48,7 +49,7 @@ February 28.
 
 The periods run oldest first. Unless the schedule allows overlap, each run waits for the one before.
 The command shows its plan, hands it to the schedulers and returns at once. "coppice schedule show"
-shows the progress.
+shows the progress. It fails if it leaves out failed or half-done periods, or reruns nothing.
 
 --downstream makes it a bulk operation that also repeats what was built on these periods, and takes
 --skip PIPELINE:STEP. Without --rerun, a period that has run contributes only the outdated steps.`,
@@ -108,6 +109,7 @@ shows the progress.
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
 	app.AddAllowFlag(cmd.Flags(), &allow, "with the `code` absent_input, let steps run without a skipped or expired result")
+	jobcmd.AddFailOnRefused(cmd.Flags(), &f.failOnRefused)
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "missing", "period", "rerun", "downstream", "dry-run")
@@ -129,7 +131,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 		s := &ops.Session{Store: target.store, By: a.Flags.By, DryRun: f.dryRun}
 		request := ops.BackfillDownstream(target.Name, options)
 		request.RepeatOnceOnly = f.repeatOnceOnly
-		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait})
+		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait, FailOnRefused: f.failOnRefused})
 	}
 	options.DryRun = true
 	options.Strict = a.Flags.Strict
@@ -141,8 +143,13 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	writeBackfillNotes(a, plan)
 	a.WarnOfFindings(schedule.FindingsBeyondWarning(b))
 	count := describePlan(plan, form.From != "")
+	leavesOut := slices.ContainsFunc(plan.Notes, func(n view.BackfillNote) bool { return n.Reason != "continued" })
+	end := jobcmd.PlanEnd{Shortfall: plan.Shortfall, LeavesOut: leavesOut, FailOnRefused: f.failOnRefused, DryRun: f.dryRun}
 	if f.dryRun || b.Ticks == 0 {
-		return a.WriteResult(plan, "would run %s; no changes made", count)
+		if err := a.WriteResult(plan, "would run %s; no changes made", count); err != nil {
+			return err
+		}
+		return end.Report(a, "backfill")
 	}
 	if err := a.Confirm(cmd, "This runs "+count+"."); err != nil {
 		return err
@@ -160,9 +167,14 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	started.Notes = plan.Notes
 	started.AlreadyRun = max(started.AlreadyRun, plan.AlreadyRun)
 	started.Withheld = max(started.Withheld, plan.Withheld)
-	defer hintScheduler(a, view.NewSchedule(target.Schedule))
-	defer a.Hint("for its progress, run coppice schedule show %s", target.Name)
-	return a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
+	started.Shortfall = cmp.Or(started.Shortfall, plan.Shortfall)
+	if err := a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != "")); err != nil {
+		return err
+	}
+	a.Hint("for its progress, run coppice schedule show %s", target.Name)
+	hintScheduler(a, view.NewSchedule(target.Schedule))
+	end.Shortfall = started.Shortfall
+	return end.Report(a, "backfill")
 }
 
 func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
@@ -195,6 +207,8 @@ func describePlan(b view.ScheduleBackfill, withRange bool) string {
 func describeProgress(b view.ScheduleBackfill, zone string) string {
 	return fmt.Sprintf("%s: %s of %s", b.State, human.Count(b.Done), human.Plural(b.Ticks, "tick")) +
 		app.TextIf(len(b.Periods) == 0, describeRange(b, zone)) + describeWork(b, false) +
+		app.TextIf(b.Live+b.Failed > 0, fmt.Sprintf("; %s completed, %s failed, %s in progress",
+			human.Count(b.Completed), human.Count(b.Failed), human.Count(b.Live))) +
 		app.TextIf(b.Omitted > 0, "; "+human.Count(b.Omitted)+" left out after a change since the plan") +
 		app.TextIf(b.Warning != "", "; "+human.OneLine(b.Warning, 1000))
 }
