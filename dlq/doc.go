@@ -71,7 +71,7 @@
 // # Retention
 //
 // Dead letters are kept forever by default. [Letters.SetRetention] makes reapers purge a queue's older ones,
-// [Letters.RequireArchive] makes them archive those first, and [Letters.SetFloor] sets a minimum retention. [Letters.Keep]
+// [Letters.RequireArchive] makes them archive those, and [Letters.SetFloor] sets a minimum retention. [Letters.Keep]
 // exempts individual dead letters, and [Letters.Export] writes out a copy.
 //
 // These methods are for operators' tools. SetRetention rejects zero: use [Letters.KeepForEver]. A program declares its queues'

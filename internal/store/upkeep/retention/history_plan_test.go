@@ -33,7 +33,10 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 	}{
 		{
 			"history", "h.ctid < $2", func() error { _, err := f.PurgeHistory(t.Context(), 32); return err },
-			[]string{"tid range scan of history_default", "tid scan of history_default", "jobs_pkey", "jobs_tree", "dead_jobs_tree", "queues_pkey", "bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey"},
+			[]string{
+				"tid range scan of history_default", "tid scan of history_default", "jobs_pkey", "jobs_tree", "dead_jobs_tree", "queues_pkey",
+				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey",
+			},
 		},
 		{
 			"errors", "FROM {s}.job_errors e WHERE e.job_id >", func() error { _, _, err := f.PurgeErrors(t.Context(), time.Hour, 0); return err },
