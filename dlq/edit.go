@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -13,6 +14,7 @@ import (
 // nothing, and its Check method validates it without using the database. Fields:
 //
 //   - Args (json.RawMessage): the new args, in at most [tree.MaxArgsBytes].
+//   - IfArgs (json.RawMessage): the args that the edit was made from. If the job has others, it fails with [ErrEditConflict].
 //   - Patch (json.RawMessage): a JSON merge patch (RFC 7386) for the args, applied after Args. It must be an object.
 //   - Fields ([]FieldEdit): changes to single fields of the args, applied in order after Patch. Both leave all other
 //     bytes as they are, and together change at most [MaxEditFields] fields.
@@ -24,6 +26,10 @@ import (
 //     [tree.MaxCheckpointBytes]. Nil means the zero value.
 //   - Move ([store.MoveTarget]): another queue or kind. It may fail with [store.ErrMoveRefused].
 type Edit = deadletter.Edit
+
+// ErrEditConflict is wrapped by the error for an [Edit] that was made from other args than the job has. Without IfArgs, that is
+// assumed if Args would undo an earlier edit and also change something else.
+var ErrEditConflict = jobsql.ErrEditConflict
 
 // MaxEditFields is how many fields of the args one [Edit] may patch: 1,000.
 const MaxEditFields = deadletter.MaxEditFields

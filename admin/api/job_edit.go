@@ -62,6 +62,7 @@ func readEdit(in param.EditValues, common dlq.Edit, ids []tree.ID, hasFilter boo
 		return e, nil, invalidAt("body.each", errors.New("cannot be used with ids, filter or patch"))
 	}
 	common.Args, common.Patch, common.Tags, common.Priority, common.MaxAttempts = in.Args, in.Patch, in.Tags, in.Priority, in.MaxAttempts
+	common.IfArgs = in.IfArgs
 	e.Own, e.Common = map[tree.ID]dlq.Edit{}, common
 	for _, field := range in.Fields {
 		e.Common.Fields = append(e.Common.Fields, dlq.FieldEdit{Path: field.Path, Value: field.Value})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/engine/schedule"
@@ -194,10 +195,15 @@ type updateScheduleRequest struct {
 	param.ScheduleSettings
 	Cron string      `json:"cron,omitempty" minLength:"1" doc:"A new expression, which applies from now on."`
 	Job  jobDocument `json:"job,omitempty"`
+
+	IfUpdatedAt time.Time `json:"if_updated_at,omitzero" required:"false" doc:"The updated_at that the edit was made from. If it has changed, the response is 409."`
 }
 
 func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateScheduleRequest]) (out view.ScheduleChange, err error) {
 	before, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	if err == nil {
+		err = schedules.CheckSeen(in.Body.IfUpdatedAt, before.UpdatedAt)
+	}
 	if err == nil && in.Body.Job.data != nil {
 		err = c.checkScheduledJob(ctx, in.Body.Job.data)
 	}
@@ -230,7 +236,9 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 		}
 	}
 	if err == nil && !in.Body.DryRun {
-		s, err = c.scheduler().Update(ctx, in.Name, edit, by)
+		if err = schedules.UpdateSeen(ctx, c.db, in.Name, in.Body.IfUpdatedAt, edit, by); err == nil {
+			s, err = c.scheduler().Get(ctx, in.Name)
+		}
 	}
 	if err != nil {
 		return out, bodyProblem(err)

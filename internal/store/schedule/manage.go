@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -94,10 +95,29 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner str
 
 // Update changes a schedule that is managed at run time.
 func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) error {
+	return UpdateSeen(ctx, db, name, time.Time{}, edit, by)
+}
+
+// UpdateSeen is [Update] with [CheckSeen], under the schedule's lock.
+func UpdateSeen(ctx context.Context, db *pgdb.DB, name string, seen time.Time, edit func(*Definition) error, by jobsql.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
-	return modify(ctx, db, "update", name, func(s *locked) error { return s.update(ctx, edit, by) })
+	return modify(ctx, db, "update", name, func(s *locked) error {
+		if err := CheckSeen(seen, s.UpdatedAt); err != nil {
+			return err
+		}
+		return s.update(ctx, edit, by)
+	})
+}
+
+// CheckSeen returns a [jobsql.ErrEditConflict] if the author of an edit saw another UpdatedAt than the schedule has. Zero stands for any.
+func CheckSeen(seen, updatedAt time.Time) error {
+	if seen.IsZero() || seen.Equal(updatedAt) {
+		return nil
+	}
+	return fmt.Errorf("%w: the schedule has changed since it was read, last at %s; read it again",
+		jobsql.ErrEditConflict, updatedAt.UTC().Format(time.RFC3339Nano))
 }
 
 func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jobsql.By) (err error) {

@@ -9,6 +9,7 @@ import (
 // EditValues are the new values of live jobs or dead letters.
 type EditValues struct {
 	Args        json.RawMessage `json:"args,omitempty" doc:"Replaces all args."`
+	IfArgs      json.RawMessage `json:"if_args,omitempty" doc:"The args that the edit was made from. If the job has others, the response is 409."`
 	Patch       json.RawMessage `json:"patch,omitempty" doc:"A JSON merge patch (RFC 7386) for the args. Other bytes stay as they are."`
 	Fields      []fieldRequest  `json:"fields,omitempty" maxItems:"1000" doc:"Changes to single fields, applied after patch."`
 	Each        []entryPatch    `json:"each,omitempty" minItems:"1" maxItems:"10000" doc:"Replaces ids and patch, for different values."`

@@ -112,6 +112,19 @@ func TestOperatingASchedule(t *testing.T) {
 	b.seeIn(".page-header", "Active")
 	assert.Equal(t, time.Minute, stored().Jitter, "a concurrent change of another setting survives")
 
+	b.click("Edit")
+	_, err = scheduler.Update(t.Context(), "digest@eu", func(def *schedule.Definition) error {
+		def.Description = "theirs"
+		return nil
+	}, schedule.By{Actor: "someone else"})
+	require.NoError(t, err)
+	b.fill("Description", "mine")
+	b.click("Save")
+	b.seeIn("dialog", "Someone has changed this schedule since you opened it (description)")
+	b.review("schedule-conflict")
+	b.click("Close")
+	assert.Equal(t, "theirs", stored().Description)
+
 	b.click("Pause")
 	b.fill("Note", "wrong list")
 	b.click("Pause")

@@ -51,3 +51,6 @@ const MaxRate = 1_000_000
 
 // UpdateChunk bounds the rows per transaction of an operation on many jobs.
 const UpdateChunk = 5_000
+
+// ErrEditConflict is wrapped by the error returned for an edit that was made from another version than the stored one.
+var ErrEditConflict = errors.New("edit conflict")

@@ -91,6 +91,8 @@ var ErrNotDead = errors.New("not in the dead-letter queue")
 // Edit describes changes to a dead letter before it is restored. Nil fields are left unchanged.
 type Edit struct {
 	Args json.RawMessage // at most tree.MaxArgsBytes
+	// IfArgs, if not nil, are the args that the author saw. If the job has others, the edit fails with [jobsql.ErrEditConflict].
+	IfArgs json.RawMessage
 	// Patch is a JSON merge patch (RFC 7386) for the args, and Fields change single fields. They apply in this order, after
 	// Args, and leave all other bytes as they are.
 	Patch       json.RawMessage
@@ -106,12 +108,20 @@ type Edit struct {
 	StepResult json.RawMessage
 	// Move gives the job another queue or kind, before the other changes.
 	Move control.MoveTarget
+
+	resolved bool // it has been checked against the job, and Args includes the patches
 }
 
 // Empty reports whether the edit changes nothing.
 func (e *Edit) Empty() bool {
 	return e.Args == nil && e.Patch == nil && len(e.Fields) == 0 &&
 		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == "" && e.Move == control.MoveTarget{}
+}
+
+// readsArgs reports whether the edit depends on the stored args, or on whether they are encrypted.
+func (e *Edit) readsArgs() bool {
+	patches := e.Patch != nil || len(e.Fields) > 0
+	return patches || e.Args != nil || e.IfArgs != nil || e.StepResult != nil
 }
 
 // Check validates the edit without using the database.
@@ -150,6 +160,9 @@ func (e *Edit) Check() error {
 		if err := tree.CheckArgs(e.Args); err != nil {
 			return fmt.Errorf("coppice: %w", err)
 		}
+	}
+	if e.IfArgs != nil && !json.Valid(e.IfArgs) {
+		return fmt.Errorf("coppice: the expected args are not JSON: %q", tree.Clip(string(e.IfArgs), 64))
 	}
 	if _, err := e.patchOps(); err != nil {
 		return err
@@ -227,10 +240,13 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 // writeEdit patches, encrypts, stores and audits an edit without a move.
 func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by jobsql.By) error {
 	var before []byte
-	if c := db.Cipher(); edit.Args != nil || edit.Patch != nil || len(edit.Fields) > 0 || edit.StepResult != nil || c.Encrypts() {
+	if c := db.Cipher(); edit.readsArgs() || c.Encrypts() {
 		jobs, err := readEditedJobs(ctx, db, tx, table, forUpdate, []int64{int64(id)})
 		if err == nil && len(jobs) == 0 {
 			err = ErrNotDead
+		}
+		if err == nil {
+			err = edit.checkCurrent(ctx, db, tx, jobs[int64(id)], true)
 		}
 		if err == nil {
 			edit, err = edit.resolve(c, jobs[int64(id)])

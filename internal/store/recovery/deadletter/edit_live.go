@@ -200,6 +200,9 @@ func (e *liveEditor) editJob(ctx context.Context, tx pgdb.Tx, job editedJob, wri
 	if !named {
 		edit = e.Edit
 	}
+	if err := edit.checkCurrent(ctx, e.db, tx, job, named && !e.SkipUnavailable); err != nil {
+		return err
+	}
 	edit, err := edit.resolve(e.db.Cipher(), job)
 	if err != nil {
 		return err

@@ -211,7 +211,10 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		case !named:
 			edit = e.Edit
 		}
-		edit, err := e.resolve(edit, job)
+		err := edit.checkCurrent(ctx, e.db, tx, job, named)
+		if err == nil {
+			edit, err = e.resolve(edit, job)
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("edit dead letter %d: %w", id, err)
 		}

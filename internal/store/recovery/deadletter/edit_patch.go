@@ -152,6 +152,7 @@ func readEditedJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock st
 // resolve returns the edit with the args that the job is to have, if it may have them.
 func (e Edit) resolve(c payload.Cipher, job editedJob) (Edit, error) {
 	e, err := e.patched(c, job)
+	e.resolved = true
 	switch {
 	case err != nil, !e.changesArgs(job):
 	case job.begunRun:

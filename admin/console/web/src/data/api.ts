@@ -30,6 +30,7 @@ export class Problem extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly type = "",
   ) {
     super(message);
   }
@@ -102,8 +103,8 @@ export async function request<T>(url: string, init: RequestInit = {}, discard = 
   const json = /\bjson\b/.test(response.headers.get("Content-Type") ?? "");
   if (response.ok && (json || text === "")) return (json ? parse(text) : undefined) as T;
   if (response.status === 401) refusals.set(refusals.value + 1);
-  const detail = json && (parse(text) as { detail?: string }).detail;
-  throw new Problem(response.status, detail ? capitalize(detail) : `Unexpected answer from the server (HTTP ${response.status}).`);
+  const { detail, type } = json ? (parse(text) as { detail?: string; type?: string }) : {};
+  throw new Problem(response.status, detail ? capitalize(detail) : `Unexpected answer from the server (HTTP ${response.status}).`, type);
 }
 
 export function get<P extends Path<"get">>(path: P, params?: Arguments<P>, signal?: AbortSignal): Promise<Answer<P>> {

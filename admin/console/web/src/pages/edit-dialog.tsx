@@ -1,5 +1,5 @@
 import { useRef, useState } from "preact/hooks";
-import { get, send, type Schema } from "../data/api";
+import { get, Problem, send, type Schema } from "../data/api";
 import { plural } from "../data/format";
 import { encryptionKey, parseField, pretty } from "../data/json";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
@@ -25,6 +25,13 @@ export function readEdit(job: Job, text: string | undefined): { args?: unknown; 
   }
 }
 
+/** Says why an edit of args failed. */
+export function explainEdit(error: unknown): string {
+  return error instanceof Problem && error.type.endsWith("edit-conflict")
+    ? "Someone has changed these args since you opened them, so your edit was not saved. Close this dialog, and edit the new args"
+    : (error as Error).message;
+}
+
 /** The args of a job as text, and how they differ from the stored ones. */
 export function ArgsEditor({ job, ...text }: Binding<string> & { job: Job }) {
   const edit = readEdit(job, text.value);
@@ -46,18 +53,18 @@ function Editors({ jobs }: { jobs: Job[] }) {
   const [texts, setTexts] = useState<Record<string, string>>({});
   const edits = jobs.map((job) => ({ job, ...readEdit(job, texts[job.id]) }));
   const changed = edits.filter((edit) => "args" in edit);
-  const saved = useRef(new Set<string>());
+  const saved = useRef(new Map<number, unknown>());
   const run = async (reason?: string) => {
     for (const { job, args } of changed) {
-      const version = `${job.id} ${pretty(args)}`;
-      if (saved.current.has(version)) continue;
+      const seen = saved.current.has(job.id) ? saved.current.get(job.id) : job.args;
+      if (pretty(seen) === pretty(args)) continue;
       try {
-        await send("post", "/dead-letters/edit", { ids: [job.id], args, reason });
+        await send("post", "/dead-letters/edit", { ids: [job.id], args, if_args: seen, reason });
       } catch (error) {
         const others = saved.current.size > 0 ? " The dead letters above it were saved." : "";
-        throw new Error(`Job #${job.id}: ${(error as Error).message}.${others}`, { cause: error });
+        throw new Error(`Job #${job.id}: ${explainEdit(error)}.${others}`, { cause: error });
       }
-      saved.current.add(version);
+      saved.current.set(job.id, args);
     }
     return { message: `Edited ${plural(changed.length, "dead letter")}. They stay dead until you retry them.` };
   };

@@ -4,7 +4,7 @@ import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Dialog } from "../ui/dialog";
 import { Check, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { ArgsEditor, readEdit } from "./edit-dialog";
+import { ArgsEditor, explainEdit, readEdit } from "./edit-dialog";
 import type { Target } from "./live-dialog";
 import { PatchDialog } from "./patch-dialog";
 
@@ -24,7 +24,11 @@ function Editor({ job }: { job: Job }) {
   const [form, bind] = useForm({ args: pretty(job.args), runNow: false });
   const edit = readEdit(job, form.args);
   const run = async (reason?: string) => {
-    await send("post", "/jobs/edit", { ids: [id], args: edit.args, reason });
+    try {
+      await send("post", "/jobs/edit", { ids: [id], args: edit.args, if_args: job.args, reason });
+    } catch (error) {
+      throw new Error(`${explainEdit(error)}.`, { cause: error });
+    }
     try {
       if (form.runNow) await send("post", "/jobs/{id}/run-now", { reason }, { params: { id } });
     } catch (error) {

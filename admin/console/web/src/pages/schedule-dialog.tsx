@@ -83,6 +83,21 @@ function settingsOf(s?: Schedule) {
   };
 }
 
+/** Returns the schedule's current version, unless someone has changed one of the edited settings since it was read. */
+async function versionToEdit(seen: Schedule, edit: Record<string, unknown>): Promise<string> {
+  const { schedule: current } = await get("/schedules/{name}", { name: seen.name, runs: 1 });
+  const valuesOf = (s: Schedule): Record<string, unknown> => ({ ...s, ...settingsOf(s) });
+  const [before, after] = [valuesOf(seen), valuesOf(current)];
+  const differs = (name: string) =>
+    before[name] === "(hidden)" ? current.updated_at !== seen.updated_at : pretty(before[name]) !== pretty(after[name]);
+  const conflicts = Object.keys(edit).filter((name) => edit[name] !== undefined && differs(name));
+  if (conflicts.length === 0) return current.updated_at;
+  throw new Error(
+    `Someone has changed this schedule since you opened it (${conflicts.join(", ").replaceAll("_", " ")}), so your edit was not saved. ` +
+      "Close this dialog, and edit the new version.",
+  );
+}
+
 const maxStepFields = 300;
 
 function StepDescriptionFields({ schedule, value, onChange }: Binding<Record<string, string>> & { schedule: Schedule }) {
@@ -143,7 +158,8 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
     const document = () => parseField("Job", form.job) as Schema["JobDefinition"];
     if (schedule) {
       const edit = { ...body, cron: changed("cron"), job: form.job === job ? undefined : document() };
-      const result = await send("post", "/schedules/{name}", edit, { params: { name: schedule.name } });
+      const version = await versionToEdit(schedule, edit);
+      const result = await send("post", "/schedules/{name}", { ...edit, if_updated_at: version }, { params: { name: schedule.name } });
       return { message: result.changed ? `Saved schedule ${schedule.name}.` : "Nothing was changed." };
     }
     const name = form.name.trim();

@@ -21,6 +21,7 @@ import (
 // EditFlags are the flags of "job edit" and "dlq edit" that set fields.
 type EditFlags struct {
 	args, patch, each    string
+	from                 string
 	set, setJSON, unset  []string
 	tags                 []string
 	priority, attempts   int
@@ -35,10 +36,11 @@ func (f *EditFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.patch, "patch", "", "apply this JSON merge patch or @FILE to the args")
 	flags.StringVar(&f.each, "each", "", `a patch for each ID, as JSON or @FILE, e.g. '{"4711": {"to": "a"}}'`)
 	flags.StringVar(&f.args, "args", "", "replace the args with this JSON or @FILE")
+	flags.StringVar(&f.from, "from-args", "", "fail unless the job still has these args, as JSON or @FILE")
 	flags.StringArrayVar(&f.tags, "tag", nil, `replace the tags; repeat for several, or pass "" for none`)
 	flags.IntVar(&f.priority, "priority", 0, "set the priority")
 	flags.IntVar(&f.attempts, "max-attempts", 0, "set the maximum number of attempts")
-	app.GroupFlags(flags, app.EditGroup, "set", "set-json", "unset", "patch", "each", "args", "tag", "priority", "max-attempts")
+	app.GroupFlags(flags, app.EditGroup, "set", "set-json", "unset", "patch", "each", "args", "from-args", "tag", "priority", "max-attempts")
 }
 
 // AddSteps adds the flags for a step in which a dead letter was interrupted.
@@ -113,6 +115,7 @@ func (f *EditFlags) readCommon(cmd *cobra.Command) (edit dlq.Edit, err error) {
 		into        *json.RawMessage
 	}{
 		{"args", f.args, tree.MaxArgsBytes, &edit.Args},
+		{"from-args", f.from, tree.MaxArgsBytes, &edit.IfArgs},
 		{"patch", f.patch, tree.MaxArgsBytes, &edit.Patch},
 		{"step-result", f.stepResult, tree.MaxCheckpointBytes, &edit.StepResult},
 	} {

@@ -26,7 +26,10 @@ fit one of the jobs, none is changed. With a filter, it asks for confirmation fi
 is a key such as to, user.name or items[0].sku; a backslash escapes a dot. The value of --set is a
 string, unless it is valid JSON and the field does not hold a string now. With "ID:" in front, a
 field is changed in that job only. JSON can be given inline, as @FILE (UTF-8 or UTF-16), or
-as @- for standard input. Args are limited to 1 MiB.`
+as @- for standard input. Args are limited to 1 MiB.
+
+--args fails if it would undo an earlier edit while changing something else, because it was then
+probably made from an old copy. With --from-args, the edit applies only to exactly those args.`
 
 func jobEdit(a *app.App) *cobra.Command {
 	var f EditFlags

@@ -248,6 +248,7 @@ replaces the default of a param. For a date or time, give an offset from the tic
 
 func scheduleUpdate(a *app.App) *cobra.Command {
 	var f scheduleFlags
+	var ifUpdatedAt string
 	cmd := &cobra.Command{
 		Use:   "update NAME",
 		Short: "Change a schedule",
@@ -272,6 +273,10 @@ setting that the file changes, and asks first in a terminal.
 			return app.Usage(cmd, "nothing to change; pass a setting such as --cron")
 		},
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
+			seen, err := seenVersion(a, cmd, ifUpdatedAt, target)
+			if err != nil {
+				return err
+			}
 			now, err := target.store.Now(cmd.Context())
 			if err != nil {
 				return err
@@ -292,8 +297,8 @@ setting that the file changes, and asks first in a terminal.
 			var s schedule.Schedule
 			if f.dryRun {
 				s, err = schedules.PreviewUpdate(cmd.Context(), pgdb.Of(target.store), target.Name, edit, a.Flags.By)
-			} else {
-				s, err = target.scheduler.Update(cmd.Context(), target.Name, edit, a.Flags.By)
+			} else if err = schedules.UpdateSeen(cmd.Context(), pgdb.Of(target.store), target.Name, seen, edit, a.Flags.By); err == nil {
+				s, err = target.scheduler.Get(cmd.Context(), target.Name)
 			}
 			if err != nil {
 				return err
@@ -307,8 +312,24 @@ setting that the file changes, and asks first in a terminal.
 	f.declare(cmd)
 	a.AddPlaintextFlag(cmd)
 	a.AddChangeFlags(cmd)
+	cmd.Flags().StringVar(&ifUpdatedAt, "if-updated-at", "", `fail unless this is still the updated_at of "schedule show --json"`)
 	app.UsualFlags(cmd, "cron", "zone", "args", "job", "dry-run")
 	return cmd
+}
+
+// seenVersion returns the UpdatedAt to which an update is bound: the given one, or the one that a prompt may describe. Zero is any.
+func seenVersion(a *app.App, cmd *cobra.Command, given string, target scheduleTarget) (time.Time, error) {
+	switch {
+	case cmd.Flags().Changed("if-updated-at"):
+		seen, err := time.Parse(time.RFC3339Nano, given)
+		if err != nil {
+			return seen, app.Usage(cmd, "--if-updated-at: expected a time such as 2026-01-31T15:04:05.123456Z, not %q", human.OneLine(given, 60))
+		}
+		return seen, schedules.CheckSeen(seen, target.UpdatedAt)
+	case a.Asks():
+		return target.UpdatedAt, nil
+	}
+	return time.Time{}, nil
 }
 
 func writeScheduleEdit(a *app.App, result view.ScheduleChange, warnings []string, done string) error {
