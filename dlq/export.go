@@ -20,6 +20,7 @@ type ExportOptions struct {
 // Export writes the dead letters that match f with their args, attempts and logs, oldest first and in constant memory, and
 // returns their number. One that exists throughout is written exactly once, and later deaths are left out. After an error, the
 // output is empty or ends with a line that does not parse. docs/reference/retention.md lists the fields. Errors: [ErrBadFilter].
+// With a [store.Store.Redacted] store, it fails rather than leave out the data of a hidden queue.
 func (l *Letters) Export(ctx context.Context, w io.Writer, f Filter, o ExportOptions) (int64, error) {
 	format := export.JSONLines
 	if o.CSV {

@@ -30,5 +30,9 @@ func TestExportKeepsToTheCallersQueues(t *testing.T) {
 	require.Equal(t, 1, strings.Count(own, "secret"))
 	require.NotContains(t, own, "foreign")
 	require.NoError(t, storetest.ErrorOf(f.SetHidden(t.Context(), "b", true, storetest.Actor())))
-	require.Contains(t, f.get("/dead-letters/export?id=2").body, `"error":"(hidden)","args":"(hidden)"`)
+	for _, path := range []string{"/dead-letters/export", "/dead-letters/export?id=2", "/jobs/search/export"} {
+		require.Contains(t, f.get(path).requireProblem(http.StatusForbidden, "hidden-queue"), "--reveal")
+	}
+	require.Equal(t, own, f.as(api.RoleViewer, "a").get("/dead-letters/export").body)
+	require.Contains(t, f.get("/jobs/search/export?queue=a").body, "secret")
 }

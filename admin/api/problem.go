@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/view"
@@ -55,6 +56,8 @@ const (
 	problemFloor           problemType = "below-retention-floor"
 	problemLocked          problemType = "locked"
 	problemConflict        problemType = "conflict"
+	problemEditConflict    problemType = "edit-conflict"
+	problemUnconfirmed     problemType = "unconfirmed-purge"
 	problemEncrypted       problemType = "encrypted-job"
 	problemKeyInUse        problemType = "idempotency-key-in-use"
 	problemGrown           problemType = "too-many-matches"
@@ -89,7 +92,7 @@ func problemStatuses() map[problemType]int {
 		problemNotLive: 409, problemNotRunning: 409, problemRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemPlanChanged: 409, problemTooLarge: 413, problemMediaType: 415,
-		problemScheduleExists: 409, problemScheduleState: 409, problemStrict: 409,
+		problemScheduleExists: 409, problemScheduleState: 409, problemStrict: 409, problemEditConflict: 409, problemUnconfirmed: 409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
 		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemMoveRefused: 409, problemIncomplete: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
@@ -216,6 +219,9 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	if isType[*ops.PlaintextError](err) {
 		return problemEncrypted.errorf("%v; give the server the keys, in COPPICE_ENCRYPTION_KEYS or as the codec of its store", err)
 	}
+	if hidden, ok := errors.AsType[*jobsql.HiddenError](err); ok {
+		return problemHidden.errorf("%v; leave that queue out, or export it with the coppice command and --reveal", hidden)
+	}
 	if t := libraryProblem(err); t != "" {
 		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}
@@ -268,6 +274,8 @@ func libraryProblem(err error) problemType {
 		return problemBadFilter
 	case errors.Is(err, store.ErrMoveRefused):
 		return problemMoveRefused
+	case errors.Is(err, dlq.ErrEditConflict):
+		return problemEditConflict
 	case errors.Is(err, dlq.ErrEncrypted):
 		return problemEncrypted
 	case errors.Is(err, dlq.ErrTooManyMatches):

@@ -38,7 +38,7 @@ func TestResultsAndRerunsKeepToTheCallersQueues(t *testing.T) {
 	require.Equal(t, 40, strings.Count(got.body, "secret,a job died in another queue\n"))
 
 	require.NoError(t, storetest.ErrorOf(f.SetHidden(t.Context(), "b", true, storetest.Actor())))
-	require.Equal(t, 40, strings.Count(f.get("/trees/100/results").body, `"args":"(hidden)","result":"(hidden)","error":"(hidden)"}`))
+	require.Contains(t, f.get("/trees/100/results").requireProblem(403, "hidden-queue"), "--reveal")
 	require.EqualValues(t, 41, decode[object](f.post("/trees/100/rerun", object{}))["repeated"])
 	require.Equal(t, 40, f.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE args::text = '"secret"'`))
 }

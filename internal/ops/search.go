@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/export"
@@ -98,6 +100,7 @@ type JobExport struct {
 }
 
 // ExportJobs writes the matches of one node after another. It needs all nodes, because a file cannot say that it is incomplete.
+// Errors: [*jobsql.HiddenError].
 func (s *Session) ExportJobs(ctx context.Context, out io.Writer, r JobExport) (rows int64, left view.LeftOut, err error) {
 	scans, err := s.startScans(ctx, SearchSource(r.Search), nil)
 	if err == nil {
@@ -105,6 +108,9 @@ func (s *Session) ExportJobs(ctx context.Context, out io.Writer, r JobExport) (r
 	}
 	if err == nil {
 		err = s.ReviewWhere(ctx, r.Search.Where, SearchSource(r.Search), true)
+	}
+	if err == nil {
+		err = s.refuseHidden(ctx, r.Search)
 	}
 	if err != nil {
 		return 0, left, err
@@ -122,6 +128,30 @@ func (s *Session) ExportJobs(ctx context.Context, out io.Writer, r JobExport) (r
 		}
 	}
 	return file.Rows, view.LeftOut{Unevaluated: file.Unevaluated}, file.Finish(err)
+}
+
+// refuseHidden fails if a search has a match in a queue whose data the session's store withholds.
+func (s *Session) refuseHidden(ctx context.Context, f store.JobSearch) error {
+	byNode, err := Each(ctx, s, func(node *Session) (jobsql.Withheld, error) { return jobsql.ReadWithheld(ctx, node.db()) })
+	if err != nil {
+		return err
+	}
+	withheld := jobsql.Withheld(slices.Compact(slices.Sorted(slices.Values(slices.Concat(byNode...)))))
+	for _, queue := range withheld.Among(f.Queues) {
+		f.Queues = []string{queue}
+		scans, err := s.startScans(ctx, SearchSource(f), nil)
+		if err != nil {
+			return err
+		}
+		for _, scan := range scans {
+			for !scan.Done() {
+				if found, err := scan.Matches(ctx); err != nil || len(found.IDs) > 0 {
+					return cmp.Or(scan.node.Node.Wrap(err), withheld.Refuse(queue))
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // JobFields lists the fields of conditions, and the paths that the newest matches of a search have. For queues, see [idscan.NewColumn].

@@ -53,7 +53,8 @@ func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
 	require.Equal(t, 2, strings.Count(exported(db.Redacted(), nil), shown))
 	require.Equal(t, 2, strings.Count(exported(db, func(queue string) bool { return queue == "load" }), hidden))
 	k.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('a', true) ON CONFLICT (name) DO UPDATE SET hidden = true`)
-	require.Equal(t, 2, strings.Count(exported(db.Redacted(), nil), hidden))
+	_, refused := archive.Export(t.Context(), db.Redacted(), &bytes.Buffer{}, store.DeadFilter{All: true}, archive.Options{Format: export.JSONLines})
+	require.ErrorContains(t, refused, `queue "a" is hidden`)
 
 	k.MustSetDeadRetention("load", time.Hour)
 	require.NoError(t, storetest.ErrorOf(archive.Require(t.Context(), db, "load", true, storetest.Actor())))

@@ -25,5 +25,7 @@ func TestRecordOfADeadStepHasTheNameAndParamsOfItsRun(t *testing.T) {
 	d.exec("DELETE FROM {s}.history")
 	assert.Equal(t, 2, strings.Count(d.run(export...).ok(), `"params":{"v":"secret"}`), "the step and the failure job")
 	d.run("queue", "hide", "p").ok()
-	assert.NotContains(t, d.run(export...).ok(), "secret")
+	hidden := d.run(export...)
+	hidden.fails(exitFailed, "--reveal")
+	assert.NotContains(t, hidden.out, "secret")
 }

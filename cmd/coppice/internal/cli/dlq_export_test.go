@@ -73,9 +73,7 @@ func TestArchiveHasHiddenDataAndStaysEncrypted(t *testing.T) {
 	f.env[app.KeysEnv] = "k:MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY="
 	f.run("encryption", "reencrypt", "--yes").ok()
 	f.run("queue", "hide", "q").ok()
-	hidden := f.run("dlq", "export")
-	require.NotContains(t, hidden.ok(), "secret")
-	require.Contains(t, hidden.err, "--reveal")
+	f.run("dlq", "export").fails(exitFailed, "--reveal")
 	require.Equal(t, plain, f.run("dlq", "export", "--reveal").ok())
 	stored := f.run("dlq", "export", "--reveal", "--encrypted").ok()
 	require.Equal(t, 4, strings.Count(stored, "coppice.encrypted"))

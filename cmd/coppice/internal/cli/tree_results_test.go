@@ -64,9 +64,7 @@ func TestTreeResultsNeedsKeysAndReveal(t *testing.T) {
 	f.env[app.KeysEnv] = "k:MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY="
 	f.run("encryption", "reencrypt", "--yes").ok()
 	f.exec(`INSERT INTO {s}.queues (name, hidden) VALUES ('q', true)`)
-	hidden := f.run("tree", "results", "40")
-	require.Contains(t, hidden.ok(), `"args":"(hidden)","result":"(hidden)"`)
-	require.Contains(t, hidden.err, "--reveal")
+	f.run("tree", "results", "40").fails(exitFailed, "--reveal")
 	require.Contains(t, f.run("tree", "results", "40", "--reveal").ok(), `"args":"in","result":"out"`)
 	delete(f.env, app.KeysEnv)
 	f.run("tree", "results", "40", "--reveal").fails(exitFailed, app.KeysEnv)

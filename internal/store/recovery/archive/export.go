@@ -29,8 +29,12 @@ type Options struct {
 }
 
 // Export writes the entries that match f and died before the call, oldest first, and returns their number. After an error, the
-// output is empty or ends with a line that does not parse.
+// output is empty or ends with a line that does not parse. Errors: [*jobsql.HiddenError] if db would redact an entry.
 func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFilter, o Options) (n int64, err error) {
+	withheld, err := refuseHidden(ctx, db, f, o.Dismissed)
+	if err != nil {
+		return 0, fmt.Errorf("export dead letters: %w", err)
+	}
 	w := newWriter(out, o.Format)
 	err = w.Finish(eachOfNodes(ctx, db, f, o.Dismissed, func(r *record) error {
 		if o.Include != nil && !o.Include(r.queue) {
@@ -43,6 +47,9 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 		}
 		if o.Include != nil && r.run != nil && !o.Include(r.run.Queue) {
 			r.run = nil
+		}
+		if err := withheld.Refuse(r.sourceQueues()...); err != nil {
+			return err
 		}
 		if o.Conceal != nil {
 			r.lastError = o.Conceal(r.lastError)
@@ -65,6 +72,47 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 		return 0, fmt.Errorf("export dead letters: %w", err)
 	}
 	return n, nil
+}
+
+// refuseHidden fails before anything is written if a match is in a withheld queue. It returns those queues.
+func refuseHidden(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed bool) (jobsql.Withheld, error) {
+	nodes, err := cluster.ReadSpan(ctx, db, func(db *pgdb.DB) (*pgdb.DB, error) { return db, nil })
+	if err != nil {
+		return nil, err
+	}
+	if dismissed {
+		f = deadletter.OfDismissed(f)
+	}
+	var all jobsql.Withheld
+	for _, node := range nodes {
+		withheld, err := jobsql.ReadWithheld(ctx, node)
+		if err != nil {
+			return nil, err
+		}
+		for _, queue := range withheld.Among(f.Queues) {
+			only := f
+			only.Queues = []string{queue}
+			if ids, _, err := deadletter.DeadIDs(ctx, node, only, nil, 1); err != nil || len(ids) > 0 {
+				return nil, cmp.Or(err, withheld.Refuse(queue))
+			}
+		}
+		all = append(all, withheld...)
+	}
+	return all, nil
+}
+
+// sourceQueues lists the queues whose data the record holds: its own, and those of its inputs and its run.
+func (r *record) sourceQueues() []string {
+	queues := []string{r.queue}
+	for _, in := range r.inputs {
+		if in.Value != nil {
+			queues = append(queues, in.Queue)
+		}
+	}
+	if r.run != nil {
+		queues = append(queues, r.run.Queue)
+	}
+	return queues
 }
 
 // eachOfNodes is each for the nodes of [cluster.ReadSpan], merged by the time of death. It fails if one of them does.

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/migrations"
@@ -85,8 +86,8 @@ func (a *App) Report(err error) int {
 // ReadOnlyCauses explains why a database rejects writes.
 const ReadOnlyCauses = "the server is a standby, or the server or role is read-only (possibly because the disk is full)"
 
-// nextStep returns a hint for an action on a dead letter, or for a statement that the server rejected. Migration errors
-// include their own hints.
+// nextStep returns a hint for an action on a dead letter, the export of a hidden queue, or a statement that the server
+// rejected. Migration errors include their own hints.
 func nextStep(err error) string {
 	var ended *store.NotLiveError
 	if errors.As(err, &ended) && ended.State == tree.Dead {
@@ -94,6 +95,9 @@ func nextStep(err error) string {
 	}
 	if HasType[*ops.PlaintextError](err) {
 		return "set " + KeysEnv + ", or pass --allow plaintext"
+	}
+	if HasType[*jobsql.HiddenError](err) {
+		return "pass --reveal to include them"
 	}
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) || strings.Contains(err.Error(), "; ask ") {

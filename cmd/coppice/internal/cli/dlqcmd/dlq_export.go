@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/util/export"
-	"github.com/coppicehq/coppice/store"
 )
 
 func dlqExport(a *app.App) *cobra.Command {
@@ -34,7 +32,7 @@ func dlqExport(a *app.App) *cobra.Command {
 		Long: `Export dead letters with their args, attempts and logs, oldest first.
 
 Without IDs or a filter, the command exports all dead letters. It decrypts values with
-COPPICE_ENCRYPTION_KEYS; without the keys, pass --encrypted.
+COPPICE_ENCRYPTION_KEYS; without the keys, pass --encrypted. A hidden queue needs --reveal.
 
 In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in front.`,
 		Example: `  coppice dlq export --queue mail --since 2h > mail.jsonl
@@ -80,17 +78,6 @@ In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in fr
 }
 
 func writeExport(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter, path string, o archive.Options) (n int64, err error) {
-	hidden, err := s.HiddenQueues(ctx)
-	if err != nil {
-		return 0, err
-	}
-	o.Include = func(queue string) bool {
-		if !a.Flags.Reveal && slices.Contains(hidden, queue) {
-			a.Hint("warning: the data of hidden queues is exported as %q; pass --reveal to include it", store.Hidden)
-			hidden = nil
-		}
-		return true
-	}
 	write := func(out io.Writer) (err error) {
 		n, err = s.Export(ctx, out, f, o)
 		return err

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/export"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -27,7 +24,8 @@ func treeResults(a *app.App) *cobra.Command {
 		Long: `Print each child of a job, oldest first: its id, key, kind, state, args, result and error.
 
 ID is a tree, or any parent in it. The tree may still be running. The command fails if children
-were purged or deleted, or left no history. Encrypted values need the keys.
+were purged or deleted, or left no history. Encrypted values need the keys, and those of a hidden
+queue need --reveal.
 
 In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in front.`,
 		Example: `  coppice tree results 4711 > results.jsonl
@@ -66,13 +64,6 @@ func WriteResults(ctx context.Context, a *app.App, st *store.Store, id tree.ID, 
 		a.Hint("warning: %v", err)
 	case results.Empty():
 		a.Hint("job %d has no children; for its own result, run coppice job show %d", id, id)
-	}
-	hidden, err := browse.HiddenQueues(ctx, pgdb.Of(st))
-	if err != nil {
-		return err
-	}
-	if !a.Flags.Reveal && slices.ContainsFunc(results.Queues, func(queue string) bool { return slices.Contains(hidden, queue) }) {
-		a.Hint("warning: the data of hidden queues is exported as %q; pass --reveal to include it", store.Hidden)
 	}
 	results.Decrypt = true
 	err = results.Write(ctx, a.DataOut(), format)
