@@ -31,9 +31,8 @@ func (s *server) reaperRoutes() {
 	}, getReaperRetention)
 	register(s, operation{
 		ID: "setReaperRetention", Method: http.MethodPost, Path: "/reaper/retention", Nodes: allNodes, Roles: admins,
-		Summary: "Set the retentions that all reapers share",
-		Description: "Each is seconds, a duration such as 30d, or forever. Omitted settings are unchanged. " +
-			"Reapers permanently delete what has expired.",
+		Summary:     "Set the retentions that all reapers share",
+		Description: "Each is a duration or forever. Omitted settings are unchanged. " + retentionHelp,
 	}, setReaperRetention)
 }
 
@@ -51,14 +50,15 @@ func getReaperRetention(ctx context.Context, c *call, _ *struct{}) (view.ReaperR
 
 type reaperRetentionRequest struct {
 	param.Action
-	Audit       param.Quantity `json:"keep_audit,omitempty" doc:"Audit rows and ended bulk operations."`
-	Errors      param.Quantity `json:"keep_errors,omitempty" doc:"Errors of removed jobs."`
-	Idle        param.Quantity `json:"keep_idle,omitempty" doc:"Unused queues."`
-	Dismissed   param.Quantity `json:"keep_dismissed,omitempty" doc:"Dismissed jobs."`
-	Tokens      param.Quantity `json:"keep_tokens,omitempty" doc:"Revoked and expired tokens."`
-	LocalRuns   param.Quantity `json:"keep_local_runs,omitempty" doc:"Failed and interrupted local runs."`
-	HeldHistory param.Quantity `json:"keep_held_history,omitempty" doc:"History that the dead letters of a completed tree hold back."`
-	Periods     param.Quantity `json:"keep_periods,omitempty" doc:"The records of the periods of schedules."`
+	param.Purge
+	Audit       param.Retention `json:"keep_audit,omitempty" doc:"Audit rows and ended bulk operations."`
+	Errors      param.Retention `json:"keep_errors,omitempty" doc:"Errors of removed jobs."`
+	Idle        param.Retention `json:"keep_idle,omitempty" doc:"Unused queues."`
+	Dismissed   param.Retention `json:"keep_dismissed,omitempty" doc:"Dismissed jobs."`
+	Tokens      param.Retention `json:"keep_tokens,omitempty" doc:"Revoked and expired tokens."`
+	LocalRuns   param.Retention `json:"keep_local_runs,omitempty" doc:"Failed and interrupted local runs."`
+	HeldHistory param.Retention `json:"keep_held_history,omitempty" doc:"History that the dead letters of a completed tree hold back."`
+	Periods     param.Retention `json:"keep_periods,omitempty" doc:"The records of the periods of schedules."`
 }
 
 func setReaperRetention(ctx context.Context, c *call, in *struct{ Body reaperRetentionRequest }) (out view.ReaperRetentions, err error) {
@@ -66,7 +66,7 @@ func setReaperRetention(ctx context.Context, c *call, in *struct{ Body reaperRet
 	if err := c.begin(b.Action); err != nil {
 		return out, err
 	}
-	periods, err := ops.ParseReaperRetention(periodValues(map[string]param.Quantity{
+	periods, err := ops.ParseReaperRetention(periodValues(map[string]param.Retention{
 		"keep-audit": b.Audit, "keep-errors": b.Errors, "keep-idle": b.Idle, "keep-dismissed": b.Dismissed,
 		"keep-tokens": b.Tokens, "keep-local-runs": b.LocalRuns, "keep-held-history": b.HeldHistory, "keep-periods": b.Periods,
 	}))
@@ -79,6 +79,9 @@ func setReaperRetention(ctx context.Context, c *call, in *struct{ Body reaperRet
 	p, shortened, err := c.ops.PlanReaperRetention(ctx, periods)
 	if err != nil {
 		return out, err
+	}
+	if ops.DeletesRecords(p.Result) && !b.DryRun && !b.Confirm {
+		return out, unconfirmed(shortened)
 	}
 	err = p.Apply(ctx)
 	return view.ReaperRetentions{Retentions: p.Result, Shortened: shortened, DryRun: b.DryRun}, err

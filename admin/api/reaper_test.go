@@ -49,7 +49,7 @@ func TestEveryRetentionCanBeSet(t *testing.T) {
 	f.post(path, object{}).requireProblem(422, "invalid-request")
 	f.post(path, object{"keep_tokens": "1d", "keep_audit": 0}).requireProblem(422, "invalid-request")
 	plan := decode[view.ReaperRetentions](f.post(path, object{"keep_tokens": "1d", "dry_run": true}))
-	require.Equal(t, []string{"revoked and expired tokens after 1d"}, plan.Shortened)
+	require.Equal(t, []string{"revoked and expired tokens after 1d (0 rows at once)"}, plan.Shortened)
 	require.Zero(t, f.QueryInt(`SELECT count(*) FROM coppice.retentions`))
 	body := object{}
 	for i, r := range plan.Retentions {

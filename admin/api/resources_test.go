@@ -112,10 +112,10 @@ func TestQueueLimitWorkerAndReaperRoutes(t *testing.T) {
 	const retention = "/queues/a%2Fb/retention"
 	require.EqualValues(t, 1, decode[object](f.post(retention, object{"dead": "1d", "dry_run": true}))["expired"])
 	require.Nil(t, decode[view.Retention](f.get(retention)).DeadSeconds)
-	require.EqualValues(t, 0, decode[object](f.post(retention, object{"dead": "30d", "dead_floor": 3600, "history": "none"}))["expired"])
+	require.EqualValues(t, 0, decode[object](f.post(retention, object{"dead": "30d", "dead_floor": "1h", "history": "none", "confirm": true}))["expired"])
 	require.Equal(t, view.Retention{Queue: "a/b", Archive: "none", DeadSeconds: new(30 * 86400.0), FloorSeconds: new(3600.0)},
 		decode[view.Retention](f.get(retention)))
-	f.post(retention, object{"dead": "1m"}).requireProblem(409, "below-retention-floor")
+	f.post(retention, object{"dead": "1min"}).requireProblem(409, "below-retention-floor")
 	f.post(retention, object{"dead": 0}).requireProblem(422, "invalid-request")
 	require.True(t, decode[view.Retention](f.post(retention, object{"dead": "forever", "dead_floor": "none", "history": "default"})).Changed)
 	require.Equal(t, view.Retention{Queue: "a/b", Archive: "none", HistorySeconds: 7 * 86400, HistoryDefault: true},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
@@ -12,6 +13,9 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 )
+
+const retentionHelp = "A retention needs its unit, as in 30d or 6min; only a number above 3650 counts as seconds. " +
+	"Reapers permanently delete what has expired. A dry run counts that, and a change that deletes anything requires confirm."
 
 func (s *server) retentionRoutes() {
 	register(s, operation{
@@ -21,7 +25,7 @@ func (s *server) retentionRoutes() {
 	register(s, operation{ // not scoped: a purge lets finalizers in other queues run
 		ID: "setRetention", Method: http.MethodPost, Path: "/queues/{name}/retention", Roles: admins, Nodes: allNodes,
 		Summary:     "Set a queue's retention",
-		Description: "Omitted settings are unchanged. Reapers permanently delete what has expired; a dry run counts those dead letters.",
+		Description: "Omitted settings are unchanged. " + retentionHelp,
 	}, setRetention)
 }
 
@@ -35,17 +39,18 @@ func getRetention(ctx context.Context, c *call, in *param.QueuePath) (view.Reten
 
 type retentionRequest struct {
 	param.Action
-	Dead      param.Quantity `json:"dead,omitempty" doc:"How long to keep dead letters: seconds, a duration such as 30d, or forever."`
-	DeadFloor param.Quantity `json:"dead_floor,omitempty" doc:"The minimum of dead, or none."`
-	History   param.Quantity `json:"history,omitempty" doc:"How long to keep finished jobs: also none, default, or forever (ten years)."`
-	Archive   string         `json:"archive,omitempty" enum:"required,none" doc:"Whether dead letters must be archived before a purge."`
+	param.Purge
+	Dead      param.Retention `json:"dead,omitempty" doc:"How long to keep dead letters: a duration such as 30d, or forever."`
+	DeadFloor param.Retention `json:"dead_floor,omitempty" doc:"The minimum of dead, or none."`
+	History   param.Retention `json:"history,omitempty" doc:"How long to keep finished jobs: also none, default, or forever (ten years)."`
+	Archive   string          `json:"archive,omitempty" enum:"required,none" doc:"Whether dead letters must be archived before a purge."`
 }
 
 func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]) (out view.RetentionChange, err error) {
 	if err := cmp.Or(c.begin(in.Body.Action), c.checkQueuePath(in.Name)); err != nil {
 		return out, err
 	}
-	values := periodValues(map[string]param.Quantity{"dead": in.Body.Dead, "dead-floor": in.Body.DeadFloor, "history": in.Body.History})
+	values := periodValues(map[string]param.Retention{"dead": in.Body.Dead, "dead-floor": in.Body.DeadFloor, "history": in.Body.History})
 	if in.Body.Archive != "" {
 		values["archive"] = []string{in.Body.Archive}
 	}
@@ -54,22 +59,28 @@ func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]
 	}
 	p, err := c.ops.PlanRetention(ctx, in.Name, values)
 	if floor, ok := errors.AsType[*dlq.FloorError](err); ok {
-		return out, problemFloor.errorf("the queue must keep dead letters for at least %s", human.Duration(floor.Floor))
+		return out, problemFloor.errorf("the queue must keep dead letters for at least %s", human.Retention(floor.Floor))
 	} else if err != nil {
 		return out, bodyProblem(err)
+	}
+	if p.Deletes() && !in.Body.DryRun && !in.Body.Confirm {
+		return out, unconfirmed(p.Result.Deletes)
 	}
 	err = p.Apply(ctx)
 	return p.Result, err
 }
 
+// unconfirmed refuses a change that would delete these things.
+func unconfirmed(deleted []string) error {
+	return problemUnconfirmed.errorf(`reapers would permanently delete %s; to accept that, set "confirm": true`, strings.Join(deleted, ", and "))
+}
+
 // periodValues returns the retentions that a request gives, as the values of the flags with the same names.
-func periodValues(fields map[string]param.Quantity) ops.Values {
+func periodValues(fields map[string]param.Retention) ops.Values {
 	values := ops.Values{}
 	for name, q := range fields {
-		if d, err := q.Duration(); err != nil { // a word, or an error for the parser to report
+		if q != "" {
 			values[name] = []string{string(q)}
-		} else if q != "" {
-			values[name] = []string{d.String()}
 		}
 	}
 	return values

@@ -105,15 +105,3 @@ func unitOf(name string) time.Duration {
 	}
 	return 0
 }
-
-// Retention parses how long something is kept: a [Duration], or "forever".
-func Retention(text string) (d time.Duration, forever bool, err error) {
-	switch Canonical(text) {
-	case "forever", "for_ever", "infinite", "infinity", "unlimited":
-		return 0, true, nil
-	case "never", "none", "off":
-		return 0, false, ambiguous("retention", text, `it may mean keeping nothing or deleting nothing; write a duration or "forever"`)
-	}
-	d, err = Duration(text)
-	return d, false, err
-}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -41,7 +42,8 @@ func ParseReaperRetention(v Values) (retention.Periods, error) {
 	return periods, v.parse(reaperRetentionFields(periods))
 }
 
-// PlanReaperRetention plans storing retentions. shortened describes those that get shorter, as in "unused queues after 1d".
+// PlanReaperRetention plans storing retentions. shortened describes those that get shorter, as in
+// "unused queues after 1d (3 rows at once)".
 func (s *Session) PlanReaperRetention(
 	ctx context.Context, periods retention.Periods,
 ) (p *Plan[[]view.ReaperRetentionDetail], shortened []string, err error) {
@@ -56,13 +58,19 @@ func (s *Session) PlanReaperRetention(
 		stored := view.List(byNode, func(all map[retention.Records]retention.Period) retention.Period { return all[r.Name] })
 		// If the nodes differ, show one that deletes.
 		current := stored[max(0, slices.IndexFunc(stored, func(p retention.Period) bool { return p.Effective() > 0 }))]
+		var expired *view.Loss
 		if keep, given := periods[r.Name]; given {
-			if keep > 0 && slices.ContainsFunc(stored, func(was retention.Period) bool { return was.Keep == 0 || keep < was.Keep }) {
-				shortened = append(shortened, r.What+" after "+human.Duration(keep))
+			if keep > 0 && slices.ContainsFunc(stored, func(was retention.Period) bool { return was.Effective() == 0 || keep < was.Keep }) {
+				if expired, err = s.previewRecords(ctx, r.Name, keep); err != nil {
+					return nil, nil, err
+				}
+				shortened = append(shortened, fmt.Sprintf("%s after %s (%s at once)", r.What, human.Retention(keep), expired.Count("row")))
 			}
 			current = retention.Period{Keep: keep, Stored: true}
 		}
-		p.Result = append(p.Result, view.NewReaperRetention(r, current))
+		detail := view.NewReaperRetention(r, current)
+		detail.Expired = expired
+		p.Result = append(p.Result, detail)
 	}
 	p.change = func(ctx context.Context) (err error) {
 		if len(periods) > 0 {
@@ -71,4 +79,19 @@ func (s *Session) PlanReaperRetention(
 		return err
 	}
 	return p, shortened, nil
+}
+
+// previewRecords is [retention.Preview] for all nodes.
+func (s *Session) previewRecords(ctx context.Context, of retention.Records, keep time.Duration) (*view.Loss, error) {
+	parts, err := Each(ctx, s, func(node *Session) (retention.Loss, error) { return retention.Preview(ctx, node.db(), of, keep) })
+	var sum view.Loss
+	for _, part := range parts {
+		sum = sum.Plus(view.NewLoss(part))
+	}
+	return &sum, err
+}
+
+// DeletesRecords reports whether a plan of [Session.PlanReaperRetention] lets reapers delete records that exist.
+func DeletesRecords(planned []view.ReaperRetentionDetail) bool {
+	return slices.ContainsFunc(planned, func(r view.ReaperRetentionDetail) bool { return r.Expired != nil && r.Expired.Possible() })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -84,7 +85,34 @@ type RetentionPlan struct {
 
 	Settings        store.Retention // after the change
 	PurgesDead      bool            // dead letters are expired under a setting that this change makes
-	ShortensHistory bool            // finished jobs are not counted, because they have no index by queue
+	ShortensHistory bool            // Result.History counts the finished jobs
+}
+
+// Deletes reports whether the change lets reapers delete something that they would otherwise keep.
+func (p *RetentionPlan) Deletes() bool {
+	return p.PurgesDead && p.Result.Changed || p.ShortensHistory && p.Result.History.Possible()
+}
+
+// describe says what reapers may delete after the change, and by which retention.
+func (p *RetentionPlan) describe(queue string) (parts []string) {
+	queue = human.OneLine(queue, 60)
+	if p.PurgesDead {
+		text := fmt.Sprintf("%s of queue %s that died more than %s ago",
+			human.Plural(p.Result.Expired, "dead letter"), queue, human.Retention(max(*p.Settings.Dead, floorOf(p.Settings))))
+		if p.Settings.Archive {
+			text += " (once archived)"
+		}
+		parts = append(parts, text)
+	}
+	if p.ShortensHistory {
+		text := fmt.Sprintf("%s of queue %s, with their results,", p.Result.History.Count("finished job"), queue)
+		if keep := view.HistoryRetention(p.Settings.History); keep > 0 {
+			parts = append(parts, text+" that ended more than "+human.Retention(keep)+" ago")
+		} else {
+			parts = append(parts, text+" and each job that ends from now on")
+		}
+	}
+	return parts
 }
 
 // PlanRetention plans a change to the given settings of a queue. Errors: as [ParseRetention].
@@ -117,6 +145,7 @@ func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*R
 	if err != nil {
 		return nil, err
 	}
+	all.Result.Deletes = all.describe(queue)
 	all.change = func(ctx context.Context) error {
 		_, err := s.Set(ctx, func(st *store.Store) (bool, error) {
 			return true, (&Session{Store: st, By: s.By}).setRetention(ctx, queue, v, all.Settings)
@@ -129,6 +158,9 @@ func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*R
 func addRetention(sum *view.RetentionChange, more view.RetentionChange) {
 	sum.Changed = sum.Changed || more.Changed
 	sum.Add(more.Expiry)
+	if more.History != nil {
+		sum.History = new(cmp.Or(sum.History, &view.Loss{}).Plus(*more.History))
+	}
 }
 
 // planNodeRetention checks and counts the change for one node.
@@ -144,6 +176,13 @@ func (s *Session) planNodeRetention(ctx context.Context, queue string, v Values)
 	result := view.RetentionChange{Retention: view.NewRetention(queue, r, !reflect.DeepEqual(before, r)), DryRun: s.DryRun}
 	p := &RetentionPlan{Plan: newPlan(s, result, 0), Settings: r}
 	p.ShortensHistory = view.HistoryRetention(r.History) < view.HistoryRetention(before.History)
+	if p.ShortensHistory {
+		loss, err := retention.PreviewHistory(ctx, s.db(), queue, view.HistoryRetention(r.History))
+		if err != nil {
+			return nil, err
+		}
+		p.Result.History = new(view.NewLoss(loss))
+	}
 	if r.Dead == nil {
 		return p, nil
 	}

@@ -78,7 +78,9 @@ type Retention struct {
 type RetentionChange struct {
 	Retention
 	Expiry
-	DryRun bool `json:"dry_run"`
+	History *Loss    `json:"expired_history,omitempty"` // the finished jobs that a shorter history no longer keeps
+	Deletes []string `json:"deletes,omitempty"`         // what the change lets reapers delete, in words
+	DryRun  bool     `json:"dry_run"`
 }
 
 // NewQueue returns the view of a queue.

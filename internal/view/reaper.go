@@ -53,13 +53,14 @@ type ReaperRetention struct {
 type ReaperRetentionDetail struct {
 	ReaperRetention
 
-	Description string `json:"description"`    // the records that it applies to
-	Note        string `json:"note,omitempty"` // why the default is not applied, or may not be
+	Description string `json:"description"`       // the records that it applies to
+	Note        string `json:"note,omitempty"`    // why the default is not applied, or may not be
+	Expired     *Loss  `json:"expired,omitempty"` // the records that a change no longer keeps
 }
 
 // NewReaperRetention returns the view of a retention.
 func NewReaperRetention(r retention.Description, p retention.Period) ReaperRetentionDetail {
-	out := ReaperRetentionDetail{ReaperRetention{Name: string(r.Name), Default: !p.Stored}, r.What, p.Note}
+	out := ReaperRetentionDetail{ReaperRetention: ReaperRetention{Name: string(r.Name), Default: !p.Stored}, Description: r.What, Note: p.Note}
 	if keep := p.Effective(); keep > 0 {
 		out.Seconds = new(keep.Seconds())
 	}
@@ -71,7 +72,7 @@ func (r ReaperRetention) Period() string {
 	if r.Seconds == nil {
 		return "forever"
 	}
-	return human.Duration(time.Duration(*r.Seconds * float64(time.Second)))
+	return human.Retention(time.Duration(*r.Seconds * float64(time.Second)))
 }
 
 // ReaperRetentions holds the retentions that all reapers share.

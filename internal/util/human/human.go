@@ -69,6 +69,14 @@ func Duration(d time.Duration) string {
 	return twoUnits(int64(d/(24*time.Hour)), "d", int64(d%(24*time.Hour)/time.Hour), "h")
 }
 
+// Retention is [Duration] with whole minutes as 6min, because a retention of 6m could be read as months.
+func Retention(d time.Duration) string {
+	if d >= time.Minute && d < time.Hour && d%time.Minute < time.Second {
+		return Duration(d) + "in"
+	}
+	return Duration(d)
+}
+
 func twoUnits(n int64, unit string, rest int64, restUnit string) string {
 	if rest == 0 {
 		return fmt.Sprint(n, unit)

@@ -70,12 +70,12 @@ func TestRetentionThatWouldPurgeRowsNeedsConfirmation(t *testing.T) {
 	require.Nil(t, readJSON[view.Retention](f.run("queue", "retention", "mail", "--json")).DeadSeconds)
 	set := f.run("queue", "retention", "mail", "--dead", "2h", "--yes")
 	require.Contains(t, set.ok(), "dead letters  2h")
-	require.Contains(t, set.err, "1 dead letter of queue mail will be permanently deleted, starting with the next reaper pass.")
+	require.Contains(t, set.err, "1 dead letter of queue mail that died more than 2h ago will be permanently deleted, starting with the next reaper pass.")
 	require.Contains(t, f.run("queue", "retention", "mail", "--dead-floor", "3650d").ok(),
 		"raised to the floor", "the floor overrides the retention")
 	for _, floor := range []string{"none", "3h"} {
 		f.run("queue", "retention", "mail", "--dead-floor", floor).fails(exitUsage,
-			"1 dead letter of queue mail would be permanently deleted")
+			"1 dead letter of queue mail that died more than")
 	}
 	f.run("queue", "retention", "mail", "--dead", "3650d").ok()
 	f.run("queue", "retention", "mail", "--dead-floor", "none").ok()
@@ -107,7 +107,7 @@ func TestPurgePromptsMentionUnblockedFinalizers(t *testing.T) {
 	f.insert("dead_jobs", row{"id": 3, "root_id": 1, "parent_id": 1, "queue": "mail", "failed_at": "2026-01-01", "kept": true})
 	const goesOn = " would be permanently deleted, starting with the next reaper pass; " +
 		"1 waiting finalizer would run without them once otherwise unblocked."
-	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "1 dead letter of queue mail"+goesOn)
+	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "1 dead letter of queue mail that died more than 2h ago"+goesOn)
 	f.run("queue", "retention", "mail", "--dead", "2h", "--yes").ok()
 	f.run("dlq", "unkeep", "--queue", "mail").fails(exitUsage, "1 dead letter is past its queue's retention, and"+goesOn)
 }

@@ -32,6 +32,11 @@ const isStillNeeded = `(SELECT true FROM {s}.need_edges e WHERE e.upstream = p.s
 const mayExpire = `p.state <> 'queued' AND NOT ` + isUnfinished + ` AND NOT ` + isStillNeeded + `
 	AND (SELECT backfill IS NOT NULL AND backfill -> 'finished_at' IS NULL FROM {s}.schedules WHERE name = p.schedule) IS NOT TRUE`
 
+// ExpiredSQL lists up to $1 periods that a retention of $2 microseconds would delete (periods_changed), in the form of package
+// retention's backlogs: how long ago each became due, NULL, and whether it is the last that could be listed. It takes no locks.
+const ExpiredSQL = `SELECT now() - $2::bigint * interval '1 microsecond' - p.changed_at, NULL, row_number() OVER () = $1::integer
+	FROM {s}.periods p WHERE p.changed_at < now() - $2::bigint * interval '1 microsecond' AND ` + mayExpire + ` LIMIT $1::integer`
+
 // isSpared is true if period p is that of one of the runs $4, or a step of those needs it. It uses need_edges_upstream and need_steps_pkey.
 const isSpared = `CASE WHEN cardinality($4::bigint[]) > 0 THEN p.root_id IN (SELECT unnest($4::bigint[])) OR (
 	SELECT true FROM {s}.need_edges e WHERE e.upstream = p.schedule AND e.starts_at = p.starts_at

@@ -177,6 +177,9 @@ func (b *Backlog) count(db *pgdb.DB, rows string, args ...any) pgdb.Step {
 	}
 }
 
+// backlogRecords lists the records whose backlog is reported.
+func backlogRecords() []Records { return []Records{Audit, Errors, Idle, Dismissed, Tokens, LocalRuns} }
+
 // ReadBacklogs returns the backlog of all data that can expire, by name. The server cancels a count after the timeout.
 func ReadBacklogs(ctx context.Context, db *pgdb.DB, timeout time.Duration) (map[string]*Backlog, error) {
 	periods, err := ReadPeriods(ctx, db)
@@ -189,19 +192,12 @@ func ReadBacklogs(ctx context.Context, db *pgdb.DB, timeout time.Duration) (map[
 		all[deadData].count(db, deadBacklogSQL, int32(backlogRows)),
 		all[logData].count(db, attemptBacklogSQL("job_logs", "updated_at"), int32(costlyBacklogRows), pgdb.MicrosUp(tree.DefaultHistoryRetention)),
 	}
-	keep := func(of Records) int64 { return pgdb.MicrosUp(periods[of].Effective()) }
-	add := func(of Records, rows string, args ...any) {
+	for _, of := range backlogRecords() {
 		all[of.dataName()] = &Backlog{}
-		if keep(of) > 0 {
-			steps = append(steps, all[of.dataName()].count(db, rows, args...))
+		if keep := periods[of].Effective(); keep > 0 {
+			steps = append(steps, all[of.dataName()].countRecords(db, of, keep))
 		}
 	}
-	add(Audit, auditBacklogSQL, keep(Audit), int32(backlogRows))
-	add(Errors, attemptBacklogSQL("job_errors", "at"), int32(costlyBacklogRows), max(keep(Errors), pgdb.MicrosUp(tree.DefaultHistoryRetention)))
-	add(Idle, idleBacklogSQL, int32(backlogRows), keep(Idle))
-	add(Dismissed, dismissedBacklogSQL, int32(costlyBacklogRows), keep(Dismissed))
-	add(Tokens, tokenBacklogSQL, int32(backlogRows), keep(Tokens))
-	add(LocalRuns, runBacklogSQL, int32(localRunChunk), keep(LocalRuns))
 	if err := db.Batch(ctx, pgdb.TxOptions{}, steps...); err != nil {
 		return nil, fmt.Errorf("count expired rows: %w", err)
 	}

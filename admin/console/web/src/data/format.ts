@@ -30,6 +30,11 @@ export function duration(seconds: number): string {
     .join(" ");
 }
 
+/** Formats how long something is kept. Whole minutes are "6min", because "6m" could be read as months. */
+export function retention(seconds: number): string {
+  return duration(seconds).replace(/^\d+m$/, "$&in");
+}
+
 /** Formats a rate as people write it, and as the API reads it: "50/s", "2/min", "100/h". */
 export function rate(perSecond: number): string {
   const units = Object.entries({ s: 1, min: 60, h: 3600, d: 86400 }).map(([unit, seconds]) => ({ unit, n: perSecond * seconds }));

@@ -1,6 +1,6 @@
 import { Layers, Pause, Play, Settings2 } from "lucide";
 import { get, send, type Body, type Schema } from "../data/api";
-import { count, duration, parseNumber, plural } from "../data/format";
+import { count, duration, parseNumber, plural, retention } from "../data/format";
 import { useQuery } from "../data/query";
 import { href, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
@@ -22,11 +22,11 @@ import { describeOrder, FairDialog, SharesPage } from "./shares";
 type Queue = Schema["Queue"];
 
 function deadRetention(seconds: number | null): string {
-  return seconds === null ? "forever" : duration(seconds);
+  return seconds === null ? "forever" : retention(seconds);
 }
 
 function historyRetention(seconds: number): string {
-  return seconds === 0 ? "none" : duration(seconds);
+  return seconds === 0 ? "none" : retention(seconds);
 }
 
 function PauseDialog({ queue }: { queue: Queue }) {
@@ -72,6 +72,23 @@ export function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Que
   );
 }
 
+/** Shows how the server has read the new retention, and what that deletes. */
+function RetentionPlan({ plan, archived }: { plan: Schema["RetentionChange"]; archived: boolean }) {
+  const history = plan.expired_history;
+  const finished = history && `${history.estimated ? "About " : ""}${plural(history.rows, "finished job")}`;
+  return (
+    <>
+      <p>{`New retention: dead letters ${deadRetention(plan.dead_retention_seconds)}, finished jobs ${historyRetention(plan.history_retention_seconds)}.`}</p>
+      {plan.expired > 0 && (
+        <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be ${archived ? "archived and purged" : "purged permanently"}, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
+      )}
+      {history && (history.rows > 0 || history.estimated) && (
+        <Notice tone="bad">{`${finished} will be purged permanently, with the results.`}</Notice>
+      )}
+    </>
+  );
+}
+
 export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"> }) {
   const [form, bind] = useForm({ dead: "", dead_floor: "", history: "", archive: "" });
   const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim() !== ""));
@@ -80,18 +97,20 @@ export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"
   const preview = usePreview(changes, async (signal) =>
     changed ? send("post", "/queues/{name}/retention", { ...changes, dry_run: true }, { params: { name }, signal }) : null,
   );
-  const expired = preview.data?.expired ?? 0;
+  const plan = preview.error ? undefined : preview.data;
+  const history = plan?.expired_history;
+  const purged = (plan?.expired ?? 0) + (history?.rows ?? 0);
   const run = async (reason?: string) => {
-    await send("post", "/queues/{name}/retention", { ...changes, reason }, { params: { name } });
+    await send("post", "/queues/{name}/retention", { ...changes, confirm: Boolean(plan?.deletes), reason }, { params: { name } });
     return { message: `Changed the retention of ${name}.` };
   };
   const archived = (form.archive || current?.archive) === "required";
-  const floor = current && (current.dead_floor_seconds === null ? "none" : duration(current.dead_floor_seconds));
+  const floor = current && (current.dead_floor_seconds === null ? "none" : retention(current.dead_floor_seconds));
   return (
     <ActionDialog
       title={`Retention of ${name}`}
-      danger={expired > 0}
-      confirm={expired > 0 ? `Save and purge ${count(expired)}` : "Save"}
+      danger={purged > 0}
+      confirm={purged > 0 ? `Save and purge ${history?.estimated ? "about " : ""}${count(purged)}` : "Save"}
       disabled={!changed || !preview.current}
       run={run}
     >
@@ -110,7 +129,7 @@ export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"
       />
       <Field
         label="Finished jobs"
-        hint="A duration, none or default."
+        hint="A duration such as 30d, none or default."
         placeholder={current && historyRetention(current.history_retention_seconds)}
         {...bind("history")}
       />
@@ -121,15 +140,8 @@ export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"
         value={archived}
         onChange={(on) => bind("archive").onChange(on ? "required" : "none")}
       />
-      <Previewed preview={preview}>
-        {(plan) =>
-          plan &&
-          plan.expired > 0 && (
-            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be ${archived ? "archived and purged" : "purged permanently"}, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
-          )
-        }
-      </Previewed>
-      <FailureJobsNotice plan={preview.data} />
+      <Previewed preview={preview}>{() => plan && <RetentionPlan plan={plan} archived={archived} />}</Previewed>
+      <FailureJobsNotice plan={plan} />
     </ActionDialog>
   );
 }

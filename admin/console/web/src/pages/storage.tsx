@@ -1,6 +1,6 @@
 import { Pencil } from "lucide";
 import { send, type Schema } from "../data/api";
-import { bytes, capitalize, count, duration, label, sum } from "../data/format";
+import { bytes, capitalize, count, duration, label, retention, sum } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
@@ -77,7 +77,7 @@ function RetentionDialog({ retentions }: { retentions: Retention[] }) {
     changed ? ((await send("post", "/reaper/retention", { ...changes, dry_run: true }, { signal })).shortened ?? []) : [],
   );
   const run = async (reason?: string) => {
-    await send("post", "/reaper/retention", { ...changes, reason });
+    await send("post", "/reaper/retention", { ...changes, confirm: Boolean(preview.data?.length), reason });
     return { message: "Saved the retention." };
   };
   return (
@@ -93,13 +93,14 @@ function RetentionDialog({ retentions }: { retentions: Retention[] }) {
         <Field
           key={r.name}
           label={capitalize(r.description)}
-          placeholder={r.retention_seconds ? duration(r.retention_seconds) : "forever"}
+          placeholder={r.retention_seconds ? retention(r.retention_seconds) : "forever"}
           hint={r.note && `Not set: ${r.note}.`}
           {...bind(`keep_${r.name}`)}
         />
       ))}
       <Previewed preview={preview}>
         {(shortened) =>
+          !preview.error &&
           shortened.length > 0 && <Notice tone="warn">{`Reapers will permanently delete ${shortened.join(", and ")}.`}</Notice>
         }
       </Previewed>

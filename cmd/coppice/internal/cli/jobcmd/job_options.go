@@ -188,6 +188,8 @@ func (f *jobFlags) apply(cmd *cobra.Command, field reflect.Value, o jobOption, v
 			return app.Usage(cmd, "--%s%s is empty (is a shell variable unset?)", f.prefix, o.name)
 		case text != values[0] && field.Kind() != reflect.Slice && field.Kind() != reflect.Map:
 			return app.Usage(cmd, "--%s%s: given more than once, as %q and as %q; it takes one value", f.prefix, o.name, values[0], text)
+		case o.name == "keep-for":
+			_, _, err = input.Retention(text)
 		case o.typeName == "duration" && text != "none": // unlike in a document, a number needs a unit
 			_, err = input.Duration(text)
 		}

@@ -135,5 +135,5 @@ func formatRetention(d time.Duration) string {
 	if d == 0 {
 		return "none"
 	}
-	return human.Duration(d)
+	return human.Retention(d)
 }

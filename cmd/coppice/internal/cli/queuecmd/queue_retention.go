@@ -25,13 +25,13 @@ func queueRetention(a *app.App) *cobra.Command {
 		Long: `Show or set how long a queue keeps dead letters and finished jobs.
 
 Reapers apply a change from their next pass. Dead letters are kept forever unless --dead is set.
---history does not apply to jobs with their own retention. Durations are written as 90d, 36h, 2w or
-"30 days". For --dead-floor and --history, "forever" means the maximum of ten years.
+--history does not apply to jobs with their own retention. Durations are written as 90d, 36h, 6min
+or "30 days". For --dead-floor and --history, "forever" means the maximum of ten years.
 
 With --archive required, only a reaper that has an archive (--archive-dir) purges dead letters.
 
-The command asks for confirmation if a change would purge existing dead letters or shorten
---history.
+If a change would purge existing dead letters or shorten --history, the command counts what it
+deletes, and asks for confirmation.
 
 The history of a tree is kept while the tree is live or has a dead letter. A finalizer that waited
 only for purged dead letters runs without them, and sees how many were removed. It is cancelled
@@ -50,7 +50,7 @@ not tolerate its loss.`,
 			err = runRetention(a, cmd, args[0], values)
 			if floor, ok := errors.AsType[*store.FloorError](err); ok {
 				return fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
-					args[0], human.Duration(floor.Floor), human.Duration(floor.Keep))
+					args[0], human.Retention(floor.Floor), human.Retention(floor.Keep))
 			}
 			return err
 		},
@@ -60,7 +60,7 @@ not tolerate its loss.`,
 	for name, description := range map[string]string{
 		"dead-forever":    "keep dead letters until they are retried or deleted; use --dead forever",
 		"history-none":    "keep no finished jobs, and purge the existing ones; use --history none",
-		"history-default": "keep finished jobs for " + human.Duration(tree.DefaultHistoryRetention) + "; use --history default",
+		"history-default": "keep finished jobs for " + human.Retention(tree.DefaultHistoryRetention) + "; use --history default",
 	} {
 		flags.Bool(name, false, "")
 		app.OlderFlag(cmd, name, description)
@@ -92,12 +92,12 @@ func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error
 	}
 	for _, name := range []string{"dead-floor", "history"} {
 		if values[name] != nil && forever(name) {
-			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Duration(tree.MaxDuration))
+			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Retention(tree.MaxDuration))
 		}
 	}
 	_, err := ops.ParseRetention("", values, store.Retention{})
 	if floor, ok := errors.AsType[*store.FloorError](err); ok {
-		return nil, app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Duration(floor.Keep), human.Duration(floor.Floor))
+		return nil, app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Retention(floor.Keep), human.Retention(floor.Floor))
 	}
 	if field, ok := errors.AsType[*input.FieldError](err); ok && errors.Is(err, ops.ErrTooShort) {
 		return nil, app.Usage(cmd, "--%v; %s", err, map[string]string{
@@ -123,21 +123,12 @@ func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values
 	if err != nil {
 		return err
 	}
-	var purged []string
-	var expiry view.Expiry
-	if p.PurgesDead {
-		expiry = p.Result.Expiry
-		purged = append(purged, fmt.Sprintf("%s of queue %s", human.Plural(p.Result.Expired, "dead letter"), human.OneLine(name, 60)))
-		if p.Settings.Archive {
-			purged[0] += " (once archived)"
+	if p.PurgesDead || p.ShortensHistory && (queue.Name != "" || p.Deletes()) {
+		var expiry view.Expiry
+		if p.PurgesDead {
+			expiry = p.Result.Expiry
 		}
-	}
-	if p.ShortensHistory && queue.Name != "" {
-		purged = append(purged, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago",
-			human.OneLine(name, 60), human.Duration(view.HistoryRetention(p.Settings.History))))
-	}
-	if len(purged) > 0 {
-		if err := a.ConfirmPurge(cmd, s, strings.Join(purged, ", and "), expiry); err != nil {
+		if err := a.ConfirmPurge(cmd, s, strings.Join(p.Result.Deletes, ", and "), expiry); err != nil {
 			return err
 		}
 		a.Bind(p)
@@ -156,12 +147,12 @@ func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values
 }
 
 func retentionFields(queue string, r store.Retention) []term.Field {
-	dead, floor, history := "forever", "none", human.Duration(tree.DefaultHistoryRetention)+" (default)"
+	dead, floor, history := "forever", "none", human.Retention(tree.DefaultHistoryRetention)+" (default)"
 	if r.Dead != nil {
-		dead = human.Duration(*r.Dead)
+		dead = human.Retention(*r.Dead)
 	}
 	if r.DeadFloor != nil {
-		floor = human.Duration(*r.DeadFloor)
+		floor = human.Retention(*r.DeadFloor)
 		if r.Dead != nil && *r.Dead < *r.DeadFloor {
 			dead = floor + " (raised to the floor)"
 		}

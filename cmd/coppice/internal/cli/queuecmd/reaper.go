@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
@@ -70,18 +71,12 @@ has been set with "coppice reaper retention".`,
 				return err
 			}
 			st := s.Store
+			s.By.Actor = app.DefaultActor()
+			if err := setRetentionsUnasked(a, cmd, s, periods); err != nil {
+				return err
+			}
 			if dryRun {
 				return previewPurge(cmd.Context(), a, s)
-			}
-			s.By.Actor = app.DefaultActor()
-			if len(periods) > 0 { // which needs every node
-				plan, _, err := s.PlanReaperRetention(cmd.Context(), periods)
-				if err == nil {
-					err = plan.Apply(cmd.Context())
-				}
-				if err != nil {
-					return err
-				}
 			}
 			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
@@ -124,6 +119,22 @@ has been set with "coppice reaper retention".`,
 	app.ExplainFlags(cmd, app.OlderHeading, `Use "coppice reaper retention", which has the same flags. In both commands, they set a duration or
 "forever" for all reapers.`)
 	return cmd
+}
+
+// setRetentionsUnasked stores the retentions of "reaper run". That command is a request to purge, so it shows the counts and
+// does not ask.
+func setRetentionsUnasked(a *app.App, cmd *cobra.Command, s *ops.Session, periods retention.Periods) error {
+	if len(periods) == 0 { // a change needs every node
+		return nil
+	}
+	plan, shortened, err := s.PlanReaperRetention(cmd.Context(), periods)
+	if err != nil {
+		return err
+	}
+	if shortened != nil {
+		a.Hint("reapers %s permanently delete %s", map[bool]string{true: "would", false: "will"}[s.DryRun], strings.Join(shortened, ", and "))
+	}
+	return plan.Apply(cmd.Context())
 }
 
 func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {
