@@ -16,7 +16,8 @@ import (
 //   - Causes ([]string): at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches
 //     any job. An empty list matches none, and neither does an id that no dead letter has. A [Variant] has such an id too.
 //   - ExcludeCauses ([]string): at most [MaxFilterCauses] ids of causes that the job must not have. A retry still
-//     restores such a job along with an entry of its tree, unless the option Only is set.
+//     restores such a job along with an entry of its tree, unless the option Only is set. A delete, a dismissal, a completion and
+//     the end of an exemption fail with [ErrBadFilter] if no dead letter has one of the ids.
 //   - Orphans (bool): only jobs with an ancestor that has completed, was cancelled or no longer exists.
 //   - RootsOnly (bool): excludes children. A job that never had children is a root too.
 //   - Text (string): a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored.

@@ -129,6 +129,9 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 // errors are as for [Letters.RetryMatching].
 func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress func(Deleted)) (*Deleted, error) {
 	total := &Deleted{}
+	if err := deadletter.CheckExclusions(ctx, l.db, f); err != nil {
+		return total, err
+	}
 	var skipped deadletter.Skipped
 	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		batch, err := deadletter.DeleteStillMatching(ctx, l.db, *bounded, ids, by, &skipped)
@@ -148,6 +151,11 @@ func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress 
 // It works in batches like [Letters.RetryMatching] and returns the number changed. Rows locked by other
 // transactions are skipped and counted in the error; see [Letters.Keep].
 func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, progress func(changed int)) (changed int, err error) {
+	if !keep {
+		if err := deadletter.CheckExclusions(ctx, l.db, f); err != nil {
+			return 0, err
+		}
+	}
 	var locked error
 	err = l.eachBatch(ctx, f, func(_ *Filter, ids []tree.ID) error {
 		n, err := deadletter.KeepDead(ctx, l.db, ids, keep, by)

@@ -161,6 +161,7 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 	if in.Body.Quick && !in.Body.DryRun {
 		return out, invalidAt("body.quick", errors.New("requires dry_run"))
 	}
+	c.ops.Destroys = true
 	pace, err := parseRate(in.Body.Rate)
 	if err := cmp.Or(err, ops.CheckBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace})); err != nil {
 		return out, err
@@ -185,7 +186,7 @@ type keepRequest struct {
 
 func keepDeadLetters(keep bool) func(context.Context, *call, *struct{ Body keepRequest }) (view.Keep, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body keepRequest }) (out view.Keep, err error) {
-		c.cannotFailTrees = keep
+		c.cannotFailTrees, c.ops.Destroys = keep, !keep
 		sel, err := c.selectDead(ctx, in.Body.DeadSelection, in.Body.Action)
 		if err != nil {
 			return out, err

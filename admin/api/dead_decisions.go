@@ -17,12 +17,12 @@ func (s *server) deadDecisionRoutes() {
 		Summary: "Keep dead letters as evidence, and never run them",
 		Description: "Requires a reason. They leave the dead-letter queue and end as cancelled, so their parents and dependents " +
 			"treat them as missing.",
-	}, decideDeadLetters((*dlq.Letters).Dismiss, false))
+	}, decideDeadLetters((*dlq.Letters).Dismiss, decisionTraits{Destroys: true}))
 	register(s, operation{
 		ID: "undismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/undismiss", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary:     "Return dismissed entries to the dead-letter queue",
 		Description: "An entry is refused once its parent or a dependent has started without it or was cancelled.",
-	}, decideDeadLetters((*dlq.Letters).Undismiss, true))
+	}, decideDeadLetters((*dlq.Letters).Undismiss, decisionTraits{Dismissed: true}))
 	register(s, operation{
 		ID: "listDismissed", Method: http.MethodGet, Path: "/dead-letters/dismissed", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List dismissed dead letters", Description: "They cannot be selected by cause. /jobs/{id} has their args and attempts.",
@@ -31,7 +31,7 @@ func (s *server) deadDecisionRoutes() {
 		ID: "deleteDismissed", Method: http.MethodPost, Path: "/dead-letters/dismissed/delete", Nodes: allNodes,
 		Roles: operators, Scoped: true,
 		Summary: "Delete dismissed dead letters permanently",
-	}, decideDeadLetters((*dlq.Letters).DeleteDismissed, true))
+	}, decideDeadLetters((*dlq.Letters).DeleteDismissed, decisionTraits{Dismissed: true, Destroys: true}))
 	register(s, operation{
 		ID: "completeDeadLetters", Method: http.MethodPost, Path: "/dead-letters/complete", Nodes: allNodes,
 		Roles: operators, Scoped: true, HasArgs: true,
@@ -45,9 +45,12 @@ type decisionRequest struct {
 	param.Action
 }
 
-func decideDeadLetters(decide ops.Decider, dismissed bool) func(context.Context, *call, *struct{ Body decisionRequest }) (view.Decision, error) {
+// decisionTraits are those of [ops.Session] that depend on the decision.
+type decisionTraits struct{ Dismissed, Destroys bool }
+
+func decideDeadLetters(decide ops.Decider, traits decisionTraits) func(context.Context, *call, *struct{ Body decisionRequest }) (view.Decision, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body decisionRequest }) (view.Decision, error) {
-		c.ops.Dismissed = dismissed
+		c.ops.Dismissed, c.ops.Destroys = traits.Dismissed, traits.Destroys
 		return c.decide(ctx, in.Body, decide, false)
 	}
 }
@@ -60,6 +63,7 @@ type completeRequest struct {
 }
 
 func completeDeadLetters(ctx context.Context, c *call, in *struct{ Body completeRequest }) (view.Decision, error) {
+	c.ops.Destroys = true
 	return c.decide(ctx, decisionRequest{in.Body.DeadSelection, in.Body.Action}, ops.Completing(in.Body.Result), in.Body.Strict)
 }
 

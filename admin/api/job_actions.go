@@ -146,6 +146,7 @@ func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in pa
 
 func (c *call) changeJobs(ctx context.Context, r ops.JobChange, in param.JobsAction) (out view.JobBulk, err error) {
 	c.cannotFailTrees = !r.Destructive && r.Bulk != store.BulkMove
+	c.ops.Destroys = r.Destructive
 	r.Pace, err = parseRate(in.Rate)
 	if err := cmp.Or(c.begin(in.Action), c.checkTarget(r.To), err); err != nil {
 		return out, err
@@ -156,7 +157,7 @@ func (c *call) changeJobs(ctx context.Context, r ops.JobChange, in param.JobsAct
 	}
 	p, err := c.ops.PlanJobs(ctx, r, ids, f)
 	if err != nil {
-		return out, err
+		return out, c.filterProblem(err)
 	}
 	err = apply(ctx, c, p, p.Result.SetBulk)
 	c.evaluation.Unevaluated += p.Result.Unevaluated

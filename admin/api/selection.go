@@ -123,7 +123,7 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 		return sel, err
 	}
 	if c.evaluation.LeftOut, err = c.ops.UnevaluatedDead(ctx, sel.Filter, quick); err != nil || !c.limited() {
-		return sel, err
+		return sel, c.filterProblem(err)
 	}
 	ids, more, err := c.matchesOfNodes(ctx, dlq.MaxFilterIDs, func(node *call) ([]tree.ID, bool, error) {
 		ids, next, err := deadletter.DeadIDs(ctx, node.db, sel.Filter, nil, dlq.MaxFilterIDs)
@@ -152,7 +152,7 @@ func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsA
 		return nil, f, err
 	}
 	if c.evaluation.LeftOut, err = c.ops.UnevaluatedLive(ctx, f, scope); err != nil { // a plan by ID cannot count them
-		return nil, f, err
+		return nil, f, c.filterProblem(err)
 	}
 	ids, more, err := c.matchesOfNodes(ctx, store.MaxPage, func(node *call) ([]tree.ID, bool, error) {
 		ids, next, err := node.firstMatches(ctx, f, scope)

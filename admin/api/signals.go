@@ -141,7 +141,7 @@ type signalsRequest struct {
 
 func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signalsRequest }) (view.SentSignals, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body signalsRequest }) (out view.SentSignals, err error) {
-		c.cannotFailTrees = !reject
+		c.cannotFailTrees, c.ops.Destroys = !reject, reject
 		f := store.SignalFilter{Name: in.Body.Name, RootID: in.Body.Tree}
 		f.Queues, err = c.queueFilter(in.Body.Queues)
 		if err := cmp.Or(err, c.begin(in.Body.Action), c.setBounds(ctx, in.Body.Confirmed)); err != nil {
@@ -155,7 +155,7 @@ func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signals
 			err = c.checkTrees(ctx, steps...)
 		}
 		if err != nil {
-			return out, err
+			return out, bodyProblem(err)
 		}
 		if err := c.server.plaintext.CheckSignal(ctx, c.store, store.Delivery{Payload: in.Body.Payload}, steps...); err != nil {
 			return out, err

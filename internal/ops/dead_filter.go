@@ -88,6 +88,9 @@ func ParseDeadFilter(v Values, now time.Time) (f dlq.Filter, err error) {
 // user may see before any dead letter is read. In a cluster it also resolves the causes, so the filter means the same on every node.
 func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(context.Context, *dlq.Filter) error) (dlq.Filter, error) {
 	f, err := parseNow(ctx, s, v, ParseDeadFilter)
+	if err == nil && s.Destroys {
+		err = cmp.Or(refuseIgnored(v, DeadFields()), refuseMonths(v))
+	}
 	if err == nil && restrict != nil {
 		err = restrict(ctx, &f)
 	}
@@ -125,6 +128,9 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	if spans {
 		err = cmp.Or(s.prepare(ctx, &f), s.checkExclusions(&f))
 	}
+	if err == nil && s.Destroys {
+		err = s.refuseUnknownExclusions(ctx, f)
+	}
 	if err == nil && len(f.AllArgs) > 0 {
 		_, err = Each(ctx, s, func(node *Session) (struct{}, error) {
 			return struct{}{}, deadletter.CheckSearchable(ctx, node.db(), f)
@@ -152,18 +158,10 @@ func (s *Session) PinCauses(ctx context.Context, f *dlq.Filter) error {
 	for _, id := range slices.Concat(f.Causes, f.ExcludeCauses) {
 		known := !slices.Contains(unknown, id)
 		if _, variant := cause.CutVariant(id); known && variant != nil { // only the errors tell which variants exist
-			only := dlq.Filter{Causes: []string{id}}
-			if err := s.prepare(ctx, &only); err != nil {
+			var err error
+			if known, err = s.hasCause(ctx, id, nil); err != nil {
 				return err
 			}
-			found, err := Each(ctx, s, func(node *Session) (bool, error) {
-				sample, more, err := deadletter.Sample(ctx, node.db(), only, 1)
-				return more || len(sample.IDs) > 0, err
-			})
-			if err != nil {
-				return err
-			}
-			known = slices.Contains(found, true)
 		}
 		if !known {
 			s.OnUnknown("cause", id)

@@ -42,6 +42,9 @@ func ParseJobFilter(v Values, now time.Time) (f store.JobFilter, err error) {
 // JobFilter parses a filter of live jobs or trees, and resolves its ages and its tree.
 func (s *Session) JobFilter(ctx context.Context, v Values) (store.JobFilter, error) {
 	f, err := parseNow(ctx, s, v, ParseJobFilter)
+	if err == nil && s.Destroys {
+		err = refuseIgnored(v, JobFields())
+	}
 	if !f.IsZero() { // an action must still refuse an empty filter
 		f.CreatedBefore = s.before(f.CreatedBefore)
 	}

@@ -28,6 +28,7 @@ type Session struct {
 	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
 	ExactFingerprints bool // prefixes are not completed
 	Dismissed         bool // filters select among dismissed entries
+	Destroys          bool // the action cannot be undone, so its filter must have no condition that would be ignored
 	AcceptsPartial    bool // a retry or a reversible action on live jobs, by filter, goes on without the nodes that are down
 
 	// The bounds of a change by filter, from an earlier dry run or from [Plan.Confirm].

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,9 +11,11 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -34,7 +37,8 @@ func (s *Session) Warnings() []string { return s.warnings }
 const quickSteps = 3
 
 // ReviewWhere warns of the conditions of a source that do not mean what they seem to. Only the first call of a session counts. With
-// quick it reads only the newest jobs, which suits a list.
+// quick it reads only the newest jobs, which suits a list. If the action destroys, a condition that selects too much is an
+// [*input.FieldError].
 func (s *Session) ReviewWhere(ctx context.Context, conditions where.Texts, source Source, quick bool) error {
 	return s.review(ctx, conditions.Selection(), source, quick)
 }
@@ -45,12 +49,15 @@ func (s *Session) review(ctx context.Context, conditions where.Selection, source
 	}
 	s.reviewed = true
 	apart := *s // the request may not need a node that is down
-	warnings, err := conditions.Review(ctx, candidates{&apart, source, quick || s.SkipPreview})
+	doubts, err := conditions.Review(ctx, candidates{&apart, source, quick || s.SkipPreview && !s.Destroys})
 	if err != nil {
 		return fmt.Errorf("check the conditions: %w", err)
 	}
-	for _, text := range warnings {
-		s.Warn(text)
+	for _, doubt := range doubts {
+		if s.Destroys && doubt.Widens {
+			return &input.FieldError{Field: "where", Err: errors.New(doubt.Text)}
+		}
+		s.Warn(doubt.Text)
 	}
 	return nil
 }
@@ -123,6 +130,19 @@ func sampleOf(counts idscan.Counts) where.Sample {
 		sample.Texts = append(sample.Texts, text)
 	}
 	return sample
+}
+
+// InUse implements [where.Candidates].
+func (c candidates) InUse(ctx context.Context, f where.Field, value string) (bool, error) {
+	of := map[string]browse.NameType{"queue": browse.QueueName, "kind": browse.KindName}[strings.TrimPrefix(f.String(), "root.")]
+	if scope := c.session.Scope; of == "" || scope != nil {
+		return of == browse.QueueName && slices.Contains(scope, value), nil
+	}
+	found, err := Each(ctx, c.session, func(node *Session) (bool, error) {
+		matches, err := browse.FindNames(ctx, node.db(), of, []string{value})
+		return len(matches.Unknown) == 0, err
+	})
+	return slices.Contains(found, true), err
 }
 
 // Trees implements [where.Candidates].

@@ -30,8 +30,8 @@ type DeadFilter struct {
 	MinAttempts Numbers `query:"min_attempts,explode" json:"min_attempts,omitempty" doc:"With at least this many attempts."`
 	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
 
-	Roots   Optional[bool] `query:"roots" json:"roots,omitzero" doc:"Without a parent. False is no condition."`
-	Orphans Optional[bool] `query:"orphans" json:"orphans,omitzero" doc:"With an ancestor that has ended. False is no condition."`
+	Roots   Optional[bool] `query:"roots" json:"roots,omitzero" doc:"Without a parent. Only true is a condition."`
+	Orphans Optional[bool] `query:"orphans" json:"orphans,omitzero" doc:"With an ancestor that has ended. Only true is a condition."`
 	Kept    Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
 	All     bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
 }

@@ -11,8 +11,8 @@ type TreeFilter struct {
 	Tag       Strings        `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
 	OlderThan Strings        `query:"older_than,explode" json:"older_than,omitempty" doc:"Inserted before this time, or an age such as 90m."`
 	NewerThan Strings        `query:"newer_than,explode" json:"newer_than,omitempty" doc:"Inserted at or after this time or age."`
-	Held      Optional[bool] `query:"held" json:"held,omitzero" doc:"On hold. False is no condition."`
-	Stalled   Optional[bool] `query:"stalled" json:"stalled,omitzero" doc:"Blocked by a dead child. False is no condition."`
+	Held      Optional[bool] `query:"held" json:"held,omitzero" doc:"On hold. Only true is a condition."`
+	Stalled   Optional[bool] `query:"stalled" json:"stalled,omitzero" doc:"Blocked by a dead child. Only true is a condition."`
 	All       bool           `json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
 }
 

@@ -153,7 +153,9 @@ func TestDeadLetterActionsRequireAValidSelection(t *testing.T) {
 		for _, flag := range []string{"queue", "kind", "reason", "fingerprint", "text", "tag"} {
 			f.run("dlq", command, "--"+flag, "").fails(exitUsage, "--"+flag+": empty value (is a shell variable unset?)")
 		}
-		f.run("dlq", command, "--roots=false").fails(exitUsage, "no dead letters selected")
+		f.run("dlq", command, "--roots=false").fails(exitUsage, map[bool]string{
+			true: "--roots=false is not supported", false: "no dead letters selected",
+		}[command == "delete" || command == "unkeep"])
 		f.run("dlq", command, "--id", "").fails(exitUsage, `--id: invalid ID list "": no IDs found`)
 	}
 }

@@ -100,9 +100,9 @@ func frontEndCases() []frontEndCase {
 		{"queue logs mail some", "/queues/mail/logs", `{"keep": "some"}`, "2 invalid-request", ""},
 		{"queue retention mail --history forever", retention, `{"history": "forever"}`, `{"history_retention_seconds": 315360000}`, "history_retention"},
 		{"queue retention mail --history default", retention, `{"history": "default"}`, `{"history_default": true}`, "history_retention"},
-		{"queue retention mail --dead 1m --dead-floor none", retention, `{"dead": 60, "dead_floor": "none"}`, `{"expired": 1}`, "dead_floor"},
+		{"queue retention mail --dead 1min --dead-floor none", retention, `{"dead": "60s", "dead_floor": "none", "confirm": true}`, `{"expired": 1}`, "dead_floor"},
 		{"queue retention mail --dead 0 --dead 2h --dry-run", retention, `{"dead": "2h", "dry_run": true}`, `{"expired": 1, "changed": true}`, ""},
-		{"queue retention mail --dead 1m --history none", retention, `{"dead": "1m", "history": "none"}`, "1 below-retention-floor", ""},
+		{"queue retention mail --dead 1min --history none", retention, `{"dead": "1min", "history": "none"}`, "1 below-retention-floor", ""},
 		{"queue retention mail --archive required", retention, `{"archive": "required"}`, `{"archive": "required", "changed": true}`, "dead_archive"},
 		{"queue retention mail --archive none", retention, `{"archive": "none"}`, `{"changed": false}`, ""},
 		{"queue retention mail --archive /mnt", retention, `{"archive": "/mnt"}`, "2 invalid-request", ""},
@@ -216,12 +216,11 @@ func TestAFalseSwitchIsNeverIgnoredSilently(t *testing.T) {
 	t.Parallel()
 	f := newFrontEndFixture(t)
 	for _, c := range []struct{ command, path, field, more string }{
-		{"job cancel", "/jobs/cancel", "held", `, "dry_run": true, "below": true`},
+		{"job hold", "/jobs/hold", "held", `, "dry_run": true, "below": true`},
 		{"tree hold", "/trees/hold", "stalled", `, "dry_run": true`},
 		{"dlq retry", "/dead-letters/retry", "orphans", `, "dry_run": true`},
 		{"dlq retry", "/dead-letters/plan", "orphans", ""},
 		{"dlq retry", "/dead-letters/plan", "roots", `, "quick": true`},
-		{"dlq delete", "/dead-letters/delete", "roots", `, "dry_run": true`},
 		{"dlq keep", "/dead-letters/keep", "orphans", ""},
 		{"dlq edit --priority 1", "/dead-letters/edit", "orphans", `, "priority": 1`},
 	} {

@@ -21,8 +21,8 @@ func TestEveryCommandWarnsOfAConditionThatDoesNotFitTheJobs(t *testing.T) {
 	f.do("job dead-letter --yes %s", f.insertDocument(`{`+job+`}`))
 	const warning = "no job has the key args.evn"
 	for _, command := range []string{
-		"dlq delete --dry-run", "dlq retry --dry-run", "dlq dismiss --dry-run", "dlq keep --dry-run", "dlq edit --priority 1 --dry-run",
-		"dlq list", "dlq groups", "dlq causes", "dlq list --count-by kind", "job list", "job search", "job cancel --below --dry-run",
+		"dlq retry --dry-run", "dlq keep --dry-run", "dlq edit --priority 1 --dry-run",
+		"dlq list", "dlq groups", "dlq causes", "dlq list --count-by kind", "job list", "job search", "job hold --below --dry-run",
 		"job edit --priority 1 --dry-run", "tree list", "tree hold --dry-run", "tree rerun --dry-run",
 	} {
 		got := f.runWords(command + " --json --where args.evn!=prod")
@@ -30,7 +30,7 @@ func TestEveryCommandWarnsOfAConditionThatDoesNotFitTheJobs(t *testing.T) {
 		assert.Contains(t, got.err, warning, command)
 		assert.NotContains(t, f.runWords(command+" --json --where args.env!=prod").ok(), "filter_warnings", command)
 	}
-	for _, path := range []string{"/dead-letters/delete", "/dead-letters/retry", "/jobs/hold", "/trees/cancel"} {
+	for _, path := range []string{"/dead-letters/keep", "/dead-letters/retry", "/jobs/hold", "/trees/hold"} {
 		got := f.callAPI(path, `{"filter": {"where": ["args.evn!=prod"]}, "dry_run": true}`)
 		assert.Contains(t, fmt.Sprint(got["filter_warnings"]), warning, path)
 	}

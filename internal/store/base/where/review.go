@@ -1,6 +1,7 @@
 package where
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,6 +19,8 @@ type Candidates interface {
 	Sample(ctx context.Context, f Field, matching Selection, enough func(Sample) bool) (Sample, error)
 	// Trees names a few of the trees of those that match, or returns "" if none does.
 	Trees(ctx context.Context, matching Selection) (string, error)
+	// InUse reports whether a value of a field is known from elsewhere, like the name of a queue that has no candidate at present.
+	InUse(ctx context.Context, f Field, value string) (bool, error)
 }
 
 // Sample describes the values that some jobs have in a field.
@@ -31,19 +34,38 @@ type Sample struct {
 // HasValues reports whether a job has a value that can be read.
 func (s Sample) HasValues() bool { return len(s.Texts) > 0 || s.Other }
 
-// Review returns a warning for each condition that, judging by the jobs, does not mean what it seems to.
-func (s Selection) Review(ctx context.Context, jobs Candidates) (warnings []string, _ error) {
+// Doubt says why a condition, judging by the jobs, does not mean what it seems to.
+type Doubt struct {
+	Text   string
+	Widens bool // the condition probably selects jobs that it was meant to leave out
+}
+
+// Review returns the doubts about the conditions.
+func (s Selection) Review(ctx context.Context, jobs Candidates) (doubts []Doubt, _ error) {
 	for i, c := range s {
 		r := review{Condition: c, jobs: jobs, others: slices.Delete(slices.Clone(s), i, i+1)}
-		problem, err := r.problem(ctx)
+		doubt, err := r.doubt(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if problem != "" {
-			warnings = append(warnings, tree.Clip(c.String(), quotedBytes)+": "+problem)
+		if doubt.Text != "" {
+			doubt.Text = tree.Clip(c.String(), quotedBytes) + ": " + doubt.Text
+			doubts = append(doubts, doubt)
 		}
 	}
-	return warnings, nil
+	return doubts, nil
+}
+
+// CheckMinimumAges refuses a condition such as finished<now-6m, whose m may have been meant as months.
+func (s Selection) CheckMinimumAges() error {
+	for _, c := range s {
+		if _, isAge := c.operand.(age); isAge && (c.op == Less || c.op == LessOrEqual) {
+			if err := input.CheckMinutes("age", c.value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // review examines one condition of a selection. Its methods return a problem with its remedy, or "".
@@ -61,33 +83,41 @@ func (r review) among() Selection {
 	})
 }
 
-func (r review) problem(ctx context.Context) (string, error) {
+func (r review) doubt(ctx context.Context) (Doubt, error) {
 	if d, isDay := r.operand.(day); isDay && r.field.name == "tick" {
-		return r.otherDay(ctx, d)
+		text, err := r.otherDay(ctx, d)
+		return Doubt{Text: text}, err
 	}
 	hasKey := len(r.field.path) > 0
-	if text, ok := r.operand.(substring); ok && !hasKey && strings.HasSuffix(r.field.name, "args") {
-		return r.searchesForPair(ctx, text)
+	if part, ok := r.operand.(substring); ok && !hasKey && strings.HasSuffix(r.field.name, "args") {
+		text, err := r.searchesForPair(ctx, part)
+		return Doubt{text, r.op.negated()}, err
 	}
 	if !hasKey && len(r.absentWords(Sample{})) == 0 {
-		return "", nil
+		return Doubt{}, nil
 	}
 	sample, err := r.jobs.Sample(ctx, r.field, r.among(), func(s Sample) bool { return s.HasValues() && len(r.absentWords(s)) == 0 })
 	if err != nil {
-		return "", err
+		return Doubt{}, err
 	}
 	if hasKey && sample.Missing && !sample.HasValues() {
-		return r.unknownKey(ctx, sample)
+		text, err := r.unknownKey(ctx, sample)
+		return Doubt{text, r.holdsWithoutKey()}, err
 	}
-	for _, problem := range []string{r.unlikeDates(sample), r.unlikeBooleans(sample), r.misspelledValue(sample)} {
-		if problem != "" {
-			return problem, nil
-		}
+	text := cmp.Or(r.unlikeDates(sample), r.unlikeBooleans(sample))
+	if text == "" {
+		text, err = r.misspelledValue(ctx, sample)
 	}
-	if hasKey && (sample.Missing || sample.Partial) {
-		return r.selectsThroughSteps(ctx)
+	if text == "" && err == nil && hasKey && (sample.Missing || sample.Partial) {
+		text, err = r.selectsThroughSteps(ctx)
 	}
-	return "", nil
+	return Doubt{text, r.op.negated() || r.op.orders()}, err
+}
+
+// holdsWithoutKey reports whether the condition selects a job that lacks its key.
+func (r review) holdsWithoutKey() bool {
+	_, isNull := r.operand.(missing)
+	return isNull != r.op.negated()
 }
 
 // onRoot returns a condition on args as one on the root's args.
@@ -98,8 +128,7 @@ func (r review) onRoot() Condition {
 }
 
 func (r review) unknownKey(ctx context.Context, sample Sample) (string, error) {
-	_, isNull := r.operand.(missing)
-	holds := isNull != r.op.negated()
+	holds := r.holdsWithoutKey()
 	subject, effect := "no job", "none"
 	if holds {
 		effect = "all"
@@ -162,10 +191,10 @@ func (r review) absentWords(s Sample) []string {
 	})
 }
 
-func (r review) misspelledValue(s Sample) string {
+func (r review) misspelledValue(ctx context.Context, s Sample) (string, error) {
 	const minLength = 3 // of a word in which one different letter is more likely a mistake than another word
 	if s.Partial || s.Other {
-		return ""
+		return "", nil
 	}
 	for _, word := range r.absentWords(s) {
 		near := input.Nearest(word, s.Texts)
@@ -175,11 +204,13 @@ func (r review) misspelledValue(s Sample) string {
 			}
 		}
 		if near != "" && !slices.Contains(r.typedValues(), near) && (len(word) >= minLength || strings.EqualFold(word, near)) {
-			return fmt.Sprintf("no job has exactly the value %q, so that leaves nothing out; did you mean %q?",
-				tree.Clip(word, quotedBytes), tree.Clip(near, quotedBytes))
+			if inUse, err := r.jobs.InUse(ctx, r.field, word); err != nil || !inUse {
+				return fmt.Sprintf("no job has exactly the value %q, so that leaves nothing out; did you mean %q?",
+					tree.Clip(word, quotedBytes), tree.Clip(near, quotedBytes)), err
+			}
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // unlikeBooleans is for a field that holds only true and false.

@@ -58,6 +58,11 @@ func Start(ctx context.Context, db *pgdb.DB, p Spec, by jobsql.By) (*Bulk, error
 
 // prepare reads what the start needs before its transaction.
 func (p *Spec) prepare(ctx context.Context, db *pgdb.DB) error {
+	if p.Kind == KindDelete {
+		if err := deadletter.CheckExclusions(ctx, db, p.Filter); err != nil {
+			return err
+		}
+	}
 	err := deadletter.Prepare(ctx, db, &p.Filter)
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ type DeadFilter struct {
 	// An empty non-nil list matches none, and neither does an id that no dead letter has.
 	Causes []string `json:"causes,omitzero"`
 	// ExcludeCauses lists at most MaxFilterCauses ids of causes that a dead letter must not have. An id that no dead letter
-	// has excludes nothing.
+	// has excludes nothing: see [CheckExclusions].
 	ExcludeCauses []string `json:"exclude_causes,omitempty"`
 
 	// Orphans selects only dead letters with an ancestor that has completed, was cancelled or no longer exists.

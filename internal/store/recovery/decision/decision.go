@@ -79,6 +79,11 @@ func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By
 	if err := by.Check(); err != nil {
 		return out, err
 	}
+	if o.table == deadTable { // dismissed entries have no causes
+		if err := deadletter.CheckExclusions(ctx, db, r.Filter); err != nil {
+			return out, err
+		}
+	}
 	if r.Strict && !r.DryRun { // a finding in the last transaction must prevent the first
 		preview := r
 		preview.DryRun = true

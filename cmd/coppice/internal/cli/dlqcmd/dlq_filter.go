@@ -56,6 +56,11 @@ func newTargetFlags(cmd *cobra.Command) *filterFlags {
 	return f
 }
 
+// destroys reports whether a command ends dead letters for good, or lets reapers do so.
+func destroys(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"delete", "dismiss", "complete", "unkeep"}, cmd.Name())
+}
+
 // parse reads the files that the flags name, and checks the filter without a database.
 func (f *filterFlags) parse(cmd *cobra.Command) (filter dlq.Filter, err error) {
 	if held := cmd.Flag("held"); held.Changed && cmd.Flags().Set("kept", held.Value.String()) != nil {
@@ -63,7 +68,7 @@ func (f *filterFlags) parse(cmd *cobra.Command) (filter dlq.Filter, err error) {
 	}
 	values := f.Values()
 	for _, name := range values.Ignored(ops.DeadFields()) {
-		if name != "roots" { // which releases have accepted
+		if name != "roots" || destroys(cmd) { // which releases have accepted
 			return filter, app.Usage(cmd, "--%s=false is not supported; omit it to select both", name)
 		}
 		app.Warn(cmd, "--roots=false is no condition, so the selection includes roots")
@@ -115,7 +120,7 @@ func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *op
 	if s, err = a.SessionOfAll(cmd); err != nil || sel.ByID {
 		return s, sel, err
 	}
-	s.Dismissed = f.dismissed
+	s.Dismissed, s.Destroys = f.dismissed, destroys(cmd)
 	s.OnUnknown = func(field, value string) {
 		if field == "cause" {
 			a.Hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, value)

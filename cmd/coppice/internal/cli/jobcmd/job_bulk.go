@@ -37,7 +37,7 @@ func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags,
 		return err
 	}
 	WarnOfUnknownTarget(cmd, s.Store, r.To)
-	r.Pace = f.bulk.Rate
+	r.Pace, s.Destroys = f.bulk.Rate, r.Destructive
 	p, err := s.PlanJobs(cmd.Context(), r, ids, filter)
 	if err == nil {
 		err = s.LabelRuns(cmd.Context(), &p.Result, nil)

@@ -46,6 +46,7 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 	if err != nil {
 		return err
 	}
+	s.Destroys = d.Reject
 	if f.Where, err = s.ResolveWhere(cmd.Context(), f.Where); err != nil {
 		return app.AsUsage(cmd, err)
 	}
