@@ -170,7 +170,8 @@ func TestOnceOnlyRowsAreKnownByTheirContent(t *testing.T) {
 
 	d.write("crash", "")
 	d.write("broken", "")
-	assert.Contains(t, d.runAndServe("dlq retry --all --yes"), bob[0])
+	d.runWords("dlq retry --all --yes").fails(exitFailed, "dead letter "+bob[0]+" stays")
+	d.serveFile()
 	d.ran("cid")
 	d.runAndServe("dlq retry --yes " + bob[0])
 	d.ran("bob book")

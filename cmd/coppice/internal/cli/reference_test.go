@@ -76,6 +76,8 @@ func sharedFlags() (common []*pflag.Flag, sets []flagSet) {
 		{"Move flags", "", named("job move", "to-queue", "to-kind", "force")},
 		{"Job option flags", "`coppice tree insert --help` says which apply to the children and which to the tree.", group("job insert", app.OptionGroup)},
 		{"File format flags", "By default, the format is detected.", group("tree insert", app.FormatGroup)},
+		{"Insert flags", "", named("job insert", "allow", "timeout", "wait")},
+		{"Rerun flags", "", named("tree rerun", "allow", "repeat", "strict")},
 		{"Schedule flags", "", schedule},
 		{"Signal flags", "", named("signal list", "queue", "signal", "tree", "where")},
 		{"Benchmark flags", "", named("bench flat", "jobs", "max-running", "no-history")},

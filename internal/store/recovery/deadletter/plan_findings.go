@@ -29,8 +29,8 @@ type Note struct {
 // NoteOverlap is the code of the note that runs wait for their turn, which is always expected.
 const NoteOverlap tree.FindingCode = "overlap"
 
-// AllowUndecided is how a remedy names the option Allow with [tree.FindingUndecided].
-const AllowUndecided = "allow " + string(tree.FindingUndecided)
+// allowUndecided is how a remedy names the option Allow with [tree.FindingUndecided].
+const allowUndecided = "allow " + string(tree.FindingUndecided)
 
 // Findings returns what the retry would do that its caller may not expect.
 func (p *RestorePlan) Findings() []tree.Finding {
@@ -283,6 +283,10 @@ func (l *noteList) addCounts() {
 }
 
 func (l *noteList) addRefusals() {
+	var allow []string // it does not help an entry that only waits for an undecided job
+	if slices.ContainsFunc(l.Refused, func(r Refusal) bool { return r.Because == RefusedUndecided && r.Ancestor == r.ID }) {
+		allow = []string{allowUndecided}
+	}
 	for _, reason := range []struct {
 		because RefusedBecause
 		text    string
@@ -296,7 +300,7 @@ func (l *noteList) addRefusals() {
 		{RefusedGivenUp, "the period was given up, and runs only if selected by ID", nil},
 		{RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
 		{RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
-		{RefusedUndecided, "once-only work may have happened; complete the jobs where it did, and then retry the others", []string{AllowUndecided}},
+		{RefusedUndecided, "once-only work may have happened; complete the jobs where it did, and then retry the others", allow},
 		{RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
 		{RefusedInputsGone, "a detached job would lack the results of its dependencies", nil},
