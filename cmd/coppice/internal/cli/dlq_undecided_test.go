@@ -68,7 +68,7 @@ func (b *flakyBank) comeBack() string {
 }
 
 // bankOutage sends n transfers to a bank that is down, and returns when each is a dead letter. Half are in trees of 50, and every
-// fifth uses an effect. The worker, which is also a reaper, runs until the test ends.
+// fifth uses an effect. The worker runs until the test ends.
 func bankOutage(t *testing.T, f *fixture, n int) *flakyBank {
 	t.Helper()
 	bank := &flakyBank{isDown: true, booked: map[int]int{}}
@@ -104,7 +104,7 @@ func (f *fixture) awaitCount(want int, rows string) {
 		var n int
 		err := f.Pool.QueryRow(f.t.Context(), "SELECT count(*) FROM "+strings.ReplaceAll(rows, "{s}", f.Schema)).Scan(&n)
 		return err == nil && n == want
-	}, 3*time.Minute, 50*time.Millisecond, rows)
+	}, 2*time.Minute, 50*time.Millisecond, rows)
 }
 
 func TestTwoCommandsSettleTheQuestionsOfAnOutage(t *testing.T) {
@@ -162,9 +162,11 @@ func TestTheAdviceAfterAnOutageWorksAsPrinted(t *testing.T) {
 	for _, command := range printed(f.run("status").ok(), "dlq retry --dry-run --cause") {
 		require.Contains(t, f.run(command...).ok(), "(use --allow undecided)")
 		cause := command[len(command)-1]
-		f.run("dlq", "retry", "--cause", cause, "--allow", "undecided", "--yes", "--rate", "1000", "--no-wait").ok()
+		f.run("dlq", "retry", "--cause", cause, "--allow", "undecided", "--yes", "--no-wait").ok()
 	}
-	f.awaitCount(0, `(SELECT FROM {s}.jobs UNION ALL SELECT FROM {s}.dead_jobs) unfinished`) // the reaper has continued
+	f.run("reaper", "run", "--drain").ok()
+	f.awaitCount(0, `{s}.bulks WHERE state <> 'done'`)
+	f.awaitCount(0, `(SELECT FROM {s}.jobs UNION ALL SELECT FROM {s}.dead_jobs) unfinished`)
 	bank.Lock()
 	defer bank.Unlock()
 	for number := range n {
