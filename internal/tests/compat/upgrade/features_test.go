@@ -183,7 +183,7 @@ func finishFeatures(s site, k seeded) {
 	}
 	s.coppice("dlq retry --yes --queue default --queue encrypted")
 	for _, id := range k.Unapproved {
-		s.approve(id)
+		s.in(s.value(`queue FROM coppice.jobs WHERE id = ` + id)).approve(id) // an encrypted run's signal needs the key
 	}
 	for id, want := range k.Results {
 		assert.Equal(t, want, keyed.coppice("tree wait --timeout 2m", id), "the result of job %s", id)
