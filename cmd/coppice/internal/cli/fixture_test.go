@@ -239,9 +239,9 @@ func (f *fixture) addAlbumTree() {
 }
 
 // fallsShort requires that a rerun or backfill fails for a reason, and returns what it printed.
-func (r result) fallsShort(t *testing.T, reason string) string {
-	t.Helper()
-	require.Equal(t, exitFailed, r.code, r.out+r.err)
-	require.Regexp(t, "is incomplete: .*"+reason, r.err)
+func (r result) fallsShort(tb testing.TB, reason string) string {
+	tb.Helper()
+	require.Equal(tb, exitFailed, r.code, r.out+r.err)
+	require.Regexp(tb, "is incomplete: .*"+reason, r.err)
 	return r.out
 }
