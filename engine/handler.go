@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -91,8 +94,22 @@ func (j *JobInfo) encode(result any) ([]byte, error) {
 	if string(raw) == "null" {
 		return nil, nil
 	}
-	if err := tree.CheckStrings(result, raw); err != nil {
+	if err := cmp.Or(checkMisplaced(result, raw), tree.CheckStrings(result, raw)); err != nil {
 		return nil, &badResultError{Err: err}
 	}
 	return raw, nil
+}
+
+// checkMisplaced refuses a result that was meant as the handler's error or as its children, as in "return FanOut(...), nil". Its job would
+// complete without them. A type with fields of its own may be a result although it has an Error method.
+func checkMisplaced(result any, raw []byte) error {
+	switch result := result.(type) {
+	case *tree.Node, []*tree.Node:
+		return errors.New("the result is a job, which would never run; return nil and FanOut with that job")
+	case error:
+		if string(raw) == "{}" || errors.Unwrap(result) != nil {
+			return fmt.Errorf("the result is an error, which belongs in the handler's last return value: %s", errorText(result))
+		}
+	}
+	return nil
 }

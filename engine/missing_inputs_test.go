@@ -55,6 +55,28 @@ func TestAnOutcomeThatIsJoinedWithAnotherFailsTheAttempt(t *testing.T) {
 	require.Equal(t, 2, one[int](k.fixture, `SELECT count(*) FROM coppice.history WHERE parent_id IS NOT NULL`))
 }
 
+// declined is a result that can also serve as an error.
+type declined struct{ Code int }
+
+func (declined) Error() string { return "declined" }
+
+func TestAnErrorOrAJobIsNoResult(t *testing.T) {
+	t.Parallel()
+	k := newFanOutTxFixture(t, engine.WorkerConfig{})
+	child := k.copies(idleHandler)
+	run := func(result any) tree.ID {
+		return k.insert(k.node(func(context.Context, *engine.JobInfo) (any, error) { return result, nil })).ID
+	}
+	for _, result := range []any{errBoom, engine.FanOut(child()), &url.Error{Err: io.EOF}, child(), []*tree.Node{child()}} {
+		id := run(result)
+		require.Equal(t, tree.ReasonBadResult, k.await(id, tree.Dead).Reason, "%T", result)
+		require.Contains(t, k.failures(id)[0].Error, "the result is a")
+	}
+	for _, result := range []any{declined{51}, struct{}{}, (*tree.Node)(nil)} {
+		k.await(run(result), tree.Completed)
+	}
+}
+
 func TestWhatAHandlerReturnsAfterItsCommitBecomesADeadLetter(t *testing.T) {
 	t.Parallel()
 	k := newFanOutTxFixture(t, engine.WorkerConfig{})
