@@ -39,6 +39,7 @@ class MissingInputsTest(unittest.TestCase):
     def test_an_object_with_none_of_the_fields_is_refused(self) -> None:
         self.assertRaisesRegex(ValueError, "one of the fields rows, options", coppice.convert, Count, {"total": 5})
         self.assertRaisesRegex(ValueError, "one of the fields", coppice.convert, list[Count], [{"total": 5}])
+        self.assertRaisesRegex(ValueError, "one of the fields", coppice.convert, dict[str, Count], {"eu": {"total": 5}})
         for value in ({}, {"rows": None, "total": 5}, {"options": {"newer": 1}}):
             self.assertEqual(coppice.convert(Count, value), Count())
 

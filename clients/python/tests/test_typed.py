@@ -76,7 +76,8 @@ class TypedTest(Case):
         good, bad = self.insert("order", args=order, delay=timedelta(0)), self.insert("order", args={"lines": [{"size": "secret"}]})
         self.start(worker)
         self.assertEqual(self.client.wait(good, timeout=TIMEOUT, result_type=Order), order)
-        self.assertEqual(str(self.raised(ValueError, self.client.wait, good, result_type=Line)), "result.size is missing")
+        self.assertEqual(str(self.raised(ValueError, self.client.wait, good, result_type=Line)), "result: expected one of the fields size, count")
+        self.assertEqual(str(self.raised(ValueError, coppice.convert, Line, {"count": 1})), "value.size is missing")
         self.assertEqual(self.raised(coppice.JobDeadError, self.wait, bad).error, "args.lines[0].size: expected one of ['s', 'l']")
         self.assertEqual(admin(f"/jobs/{bad}")["attempt"], 1)
 

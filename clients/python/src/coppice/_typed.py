@@ -181,7 +181,7 @@ def _from_fields(cls: Any, parameters: tuple[Any, ...], value: dict[str, Any], p
 
 def _expect_a_field(names: list[str], value: dict[str, Any], path: str) -> None:
     """Refuses an object that was meant for another type, and would leave only defaults. One within a field may just be newer."""
-    if names and value and "." not in path and value.keys().isdisjoint(names):
+    if names and value and "." not in path.replace("[...]", "") and value.keys().isdisjoint(names):
         raise ValueError(f"{path}: expected one of the fields {', '.join(names)}")
 
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ func (c Cipher) Decode(f Field, stored []byte, into any) error {
 }
 
 // Unmarshal is json.Unmarshal with [Cipher.Redact]. It also refuses an object that has fields, but none of those of the struct to fill,
-// and a list of such objects. They were meant for another type, and would leave only zero values.
+// and a list or a map of such objects. They were meant for another type, and would leave only zero values.
 func (c Cipher) Unmarshal(raw []byte, into any) error {
 	target := reflect.ValueOf(into)
 	wasZero := isZero(target)
@@ -33,7 +34,7 @@ func (c Cipher) Unmarshal(raw []byte, into any) error {
 	return checkFields(raw, target.Type())
 }
 
-// isZero reports whether a value is zero, or is a pointer to or a list of such values.
+// isZero reports whether a value is zero, or is a pointer to, or a list or a map of such values.
 func isZero(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Invalid:
@@ -47,6 +48,13 @@ func isZero(v reflect.Value) bool {
 			}
 		}
 		return true
+	case reflect.Map:
+		for entries := v.MapRange(); entries.Next(); {
+			if !isZero(entries.Value()) {
+				return false
+			}
+		}
+		return true
 	default:
 		return v.IsZero()
 	}
@@ -54,24 +62,23 @@ func isZero(v reflect.Value) bool {
 
 // checkFields checks JSON that has been decoded as t. Its error quotes nothing of the value, which may be encrypted.
 func checkFields(raw []byte, t reflect.Type) error {
-	var objects []map[string]json.RawMessage
-	switch t = withoutPointers(t); {
+	t = withoutPointers(t)
+	outer := t.Kind()
+	switch {
 	case decodesItself(t):
 		return nil
-	case t.Kind() == reflect.Slice:
+	case outer == reflect.Slice, outer == reflect.Map:
 		t = withoutPointers(t.Elem())
-	default:
-		raw = slices.Concat([]byte("["), raw, []byte("]"))
 	}
 	if t.Kind() != reflect.Struct || decodesItself(t) || !bytes.Contains(raw, []byte(`"`)) {
 		return nil
 	}
 	names := fieldNames(t, nil)
-	if len(names) == 0 || json.Unmarshal(raw, &objects) != nil {
+	if len(names) == 0 {
 		return nil
 	}
 	hasKeys := false
-	for _, object := range objects {
+	for _, object := range objectsIn(raw, outer) {
 		for key := range object {
 			if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, key) }) {
 				return nil
@@ -83,6 +90,20 @@ func checkFields(raw []byte, t reflect.Type) error {
 		return nil
 	}
 	return fmt.Errorf("the JSON has none of the fields of %v (%s); decode it as the type that wrote it", t, strings.Join(names, ", "))
+}
+
+// objectsIn returns the objects of JSON that has been decoded as a struct, or as a slice or a map of structs.
+func objectsIn(raw []byte, kind reflect.Kind) (objects []map[string]json.RawMessage) {
+	switch kind {
+	case reflect.Map:
+		var byKey map[string]map[string]json.RawMessage
+		_ = json.Unmarshal(raw, &byKey)
+		return slices.Collect(maps.Values(byKey))
+	case reflect.Struct:
+		raw = slices.Concat([]byte("["), raw, []byte("]"))
+	}
+	_ = json.Unmarshal(raw, &objects)
+	return objects
 }
 
 func withoutPointers(t reflect.Type) reflect.Type {

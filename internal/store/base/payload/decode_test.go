@@ -30,6 +30,7 @@ func TestAnObjectWithNoneOfTheFieldsDoesNotDecode(t *testing.T) {
 		{`{"total":5}`, &count{Rows: 3}, true},
 		{`{"count":5}`, new(embedding), true},
 		{`[{"total":5},{}]`, new([]*count), true},
+		{`{"eu":{"total":5}}`, new(map[string]count), true},
 
 		{`{"rows":5,"total":5}`, new(count), false},
 		{`{"total":5,"ROWS":0}`, new(count), false},
@@ -38,6 +39,7 @@ func TestAnObjectWithNoneOfTheFieldsDoesNotDecode(t *testing.T) {
 		{`{"rows":0}`, &embedding{count: &count{}}, false},
 		{`{"name":""}`, new(embedding), false},
 		{`[{"total":5},{"rows":0}]`, new([]count), false},
+		{`{"eu":{"total":5},"us":{"rows":0}}`, new(map[string]*count), false},
 		{`{ }`, new(count), false},
 		{`null`, new(count), false},
 		{`[]`, new([]count), false},
