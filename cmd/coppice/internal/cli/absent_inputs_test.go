@@ -89,3 +89,26 @@ func TestAnExpiredResultOfAOnceOnlyStepStopsItsReaders(t *testing.T) {
 		d.ran("book- load")
 	}
 }
+
+func TestALocalRunStopsForAnExpiredResultOfAOnceOnlyStep(t *testing.T) {
+	t.Parallel()
+	const file = `params: {day: {date: 0d}}
+steps:
+  pay: {once: true, script: 'sh do pay >&2; echo 7'}
+  mail: {once: true, script: 'sh do mail >&2'}
+  book: {after: [pay, mail], script: 'sh do "book-$pay"'}
+`
+	d := newServedDir(t, file)
+	const day = "--param=day=2025-01-01"
+	d.start(day).ok()
+	d.ran("book-7 mail pay")
+	d.start(day, "--new").ok()
+	d.ran("book-7")
+	d.expireHistory()
+	d.start(day, "--new").fails(exitFailed, "book would run without the result of the once-only step pay (expired)")
+	d.ran("")
+	d.start(day, "--new", "--allow", "absent_input").ok()
+	d.ran("book-")
+	d.start("--param=day=2025-01-02", "--new").ok()
+	d.ran("book-7 mail pay")
+}

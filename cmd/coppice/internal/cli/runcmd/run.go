@@ -112,7 +112,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	workcmd.AddVersionFlag(cmd, &f.appVersion)
 	f.tenant.Declare(cmd)
 	jobcmd.AddImportFlags(cmd, strings.Fields(formatFlags)...)
-	a.AddPlaintextFlag(cmd)
+	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "go ahead despite this `code`: absent_input or plaintext")
 	a.AddJSONFlag(cmd)
 	a.AddYesFlag(cmd)
 	app.UsualFlags(cmd, "param", "dry-run", "from", "new", "each", "concurrency")
@@ -137,7 +137,7 @@ func confirm(a *app.App, cmd *cobra.Command, r *localrun.Run, runsNothing bool) 
 
 // define returns the run that the command line describes.
 func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *localrun.Run, err error) {
-	r = &localrun.Run{New: f.newRun, From: f.from, RepeatOnce: f.repeat, Note: a.Hint}
+	r = &localrun.Run{New: f.newRun, From: f.from, RepeatOnce: f.repeat, Allow: a.Flags.Allow, Note: a.Hint}
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, err

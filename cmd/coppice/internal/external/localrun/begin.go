@@ -218,6 +218,11 @@ func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree
 		if err := once.Repeat(ctx, r.db, tx, id, r.RepeatOnce); err != nil {
 			return err
 		}
+		if field == &r.record.Tree {
+			if err := r.checkOnceResults(ctx, tx, id); err != nil {
+				return err
+			}
+		}
 		return r.save(ctx, tx)
 	}}
 	out, err := rerun.Reshape(ctx, r.db, shape, by(replaced))

@@ -2,13 +2,16 @@ package localrun
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // onceWork returns the identity of the once-only work of a run that starts from the beginning, in the place of an earlier one. It is nil if the
@@ -44,3 +47,41 @@ func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity
 	work.Run = standing.LocalRun + after
 	return &work, err
 }
+
+// checkOnceResults refuses a new tree in which a step would run without the result of a once-only step, because that work has happened and its
+// result has expired.
+func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, id tree.ID) error {
+	var steps []string
+	for _, s := range r.Steps {
+		mayBeSkipped := s.Job.Once && !r.isDone(s) && !slices.Contains(r.RepeatOnce, s.Name)
+		if mayBeSkipped && !s.Optional && r.nextAfter(s.Name) != "" {
+			steps = append(steps, s.Name)
+		}
+	}
+	if len(steps) == 0 || r.Allow.Has(tree.FindingAbsentInput) {
+		return nil
+	}
+	answers, err := once.Foresee(ctx, r.db, tx, once.Prospect{Tree: id, Steps: steps})
+	if err != nil {
+		return err
+	}
+	for i, a := range answers {
+		if a.ResultLost || (a.Verdict == once.Run && a.Rows.ResultsLost) {
+			return fmt.Errorf("%s would run without the result of the once-only step %s (expired); add --allow absent_input if it can do without it",
+				r.nextAfter(steps[i]), steps[i])
+		}
+	}
+	return nil
+}
+
+// nextAfter returns the name of a step that depends on another and has yet to run, or "" if there is none.
+func (r *Run) nextAfter(step string) string {
+	for _, s := range r.Steps {
+		if slices.Contains(s.Job.After, step) && !r.isDone(s) {
+			return s.Name
+		}
+	}
+	return ""
+}
+
+func (r *Run) isDone(s *workconfig.Step) bool { return r.record.Steps[s.Name].Done != 0 }

@@ -31,6 +31,8 @@ type Run struct {
 	FileName string            // the base name of the file, if there is one
 	// RepeatOnce names the once-only steps of a new run that run although their work has happened.
 	RepeatOnce []string
+	// Allow may let steps run without the expired result of a once-only step.
+	Allow tree.Allow
 	// Continue is the tree of the run to continue, whatever its variables. Zero leaves the choice to [Run.Open].
 	Continue tree.ID
 	// Repeat tells an operator which command continues the run. It is stored as plaintext.
