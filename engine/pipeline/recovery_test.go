@@ -44,6 +44,9 @@ func (k *fixture) reopen(ids ...tree.ID) error {
 	k.t.Helper()
 	retried, err := dlq.New(k.Store()).Retry(k.ctx, dlq.By{Actor: "test"}, dlq.Options{Reopen: true}, ids...)
 	require.NoError(k.t, err)
+	if len(retried.Refused) > 0 { // Err excuses an orphan if other jobs return
+		return &dlq.RefusedError{Refused: retried.Refused}
+	}
 	return retried.Err()
 }
 

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import os
 import threading
 from collections.abc import Callable
 from unittest import mock
@@ -75,13 +76,14 @@ class OnceTest(Case):
                 self.assert_undecided(self.pay(name))
 
     def test_a_retry_of_a_stalled_tree_decides_only_if_it_is_allowed_to(self) -> None:
+        operator = coppice.Client(token=os.environ["TEST_ADMIN_TOKEN"])
         errors = [ConnectionResetError()]
         self.start(self.worker(lambda job: errors.pop() if errors else "paid"))
         payment = self.job(dedup_key=self.id(), once_for="1h")
         tree = self.client.insert({"kind": "coppice.group", "queue": payment["queue"], "children": [payment]}).id
         self.raised(coppice.JobStalledError, self.wait, tree)
-        self.assertIn("may have happened", str(self.raised(coppice.CoppiceError, self.client.retry, tree)))
-        self.assertEqual(self.client.retry(tree, allow=["undecided"]), 1)
+        self.assertIn("may have happened", str(self.raised(coppice.CoppiceError, operator.retry, tree)))
+        self.assertEqual(operator.retry(tree, allow=["undecided"]), 1)
         self.wait(tree)
 
     def test_a_batch_call_without_an_outcome_is_not_tried_again(self) -> None:

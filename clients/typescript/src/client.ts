@@ -215,7 +215,7 @@ export class Client {
     const entry = state === "dead" ? id : stalled_by;
     if (entry !== id && !options.allow?.includes("undecided") && (await this.get(entry, { signal })).step_in_flight) {
       throw new CoppiceError(
-        `job ${id} waits for job ${entry}, whose once-only work may have happened; complete that job if it did, or else retry it`,
+        `job ${id} waits for job ${entry}, whose once-only work may have happened; complete that job, or else retry it`,
       );
     }
     const given = Object.entries({ allow_undone: allowUndone, ...options }).filter(([, value]) => value);

@@ -226,7 +226,7 @@ class Client:
         id = found["id"] if found["state"] == "dead" else found.get("stalled_by", found["id"])
         if id != found["id"] and "undecided" not in codes and self.get(id).get("step_in_flight"):
             raise CoppiceError(
-                f"job {found['id']} waits for job {id}, whose once-only work may have happened; complete that job if it did, or else retry it"
+                f"job {found['id']} waits for job {id}, whose once-only work may have happened; complete that job, or else retry it"
             )
         body = {"ids": [id], **{name: value for name, value in {**options, "allow": codes}.items() if value}}
         response = self._request("POST", "/dead-letters/retry", body)
