@@ -23,7 +23,7 @@ type TriggerOptions struct {
 	Params  map[string]string // the values that differ from the defaults
 	DryRun  bool              // only assess the run
 	Strict  bool              // refuse if there is a finding, or the run is skipped
-	Allow   tree.Allow
+	Allow   tree.Allow        // the findings that do not stop it
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.

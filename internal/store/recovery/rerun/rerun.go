@@ -58,11 +58,11 @@ type Options struct {
 	AllowUndone bool // accept an undo that did not complete
 	UndoReused  bool // start the undo job even if work is reused
 
-	Skip    []string // keys
-	Repeat  []string // keys or kinds of once-only jobs that run although their work has happened
-	Replace bool     // end what is left of the old tree
-	Strict  bool     // refuse if there is a finding
-	Allow   tree.Allow
+	Skip    []string   // keys
+	Repeat  []string   // keys or kinds of once-only jobs that run although their work has happened
+	Replace bool       // end what is left of the old tree
+	Strict  bool       // refuse if there is a finding
+	Allow   tree.Allow // the findings that do not stop it
 
 	Again          bool // in a bulk rerun or a repair, accept work that has been rerun before; a single rerun only warns of that
 	RepeatOnceOnly bool // accept that effects run again; a bulk rerun or a repair also needs it for jobs that an operator completed

@@ -123,8 +123,10 @@ func migrateDown(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "down",
 		Short: "Uninstall Coppice's tables",
-		Long: `With --to 0, drop Coppice's tables and functions, and so delete all jobs. The command says how many
-there are, and asks for confirmation. The schema stays, with any tables of your own.
+		Long: `With --to 0, drop Coppice's tables and functions, and so delete all jobs.
+
+The command says how many there are, and asks for confirmation. The schema stays, with any tables of
+your own.
 
 A single migration cannot be rolled back. To return to an earlier release, restore a backup.`,
 		Example: `  coppice migrate down --to 0`,

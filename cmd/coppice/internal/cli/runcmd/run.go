@@ -106,7 +106,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	flags.BoolVar(&f.newRun, "new", false, "start over instead of continuing")
 	flags.StringVar(&f.continued, "continue", "", "continue the run of this `tree`, although the host or --env differs")
 	app.Repeatable(cmd, &f.from, "from", "step", "repeat this step and those after it (repeatable)")
-	app.Repeatable(cmd, &f.repeat, "repeat", "step", "with --new, run this once-only step although it has happened (repeatable)")
+	app.Repeatable(cmd, &f.repeat, "repeat", "step", "with --new, run this once-only step again (repeatable)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the input and print all commands, without a database")
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
 	workcmd.AddVersionFlag(cmd, &f.appVersion)
