@@ -102,7 +102,11 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 			r.repair(store.DownstreamSpec{Tree: r.tree("s", 1), FromKey: "tidy"}, "tidy1")
 			_, err := r.client.Store().RerunTree(r.t.Context(), r.tree("s", 1), store.RerunOptions{FromKey: "load"}, ann())
 			require.ErrorContains(r.t, err, "has expired")
-			r.plan(r.fromLoad("fetch", "report:rates"), wholeChain)
+			skipping := r.fromLoad("fetch", "report:rates")
+			_, err = r.client.Store().PlanDownstream(r.t.Context(), skipping)
+			require.ErrorContains(r.t, err, "would run without the result of fetch (skipped)")
+			skipping.Allow = tree.Allow{tree.FindingAbsentInput}
+			r.plan(skipping, wholeChain)
 			plan := r.repair(r.fromLoad(), wholeChain+" fetch1<load1 rates1<sum1 rates1<quote1")
 			require.Equal(r.t, store.DownstreamStep{Name: "fetch", Why: "input"}, plan.Runs[0].Steps[0])
 		},
