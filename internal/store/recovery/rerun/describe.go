@@ -1,6 +1,7 @@
 package rerun
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,7 +41,7 @@ func (d *draft) describe(elsewhere []*job) {
 	warn := func(text string, applies func(*job) bool) {
 		out.Warnings = append(out.Warnings, warningAbout(those(jobs, applies), text, (*job).String)...)
 	}
-	effects := func(j *job) string { return tree.Clip(j.steps, 100) + " in " + j.String() }
+	effects := func(j *job) string { return tree.Clip(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String() }
 	onceOnly := those(jobs, func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
 	byHand = pgdb.Without(byHand, d.staysOnce)
