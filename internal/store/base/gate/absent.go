@@ -55,7 +55,18 @@ func (c *runCase) stops() (stops []string) {
 	}
 	report("skipped", func(input string) bool { return c.isSkipped(input) && !c.withoutResult[input] })
 	report("expired", c.hasExpired)
+	report("its condition has expired", c.losesCondition)
 	return stops
+}
+
+// losesCondition reports whether a once-only step that does not run would cut off the steps after it. Its job is skipped if the result of its
+// condition has expired, or if it follows such a job, and then passes on no result, even if its own is still stored.
+func (c *runCase) losesCondition(step string) bool {
+	i := slices.IndexFunc(c.Steps, func(s Step) bool { return s.Name == step })
+	if i < 0 || !c.isStoppedByOnce(step) || c.hasExpired(step) {
+		return false
+	}
+	return slices.ContainsFunc(c.schedule.conditions[step], c.hasExpired) || slices.ContainsFunc(c.Steps[i].Inputs, c.losesCondition)
 }
 
 // withoutResultSQL lists those of the steps $3 that are known to have no result, by their places in the arrays. What counts is the step's last

@@ -51,6 +51,8 @@ type schedule struct {
 	once     map[string]bool // by step
 	optional map[string]bool // likewise
 
+	conditions map[string][]string // by step, those that it names in "if"
+
 	kind   string // of its root
 	params []params.Param
 	cron   *cron.Schedule // nil: this host lacks its zone

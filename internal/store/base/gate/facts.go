@@ -121,9 +121,13 @@ func (s schedule) withDefinition(document string) schedule {
 	s.needs = map[string][]tree.Need{}
 	s.once = map[string]bool{"": plan.Specs[0].Once}
 	s.optional = map[string]bool{}
+	s.conditions = map[string][]string{}
 	for i := range plan.Specs {
 		if spec := &plan.Specs[i]; spec.Parent == 0 {
 			s.needs[cmp.Or(spec.ChildKey, spec.Kind)] = spec.Needs()
+			var conditions []string
+			_ = json.Unmarshal([]byte(spec.Meta[reserved.If]), &conditions) // most steps have none
+			s.conditions[spec.ChildKey] = conditions
 			s.optional[spec.ChildKey] = spec.Meta[reserved.Optional] != ""
 			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}
