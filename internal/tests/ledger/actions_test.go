@@ -96,7 +96,11 @@ func (g *generator) starts() []action {
 		{"other params", 2, func() bool { return newRun(oneOf(g, trigger, trigger, insert), "--param=mode="+otherMode)() }},
 		{"backfill", 2, g.onPipeline(func(p *pipeline) bool {
 			byTicks := "--from=" + firstMorning().Format(time.RFC3339) + " --to=" + g.now.Format(time.RFC3339)
-			return g.backfill(p, oneOf(g, "--missing", g.periodFlag(p), byTicks))
+			selection := oneOf(g, "--missing", g.periodFlag(p), byTicks)
+			if selection == "--missing" && p.calendar == ticks { // a usage error, since no such period is ever missing
+				return false
+			}
+			return g.backfill(p, selection)
 		})},
 		{"backfill --rerun", 3, g.onPipeline(func(p *pipeline) bool {
 			return g.backfill(p, g.periodFlag(p), "--rerun", g.maybe(0.3, "--skip="+g.stepOf(p)))
@@ -165,7 +169,7 @@ func (g *generator) decisions() []action {
 			return g.line("coppice dlq complete", g.reference(j), "--result=@version", why)
 		})},
 		{"give up", 1, g.on((*job).isDead, g.causeFailure, func(j *job) bool {
-			return g.line("coppice schedule give-up", j.Queue, "--period="+j.unit.period, why)
+			return g.pipeline(j.Queue).calendar != ticks && g.line("coppice schedule give-up", j.Queue, "--period="+j.unit.period, why)
 		})},
 		{"waive", 1, g.on(hasNeeds, g.causeWaiting, func(j *job) bool { return g.line("coppice schedule waive --job="+g.reference(j), why) })},
 		{"accept", 1, g.onPipeline(func(p *pipeline) bool {

@@ -9,16 +9,18 @@
 //
 // At the end of a scenario, the test fixes every step, lifts its holds and pauses, answers the signals, and requires that:
 //
-//  1. If the status reports nothing, no output is absent or older than its inputs. What is fresh is not called outdated.
+//  1. If "status --exit-code" passes, no output is absent or older than its inputs. What is fresh is not called outdated.
 //  2. Apart from further attempts, a step runs only if a tick or a plan named it. What a plan named runs, or a reason is reported.
 //  3. Following the advice of the status reaches a clean status, and repeats nothing fresh.
 //
 // And at any time:
 //
 //  4. A once-only step happens at most once for its period, and a row once for its content. It may happen again after an undo, once
-//     for each --repeat, and if the operator retries its undecided dead letter by id.
+//     for each --repeat, and if the operator retries its undecided dead letter by id or with --allow undecided. A new name changes nothing.
+//  5. A once-only program that fails asks, unless it says not_done. Then it does not ask.
+//  6. A retry exits with 0 if, and only if, it has restored what it selects. A rerun of a tree or a period that does so repeats some of it.
 //
-// Every other once-only program that is interrupted has done its work. Before it follows the advice, the operator decides each
+// Every other once-only program that is interrupted or cut has done its work. Before it follows the advice, the operator decides each
 // undecided dead letter from the ledger. From 1000 on, the seeds that are no multiples of 4 have once-only steps.
 //
 // All exceptions are in exceptions_test.go. Add one only for behavior that the manual states, and quote the statement.
@@ -39,6 +41,7 @@
 //	pipeline NAME days|hours|ticks at=HOUR  periods are dates, half days or plain ticks; also overlap=POLICY and undo
 //	step PIPELINE:STEP                      also after=, before=, needs=, if=, optional, rows, signal and twice (two attempts)
 //	drop PIPELINE:STEP                      removes a step from its file, until the next judgement
+//	rename PIPELINE:STEP                    does that too, and adds a copy whose name ends in 2
 //	latest PIPELINE:STEP                    before the first night, gives its needs the option latest
 //	once PIPELINE:STEP                      makes a step once-only, or ordinary again
 //	cron PIPELINE                           moves the ticks, or moves them back
@@ -48,13 +51,16 @@
 //	history                                 moves all starts back by a day, and backfills that day; no seed generates it
 //	expire                                  the history of the trees that have ended expires
 //	restart                                 replaces the worker, which interrupts its programs
-//	break PIPELINE:STEP, fix                the step fails, until all are fixed
+//	break PIPELINE:STEP, fix                the step fails and says not_done, until all are fixed
+//	cut PIPELINE:STEP WAY                   a once-only one does not say so: error, timeout, fatal, missing, killed, typo, retry or cancel
 //	flip PIPELINE:STEP                      its result becomes false, or true again
 //	gate PIPELINE:STEP, open                it keeps running, until all gates open
 //	lift                                    opens the gates, and ends all holds and pauses
 //	decide                                  completes the undecided dead letters whose work has happened, and retries the others
+//	decide together                         does that with two commands, by filter
 //	judge                                   checks the properties, as at the end
-//	coppice ...                             runs the command with --yes and --json
+//	coppice ...                             runs the command with --yes and --json; a usage error fails the test
+//	! coppice ...                           the same, for one that fails; a saved script must mark exactly those
 //
 // In a command, @orders/2025-03-01 is the id of the period's latest tree, @orders/2025-03-01~1 that of the tree before it, and
 // @orders/2025-03-01/load that of a step. @bulk is the latest bulk operation, and @version a new version of an output.

@@ -56,11 +56,11 @@ func (s *scenario) mayLack(e *execution, input unit) bool {
 	case s.step(input.kind()).optional: // pipeline-file.md, of a dead optional step: "Later steps see it as skipped."
 		return true
 	case s.isOnceAndExpired(input): // once.md: the skipped job "has that job's result while the history stores it"
-		return s.record(u).warned
+		return s.record(u).mayLack
 	case s.record(input).skippedAt > 0, s.wasAddedLater(input):
 		// schedules.md: a step starts once its needs "have completed or been skipped". Within a run, a step then goes without a
-		// result that it is written to read. That is the operator's decision only if a plan has warned.
-		return input.run != u.run || s.record(u).warned || s.step(u.kind()).signal
+		// result that it is written to read. That is the operator's decision only if they have allowed it.
+		return input.run != u.run || s.record(u).mayLack
 	default:
 		return false
 	}
@@ -73,12 +73,12 @@ func (s *scenario) isOnceAndExpired(u unit) bool {
 	return s.step(u.kind()).lastOnceAt > 0 && output != nil && output.job.Place == gone
 }
 
-// hasLostItsCondition reports whether a step is on a branch whose condition is such a step, and a plan has warned. once.md, of the
+// hasLostItsCondition reports whether a step is on a branch whose condition is such a step, and the operator has allowed that. once.md, of the
 // expired result: "those that name it in `if` are skipped".
 func (s *scenario) hasLostItsCondition(u unit) bool {
 	st := s.step(u.kind())
 	if st.condition != "" && s.isOnceAndExpired(unit{u.run, st.condition}) {
-		return s.record(u).warned
+		return s.record(u).mayLack
 	}
 	return slices.ContainsFunc(st.dependencies(), func(name string) bool { return s.hasLostItsCondition(unit{u.run, name}) })
 }
@@ -101,6 +101,17 @@ func (s *scenario) mayBeStale(u unit, reason staleness) bool {
 		wasOutOfFile := s.step(u.kind()).addedAt > r.output.since // since its work began
 		return s.isSwitchedOff(u) || s.hasLostItsCondition(u) || wasOutOfFile
 	}
+}
+
+// allowsAbsentInput reports whether a command lets steps run without their inputs. A warning is not enough.
+func allowsAbsentInput(c commandLine) bool {
+	return slices.Contains(c.values("--allow"), "absent_input")
+}
+
+// mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has
+// given up or replaced.
+func (s *scenario) mayStayDead(j *job) bool {
+	return s.isOrphan(j) || s.runRecord(j.unit.run).abandonedAt > 0 || j.Kind == undoKind || !s.isLatest(j)
 }
 
 // mayNotRun excuses a step that a plan has named in vain.

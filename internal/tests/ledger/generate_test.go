@@ -27,7 +27,7 @@ type generator struct {
 // repertoire names all actions, and all features of pipelines.
 func repertoire() []string {
 	names := []string{"days", "hours", "ticks", "after", "needs", "whole run", "previous", "if", "optional", "rows", "twice", "undo", "advice"}
-	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest")
+	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest", "--allow absent_input")
 	for _, a := range slices.Concat(new(generator).actions(), new(generator).onceActions()) {
 		names = append(names, a.name)
 	}
@@ -114,13 +114,19 @@ func (g *generator) maybe(p float64, word string) string {
 	return ""
 }
 
-// line does a command. An operator who skips a step accepts that the later ones lack its result.
+// line does a line. If a command is stopped because a step would lack an input, the operator usually accepts that.
 func (g *generator) line(words ...string) bool {
 	text := strings.Join(words, " ")
-	if strings.Contains(text, "--skip=") {
-		text += " " + allowAbsentInput
+	g.lastReply = reply{}
+	if g.do(text) {
+		return true
 	}
-	return g.do(text)
+	isStopped := strings.Contains(g.lastReply.stdout+g.lastReply.stderr, "--allow absent_input")
+	if !isStopped || !g.chance(0.8) {
+		return false
+	}
+	g.use("--allow absent_input")
+	return g.do(text + " " + allowAbsentInput)
 }
 
 const allowAbsentInput = "--allow=absent_input"

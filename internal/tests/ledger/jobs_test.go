@@ -32,17 +32,18 @@ type columns struct {
 	Period, Mode, Label     string // params of a root
 	Tick                    *time.Time
 	Skipped                 bool
-	Shop                    string // in the args of a row
-	Reason                  string // of a dead letter
+	Shop                    string    // in the args of a row
+	Reason                  string    // of a dead letter
+	FailedAt                time.Time // likewise
 }
 
 const jobsSQL = `SELECT id, root_id, coalesce(parent_id, 0), place, kind, queue, coalesce(child_key, ''), state,
 	coalesce(args::jsonb ->> 'period', ''), coalesce(args::jsonb ->> 'mode', ''), coalesce(args::jsonb ->> 'label', ''),
-	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped, coalesce(substring(args::text FROM 'north|south'), ''), reason
-FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped, '' AS reason
-		FROM coppice.jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false, reason::text FROM coppice.dead_jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE, '' FROM coppice.history) j
+	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped, coalesce(substring(args::text FROM 'north|south'), ''), reason, failed_at
+FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped, '' AS reason,
+		'epoch'::timestamptz AS failed_at FROM coppice.jobs
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false, reason::text, failed_at FROM coppice.dead_jobs
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE, '', 'epoch' FROM coppice.history) j
 ORDER BY id`
 
 type job struct {
@@ -57,8 +58,10 @@ type job struct {
 	withdrawn bool    // a plan has said that it is skipped
 	started   bool    // a program of its own
 
-	retriedAt  moment
-	overridden bool // the operator has retried it by id while it was undecided
+	retriedAt moment
+	decidedAt moment // when the operator said that its work had not happened
+
+	mustAsk, saidNotDone bool // from the failure of its program until the next rest
 }
 
 func (j *job) isTree() bool       { return j.Parent == 0 && j.Kind != undoKind }
@@ -77,10 +80,15 @@ func (j *job) content() string {
 	return ""
 }
 
-func (s *scenario) readJobs() {
+func (s *scenario) storedJobs() []columns {
 	rows, _ := s.db.Pool.Query(s.t.Context(), jobsSQL)
 	stored, err := pgx.CollectRows(rows, pgx.RowToStructByPos[columns])
 	s.check(err)
+	return stored
+}
+
+func (s *scenario) readJobs() {
+	stored := s.storedJobs()
 	now := s.next()
 	for _, j := range s.jobs {
 		j.Place = gone

@@ -75,7 +75,7 @@ func TestSavedScripts(t *testing.T) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			text, err := os.ReadFile(path)
 			require.NoError(t, err)
-			out := replay(t, command, strings.Split(string(text), "\n"))
+			out := replaySaved(t, command, strings.Split(string(text), "\n"))
 			requireNoBreach(t, command, out)
 			t.Log("\n" + strings.Join(out.transcript, "\n"))
 		})
@@ -101,6 +101,9 @@ func requireNoBreach(t *testing.T, command binary, out outcome) {
 	}
 	limit, err := time.ParseDuration(cmp.Or(os.Getenv("COPPICE_LEDGER_REDUCE"), "2m"))
 	require.NoError(t, err)
+	if out.breach.rule == scriptApplies { // no shorter script would show that
+		limit = 0
+	}
 	began := time.Now()
 	reduce(out.script, func(script []string) bool {
 		if time.Since(began) >= limit {

@@ -3,7 +3,9 @@
 package ledger
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -87,10 +89,50 @@ func (g *generator) onceActions() []action {
 		{"ask for once-only work again", 2, g.onKindThat(true, func(p *pipeline, _ string) bool { return g.askAgain(p) })},
 		{"--repeat", 2, g.onKindThat(true, g.repeat)},
 		{"interrupt once-only work", 3, g.onKindThat(true, g.interruptOnce)},
-		{"decide", 1, g.onKindThat(true, func(p *pipeline, kind string) bool {
-			return (g.anyJob((*job).isUndecided) || g.interruptOnce(p, kind)) && g.do("decide")
+		{"unclear failure", 4, g.onKindThat(true, g.failUnclearly)},
+		{"rename once-only work", 2, g.renameOnce},
+		{"decide", 1, g.onQuestion(func(*job) bool { return g.do("decide") })},
+		{"decide together", 2, g.onQuestion(func(*job) bool { return g.do("decide together") })},
+		{"--allow undecided", 2, g.onQuestion(func(j *job) bool { // without asking the bank
+			return g.line("coppice dlq retry", oneOf(g, "--kind="+j.Kind, "--kind="+j.Kind, "--queue="+j.Queue), allowUndecided)
 		})},
 	}
+}
+
+// onQuestion makes an action on an undecided dead letter.
+func (g *generator) onQuestion(act func(*job) bool) func() bool {
+	cause := g.onKindThat(true, func(p *pipeline, kind string) bool { return oneOf(g, g.interruptOnce, g.failUnclearly)(p, kind) })
+	return g.on((*job).isUndecided, func() { cause() }, act)
+}
+
+// failUnclearly lets a once-only step fail without saying whether its work has happened, often together with another, as in an outage
+// of the bank. The operator then retries blindly.
+func (g *generator) failUnclearly(p *pipeline, kind string) bool {
+	ways := slices.Sorted(maps.Keys(unclearEndings()))
+	before := g.unclearEnds
+	g.line("cut", kind, oneOf(g, ways...))
+	if g.chance(0.5) {
+		g.line("cut", oneOf(g, g.programKinds()...), oneOf(g, ways...))
+	}
+	if g.chance(0.3) || !g.night() {
+		g.repeat(p, kind)
+	}
+	g.do("fix")
+	g.do("coppice dlq retry --all")
+	if g.chance(0.5) {
+		g.askAgain(p)
+	}
+	return g.unclearEnds > before
+}
+
+func (g *generator) renameOnce() bool {
+	kinds := filter(g.programKinds(), func(kind string) bool { return g.step(kind).onceAt > 0 && g.canRename(kind) })
+	if len(kinds) == 0 {
+		return false
+	}
+	kind := oneOf(g, kinds...)
+	p := g.pipelineOf(kind)
+	return g.line("rename", kind) && g.backfill(p, g.periodFlag(p), "--rerun")
 }
 
 // askAgain starts a pipeline's work by any path, without a thought for what has happened.

@@ -3,9 +3,7 @@
 package ledger
 
 import (
-	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 )
 
@@ -29,43 +27,59 @@ func (s *scenario) isGuarded(j *job) bool {
 
 // deedsLike returns the deeds that are the same work as a job's, and that were not undone.
 func (s *scenario) deedsLike(j *job) []deed {
-	return filter(s.record(j.unit).deeds, func(d deed) bool { return d.job.content() == j.content() })
+	deeds := slices.Concat(s.record(j.unit).deeds, s.deedsUnderOtherName(j))
+	return filter(deeds, func(d deed) bool { return d.job.content() == j.content() })
+}
+
+// deedsUnderOtherName returns those of a renamed once-only step. In a tree that has both names, they are two steps.
+func (s *scenario) deedsUnderOtherName(j *job) []deed {
+	other := s.step(j.unit.kind()).otherName
+	if other == "" || s.stepIn(j.Root, other) != nil {
+		return nil
+	}
+	return filter(s.record(unit{j.unit.run, other}).deeds, func(d deed) bool { return d.guarded && s.stepIn(d.job.Root, j.unit.step) == nil })
 }
 
 // perform enters the deed of a program in the ledger, and checks property 4. A job that is not guarded may start at any time, so its deed
-// counts against a program only if it came before that program's start.
+// counts against a program only if it came before that program's start. A decision covers only the deeds before it.
 func (s *scenario) perform(j *job, e *execution) {
 	r := s.record(j.unit)
-	earlier := filter(s.deedsLike(j), func(d deed) bool { return d.guarded || d.at < e.version })
+	earlier := filter(s.deedsLike(j), func(d deed) bool { return (d.guarded || d.at < e.version) && d.at > j.decidedAt })
 	switch {
-	case len(earlier) == 0, !s.isGuarded(j), j.overridden:
+	case len(earlier) == 0, !s.isGuarded(j):
 	case r.repeatsUsed[j.content()] < r.repeats:
 		r.repeatsUsed[j.content()]++
 	default:
 		s.fail(happensOnce, "job %d does %v, which job %d has done", j.ID, e, earlier[len(earlier)-1].job.ID)
 	}
-	j.overridden = false
-	r.deeds = append(r.deeds, deed{j, s.clock, s.isGuarded(j)})
+	r.deeds = append(r.deeds, deed{j, s.next(), s.isGuarded(j)})
 }
 
-// interrupt ends a program without an answer. Of the guarded ones, the first has done its work, the second has not, and so on.
+// interrupt ends a program without an answer.
 func (s *scenario) interrupt(j *job) {
 	e := s.programs[j.ID].execution
 	delete(s.programs, j.ID)
-	if e == nil || !s.isGuarded(j) {
-		return
+	if e != nil && s.isGuarded(j) {
+		s.mayHavePerformed(j, e)
 	}
-	if s.interruptions++; s.interruptions%2 == 1 {
+}
+
+// mayHavePerformed decides about a guarded program whose end is unclear. The first has done its work, the second has not, and so on.
+func (s *scenario) mayHavePerformed(j *job, e *execution) {
+	if s.unclearEnds++; s.unclearEnds%2 == 1 {
 		s.logf(eventIndent+"%v has happened all the same", e)
 		s.perform(j, e)
 	}
 }
 
 // noteOverrides records what the operator has allowed to happen again: one more time for each step that a plan repeats, and whatever
-// the undecided dead letter of a retry by id does.
+// the undecided dead letters do that a retry names, or that it matches with --allow undecided.
 func (s *scenario) noteOverrides(c commandLine, since moment) {
-	if j := s.jobs[number(c.subject())]; c.name() == "dlq retry" && j != nil {
-		j.overridden = j.isUndecided() && !s.following // the advice must not talk an operator into a second payment
+	decides := c.name() == "dlq retry" && (c.subject() != "" || c.has(allowUndecided))
+	if decides && !s.following { // the advice must not talk an operator into a second payment
+		for _, j := range filter(s.selectedBy(c), (*job).isUndecided) {
+			j.decidedAt = s.next()
+		}
 	}
 	named := c.values("--repeat")
 	for u, r := range s.records {
@@ -103,44 +117,4 @@ func (s *scenario) noteOnceFindings(out reply, since moment) {
 			r.promisedAt = 0
 		}
 	}
-}
-
-// decide does what an operator does with the undecided dead letters: asks the bank, and then completes each or retries it by its id.
-// It reports whether one was accepted. One that is refused is left to the advice.
-func (s *scenario) decide() bool {
-	refused := map[*job]bool{}
-	decisions := 0
-	for decisions < maxAdvice {
-		j := cmp.Or(s.jobsWhere(func(j *job) bool { return j.isUndecided() && !refused[j] && !s.isUndoneAndReplaced(j) })...)
-		if j == nil {
-			return decisions > 0
-		}
-		c := commandLine{"dlq", "retry", fmt.Sprint(j.ID)}
-		switch {
-		case s.pipeline(j.Queue).undoes && !s.jobs[j.Root].isLive(): // a tree that reuses work is not undone, and stalls like any other
-			c = s.decisionAfterAnUndo(j)
-		case len(s.deedsLike(j)) > 0:
-			c = commandLine{"dlq", "complete", fmt.Sprint(j.ID), fmt.Sprint("--result=", s.next()), "--why=it-happened"}
-		}
-		if !s.acceptsDecision(c) {
-			refused[j] = true
-		} else {
-			decisions++
-			clear(refused) // a step can be decided once its rows are
-		}
-	}
-	s.fail(adviceEnds, "dead letters are still undecided after %d decisions", maxAdvice)
-	return true
-}
-
-// acceptsDecision runs the command of a decision, and forces it if it is a retry that has reached the limit of retries.
-func (s *scenario) acceptsDecision(c commandLine) bool {
-	if s.operate(c).code == 0 {
-		return true
-	}
-	if c.name() != "dlq retry" {
-		return false
-	}
-	preview := s.call(c.with("--dry-run")...)
-	return slices.ContainsFunc(afterTheLimit(c, preview.stdout+preview.stderr), func(forced commandLine) bool { return s.operate(forced).code == 0 })
 }

@@ -92,6 +92,9 @@ func (s *scenario) expirePermits() {
 	for _, j := range s.jobsWhere((*job).isDead) {
 		s.runRecord(j.unit.run).failedAt = s.clock
 		j.retry = nil
+		if j.isUndecided() { // a new question needs a new answer
+			j.decidedAt = 0
+		}
 		if j.isRow() && j.isUndecided() {
 			s.record(j.unit).askedAt = s.clock
 		}

@@ -38,6 +38,7 @@ type pipeline struct {
 
 type step struct {
 	name, condition               string
+	otherName                     string // before or after a rename
 	after, needs                  []string
 	optional, rows, signal, twice bool
 	dropped                       bool
@@ -132,6 +133,25 @@ func (s *scenario) addStep(kind string, words []string) {
 		st := s.step(owner + ":" + later)
 		st.after = append(st.after, name)
 	}
+}
+
+// rename replaces a step by its copy under a new name. Like any dropped step, the old one returns at the next judgement.
+func (s *scenario) rename(kind string) {
+	if !s.canRename(kind) {
+		return
+	}
+	owner, _, _ := strings.Cut(kind, ":")
+	p, old := s.pipeline(owner), s.step(kind)
+	renamed := *old
+	renamed.name, renamed.otherName, renamed.addedAt = old.name+"2", old.name, s.next()
+	renamed.after = slices.Clone(old.after)
+	old.otherName, old.dropped = renamed.name, true
+	p.steps = append(p.steps, &renamed)
+	s.allowInPendingRuns(p, renamed.name)
+}
+
+func (s *scenario) canRename(kind string) bool {
+	return s.canDrop(kind) && !s.step(kind).dropped && s.step(kind).otherName == ""
 }
 
 // switchOnce adds "once" to a step that runs a program, or removes it.

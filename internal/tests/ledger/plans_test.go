@@ -46,6 +46,9 @@ func number(text string) int64 {
 	return n
 }
 
+// usageError is the exit code for a mistyped command or flag.
+const usageError = 2
+
 // operate runs a command that may change something, notes what it has announced, and lets the worker react. It may be refused.
 func (s *scenario) operate(c commandLine) reply {
 	s.logf("  $ %v", c)
@@ -57,44 +60,70 @@ func (s *scenario) operate(c commandLine) reply {
 	if c.name() == "dlq retry" && c.subject() == "" { // the others print their plan as they apply it
 		plan = s.call(c.with("--json", "--dry-run")...)
 	}
-	byHand := s.suppliedResult(c)
+	byHand := s.suppliedResults(c)
 	r := s.call(c.with(flags...)...)
+	s.lastReply = r
 	s.logOutput(r.stderr)
+	if r.code == usageError && (s.isWritten || s.following || strings.Contains(r.stderr, "unknown flag")) { // random options may conflict
+		s.fail(commandsWork, "%v: %s", c, r.stderr)
+	}
 	if r.code != 0 {
 		s.logf("  exit code %d", r.code)
 	} else {
 		s.noteDecision(c, r)
-		if byHand != nil {
-			s.completeByHand(byHand)
-		}
 	}
-	if r.code == 0 || (plan.stdout != "" && plan.code == 0) {
+	s.completeByHand(byHand, r)
+	if c.name() == "dlq retry" {
+		s.checkRetry(c, r)
+	}
+	before := s.clock
+	if r.code == 0 || r.hasStarted() || (c.name() == "dlq retry" && cmp.Or(plan, r).stdout != "") {
 		s.notePlan(c, cmp.Or(plan, r))
+	}
+	if r.code == 0 {
+		s.checkRerun(c, before)
 	}
 	s.work()
 	return r
 }
 
-// suppliedResult returns the output that a command would supply in place of a program. The operator works from the step's inputs.
-func (s *scenario) suppliedResult(c commandLine) *execution {
+// suppliedResults returns the outputs that a command would supply in place of programs. The operator works from each step's inputs.
+func (s *scenario) suppliedResults(c commandLine) (supplied []*execution) {
 	version := moment(number(cmp.Or(slices.Concat(c.values("--result"), c.values("--payload"))...)))
-	j := s.jobs[number(c.subject())]
-	if version == 0 || j == nil || !j.isUnfinished() {
+	if version == 0 {
 		return nil
 	}
-	e := s.newExecution(j, version, s.storedResults(j.Root))
-	if j.isUndecided() { // the operator confirms work that an earlier job did, so it is no newer than this job
-		e.since = min(e.since, j.seenAt)
+	jobs := s.selectedBy(c)
+	if c.name() == "signal send" {
+		jobs = s.jobsWhere(func(j *job) bool { return j.ID == number(c.subject()) && j.isUnfinished() })
 	}
-	return e
+	for _, j := range jobs {
+		e := s.newExecution(j, version, s.storedResults(j.Root))
+		if j.isUndecided() { // the operator confirms work that an earlier job did, so it is no newer than this job
+			e.since = min(e.since, j.seenAt)
+		}
+		supplied = append(supplied, e)
+	}
+	return supplied
 }
 
-// completeByHand enters a result that the operator has supplied. That of a row is no output yet.
-func (s *scenario) completeByHand(e *execution) {
-	r := s.record(e.job.unit)
-	r.deeds = append(r.deeds, deed{job: e.job, at: e.version})
-	if e.isRow = e.job.isRow(); !e.isRow {
-		s.complete(e)
+// completeByHand enters those of the supplied results that the command has not refused. That of a row is no output yet.
+func (s *scenario) completeByHand(supplied []*execution, out reply) {
+	type refusal struct{ ID int64 }
+	var decided struct {
+		Changed int
+		Refused []refusal
+	}
+	_ = json.Unmarshal([]byte(out.stdout), &decided) // a signal has other output
+	for _, e := range supplied {
+		if (out.code != 0 && decided.Changed == 0) || slices.Contains(decided.Refused, refusal{e.job.ID}) {
+			continue
+		}
+		r := s.record(e.job.unit)
+		r.deeds = append(r.deeds, deed{job: e.job, at: e.version})
+		if e.isRow = e.job.isRow(); !e.isRow {
+			s.complete(e)
+		}
 	}
 }
 
@@ -181,8 +210,8 @@ func (s *scenario) notePlan(c commandLine, r reply) {
 	s.noteOverrides(c, before)
 	s.noteOnceFindings(r, before)
 	for _, record := range s.records {
-		if record.wasAllowedAfter(before) && r.warns() {
-			record.warned = true
+		if record.wasAllowedAfter(before) && allowsAbsentInput(c) {
+			record.mayLack = true
 		}
 	}
 }

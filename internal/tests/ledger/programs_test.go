@@ -14,8 +14,7 @@ import (
 
 const startsFile = "starts"
 
-// stepProgram is what every step runs. It writes down what it was given, and waits on a pipe for its exit code and its result.
-// One that fails has not done its work, and says so.
+// stepProgram is what every step runs. It writes down what it was given, and waits on a pipe for its [ending].
 const stepProgram = `pipe="pipe.$COPPICE_JOB_ID.$COPPICE_FENCING_TOKEN"
 mkfifo "$pipe"
 exec 3<> "$pipe"
@@ -25,9 +24,10 @@ if [ -n "$COPPICE_INPUTS_FILE" ]; then
 fi
 printf '{"job": %s, "pipe": "%s", "attempt": %s, "undoes": %s, "period": "%s", "mode": "%s", "label": "%s", "inputs": %s}\n' \
 	"$COPPICE_JOB_ID" "$pipe" "$COPPICE_ATTEMPT" "${COPPICE_FAILED_TREE:-0}" "$period" "$mode" "$label" "${inputs:-null}" >> ` + startsFile + `
-read -r code result <&3
+read -r code outcome result <&3
 echo "$result"
-[ "$code" = 0 ] || echo not_done > "$COPPICE_OUTCOME_FILE"
+[ "$outcome" = - ] || echo "$outcome" > "$COPPICE_OUTCOME_FILE"
+[ "$code" != kill ] || kill -KILL $$
 exit "$code"
 `
 
@@ -57,6 +57,9 @@ func (s *scenario) hasProgram(j *job) bool { return s.programs[j.ID] != nil }
 // observe enters the programs that have started in the ledger. Outputs change only at rest, so they are still what these found.
 func (s *scenario) observe() {
 	s.readJobs()
+	for _, j := range s.jobsWhere(func(j *job) bool { return j.mustAsk || j.saidNotDone }) {
+		s.checkQuestion(j)
+	}
 	for _, j := range s.jobsWhere(s.hasProgram) {
 		p := s.programs[j.ID]
 		if p.execution == nil && j.Kind != undoKind {
@@ -130,24 +133,24 @@ func (s *scenario) work() {
 func (s *scenario) end(j *job) {
 	p := s.programs[j.ID]
 	delete(s.programs, j.ID)
-	answer := "0"
+	answer := ending{code: "0"}
+	_, isBroken := s.broken[j.unit.kind()]
 	switch e := p.execution; {
 	case j.Kind == undoKind:
 		s.undo(s.jobs[p.Undoes])
-	case s.broken[j.unit.kind()] && !s.isLaterRow(j):
-		s.logf(eventIndent+"%v fails", e)
-		answer = "1"
+	case isBroken && !s.isLaterRow(j):
+		answer = s.failProgram(j, e)
 	case e.isRow:
-		answer = fmt.Sprint("0 ", e.version)
+		answer.result = e.version
 	case s.flipped[j.unit.kind()]:
 		e.isFalse = true
 		s.complete(e)
-		answer = "0 false"
+		answer.result = false
 	default:
 		s.complete(e)
-		answer = fmt.Sprint("0 ", e.version)
+		answer.result = e.version
 	}
-	if strings.HasPrefix(answer, "0 ") {
+	if answer.result != nil {
 		s.perform(j, p.execution)
 	}
 	pipe, err := os.OpenFile(s.path(p.Pipe), os.O_WRONLY|syscall.O_NONBLOCK, 0)

@@ -24,6 +24,11 @@ const (
 	adviceEnds          rule = "property 3, the advice does not reach a clean status"
 	repeatsNothingFresh rule = "property 3, the advice repeats fresh work"
 	happensOnce         rule = "property 4, once-only work happens again"
+	doubtAsks           rule = "property 5, once-only work that may have happened does not ask"
+	notDoneIsBelieved   rule = "property 5, a job asks although its program has said that the work was not done"
+	successIsDone       rule = "property 6, a command exits with 0 and leaves selected work undone"
+	doneIsSuccess       rule = "property 6, a command fails although it has done the selected work"
+	scriptApplies       rule = "a saved script does not go as it is written"
 	seesItsParams       rule = "a program does not see the params of its run"
 	invariantsHold      rule = "an invariant is broken"
 	commandsWork        rule = "a command fails"
@@ -67,6 +72,10 @@ func (s *scenario) judge() {
 			s.checkOutputs(status.stdout)
 			s.checkPromises()
 			return
+		}
+		if !s.anyJob((*job).isLive) && s.call("status", "--exit-code").code == 0 {
+			s.logf("  coppice status --exit-code passes")
+			s.checkOutputs(status.stdout)
 		}
 		s.followAdvice(status.stdout, tried)
 	}
@@ -189,21 +198,6 @@ func (s *scenario) checkPromises() {
 		}
 		r.promisedAt = 0
 	}
-}
-
-// reportsOmissions reports whether a bulk operation or a pipeline's backfill says that it has left out planned work.
-func (s *scenario) reportsOmissions(pipeline string) bool {
-	type bulk struct {
-		Kind            string
-		Refused, Failed int
-	}
-	var bulks []bulk
-	s.query(&bulks, "bulk", "list")
-	var shown struct {
-		Schedule struct{ Backfill struct{ Omitted int } }
-	}
-	s.query(&shown, "schedule", "show", pipeline)
-	return shown.Schedule.Backfill.Omitted > 0 || slices.ContainsFunc(bulks, func(b bulk) bool { return b.Kind == "rerun" && b.Refused+b.Failed > 0 })
 }
 
 func (s *scenario) checkInvariants() {

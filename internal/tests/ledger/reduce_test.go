@@ -57,9 +57,9 @@ func isOption(words []string, n int) bool {
 	switch words[0] {
 	case "pipeline":
 		return n > 3
-	case "coppice":
+	case "coppice", "!":
 		name, _, _ := strings.Cut(words[n], "=")
-		return slices.Contains([]string{"--from", "--skip", "--replace", "--downstream", "--again", "--only", "--repeat"}, name)
+		return slices.Contains([]string{"--from", "--skip", "--replace", "--downstream", "--again", "--only", "--repeat", "--allow"}, name)
 	default:
 		return true
 	}

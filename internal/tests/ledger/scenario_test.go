@@ -30,12 +30,14 @@ type scenario struct {
 	edited    bool      // since the last deployment
 	now       time.Time // by the schedules' clocks
 
-	broken, gated, flipped map[string]bool // by PIPELINE:STEP
-	paused                 map[pause]bool
-	held                   map[int64]bool // by the operator
-	lastBulk               int64
-	restartedAt            moment
-	interruptions          int // of once-only programs
+	broken         map[string]ending // by PIPELINE:STEP
+	gated, flipped map[string]bool   // likewise
+	paused         map[pause]bool
+	held           map[int64]bool // by the operator
+	lastBulk       int64
+	restartedAt    moment
+	unclearEnds    int   // of once-only programs
+	lastReply      reply // to a command that may change something
 
 	jobs       map[int64]*job     // all that were ever seen
 	programs   map[int64]*program // those that wait for the test, by job
@@ -44,8 +46,8 @@ type scenario struct {
 	clock     moment
 	records   map[unit]*record
 	runs      map[run]*runRecord
-	versions  map[moment]*execution
-	following bool // the advice
+	versions  map[moment][]*execution // several if one command has completed them
+	following bool                    // the advice
 }
 
 // pause names a "queue" or a "schedule".
@@ -67,9 +69,9 @@ func play(t *testing.T, command binary, act func(*scenario)) outcome {
 	t.Helper()
 	s := &scenario{
 		binary: command, now: firstMorning(), edited: true,
-		broken: map[string]bool{}, gated: map[string]bool{}, flipped: map[string]bool{}, paused: map[pause]bool{}, held: map[int64]bool{},
+		broken: map[string]ending{}, gated: map[string]bool{}, flipped: map[string]bool{}, paused: map[pause]bool{}, held: map[int64]bool{},
 		jobs: map[int64]*job{}, programs: map[int64]*program{},
-		records: map[unit]*record{}, runs: map[run]*runRecord{}, versions: map[moment]*execution{},
+		records: map[unit]*record{}, runs: map[run]*runRecord{}, versions: map[moment][]*execution{},
 	}
 	played := t.Run("play", func(t *testing.T) {
 		s.t = t
@@ -96,6 +98,24 @@ func replay(t *testing.T, command binary, script []string) outcome {
 	return play(t, command, func(s *scenario) {
 		for _, line := range script {
 			s.do(line)
+		}
+	})
+}
+
+// replaySaved also requires that each command is accepted unless its line begins with "!", and refused if it does. Otherwise a script
+// that has lost its point to a new refusal would go on passing.
+func replaySaved(t *testing.T, command binary, script []string) outcome {
+	t.Helper()
+	return play(t, command, func(s *scenario) {
+		var changed []string
+		for i, line := range script {
+			before := len(s.script)
+			if s.do(line); len(s.script) > before && s.script[before] != line {
+				changed = append(changed, fmt.Sprintf("line %d is %q", i+1, s.script[before]))
+			}
+		}
+		if len(changed) > 0 {
+			s.fail(scriptApplies, "%s", strings.Join(changed, ", "))
 		}
 	})
 }
@@ -137,7 +157,7 @@ func (s *scenario) read(name string) string {
 
 // do performs a line of a script, and lets the worker do all that it can. It reports whether the line was accepted.
 func (s *scenario) do(line string) bool {
-	words := strings.Fields(line)
+	words := strings.Fields(strings.TrimPrefix(line, "!"))
 	if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 		return false
 	}
@@ -154,7 +174,11 @@ func (s *scenario) do(line string) bool {
 	switch words[0] {
 	case "coppice":
 		c, found := s.resolve(words[1:])
-		return found && s.operate(c).code == 0
+		if found && s.operate(c).code == 0 {
+			return true
+		}
+		s.script[len(s.script)-1] = "! " + line
+		return false
 	case "night":
 		s.passNight()
 	case "outage":
@@ -171,7 +195,9 @@ func (s *scenario) do(line string) bool {
 		s.restartedAt = s.next()
 		s.startWorker()
 	case "break":
-		s.broken[words[1]] = true
+		s.broken[words[1]] = notDone()
+	case "cut":
+		s.cut(words[1], words[2:])
 	case "fix":
 		clear(s.broken)
 	case "flip":
@@ -183,6 +209,9 @@ func (s *scenario) do(line string) bool {
 	case "lift":
 		s.lift()
 	case "decide":
+		if slices.Contains(words, "together") {
+			return s.decideTogether()
+		}
 		return s.decide()
 	case "judge":
 		s.judge()
@@ -204,6 +233,8 @@ func (s *scenario) edit(words []string) bool {
 		if s.canDrop(words[1]) {
 			s.step(words[1]).dropped = true
 		}
+	case "rename":
+		s.rename(words[1])
 	case "latest":
 		if st := s.step(words[1]); st != nil && s.worker == nil {
 			st.latest = true

@@ -97,7 +97,7 @@ type record struct {
 	askedAt    moment // when a row of it was last seen to be undecided, so that the step had begun without a program
 	firstSkip  moment // when a job of it was first seen to be skipped
 	permits    []*permit
-	warned     bool   // a plan that named it had a warning or a finding
+	mayLack    bool   // the operator has let it run without the results of its dependencies
 	promisedAt moment // when a plan last said that it would run
 
 	skippedAt, acceptedAt, waivedAt moment // by the operator
@@ -172,7 +172,7 @@ func (s *scenario) inputs(u unit) []unit {
 // newExecution reads a step's inputs: the results that its tree gives it, and the present outputs of its needs.
 func (s *scenario) newExecution(j *job, version moment, results object) *execution {
 	e := &execution{job: j, version: version, readAt: version, since: cmp.Or(j.startedAt, version), reads: map[unit]*execution{}}
-	s.versions[version] = e
+	s.versions[version] = append(s.versions[version], e)
 	for _, input := range s.inputs(j.unit) {
 		switch {
 		case s.isNoInputYet(j, input):
@@ -189,7 +189,8 @@ func (s *scenario) newExecution(j *job, version moment, results object) *executi
 func (s *scenario) produced(u unit, result any) (source *execution) {
 	switch result := result.(type) {
 	case float64:
-		source = s.versions[moment(result)]
+		all := s.versions[moment(result)]
+		source = cmp.Or(find(all, func(e *execution) bool { return e.job.unit == u }), cmp.Or(all...))
 	case bool:
 		for _, e := range s.record(u).executions {
 			if e.isFalse {
