@@ -74,17 +74,22 @@ function RetentionDialog({ retentions }: { retentions: Retention[] }) {
   const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim()));
   const changed = Object.keys(changes).length > 0;
   const preview = usePreview(changes, async (signal) =>
-    changed ? ((await send("post", "/reaper/retention", { ...changes, dry_run: true }, { signal })).shortened ?? []) : [],
+    changed ? send("post", "/reaper/retention", { ...changes, dry_run: true }, { signal }) : null,
   );
+  const plan = preview.error ? undefined : preview.data;
+  const shortened = plan?.shortened ?? [];
+  const expired = plan?.retentions.flatMap((r) => r.expired ?? []) ?? [];
+  const purged = sum(expired.map((loss) => loss.rows));
+  const bound = expired.some((loss) => loss.at_least) ? "at least " : expired.some((loss) => loss.estimated) ? "about " : "";
   const run = async (reason?: string) => {
-    await send("post", "/reaper/retention", { ...changes, confirm: Boolean(preview.data?.length), reason });
+    await send("post", "/reaper/retention", { ...changes, confirm: shortened.length > 0, reason });
     return { message: "Saved the retention." };
   };
   return (
     <ActionDialog
       title="Change retention"
-      confirm="Save"
-      danger={Boolean(preview.data?.length)}
+      confirm={purged > 0 ? `Save and purge ${bound}${count(purged)}` : "Save"}
+      danger={shortened.length > 0}
       disabled={!changed || !preview.current}
       run={run}
     >
@@ -99,10 +104,7 @@ function RetentionDialog({ retentions }: { retentions: Retention[] }) {
         />
       ))}
       <Previewed preview={preview}>
-        {(shortened) =>
-          !preview.error &&
-          shortened.length > 0 && <Notice tone="warn">{`Reapers will permanently delete ${shortened.join(", and ")}.`}</Notice>
-        }
+        {() => shortened.length > 0 && <Notice tone="warn">{`Reapers will permanently delete ${shortened.join(", and ")}.`}</Notice>}
       </Previewed>
     </ActionDialog>
   );
