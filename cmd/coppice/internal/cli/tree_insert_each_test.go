@@ -205,7 +205,7 @@ func TestImport(t *testing.T) { //nolint:tparallel // the subtests alter the tab
 	})
 
 	t.Run("bounds chunks by bytes", func(t *testing.T) {
-		c := newImportCase(t, shared, "wide", "a\n"+strings.Repeat(strings.Repeat("x", 300_000)+"\n", 3))
+		c := newImportCase(t, shared, "wide", "name\n"+strings.Repeat(strings.Repeat("x", 300_000)+"\n", 3))
 		c.insertRows()
 		assert.NotEqual(t, "1", c.query(`SELECT count(DISTINCT xmin::text) FROM {s}.jobs WHERE kind = '{name}'`))
 	})
