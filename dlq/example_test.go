@@ -49,7 +49,7 @@ func Example() {
 	orExit(err)
 	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 	orExit(err)
-	err = bulk.Err() // not nil if it stopped, or left entries out
+	err = bulk.Err() // not nil if it stopped, or left work undone
 	orExit(err)
 	fmt.Println(bulk.State, "with", bulk.Jobs, "jobs restored")
 	// Output:

@@ -71,7 +71,7 @@ func (o *otherRuns) addDecided(jobs []*job, decisions []standing.Decision, hasPe
 			return Refuse(deadletter.RefusedDismissed,
 				"%v may repeat work that an operator dismissed in tree %d; skip that step, or trigger the period to run it after all", j, made.Tree)
 		case !slices.ContainsFunc(o.done, func(done *job) bool { return done.ID == made.Job || (done.Kind == j.Kind && done.Key == j.Key) }):
-			o.done = append(o.done, &job{Job: j.Job, steps: "an operator's work"})
+			o.done = append(o.done, &job{Job: j.Job})
 		}
 	}
 	return nil

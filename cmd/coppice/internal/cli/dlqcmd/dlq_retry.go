@@ -180,7 +180,7 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
 	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
 	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose undo job has ended, completed or not")
-	app.AddAllowFlag(flags, &o.Allow, "with the `code` undecided, run selected once-only work that may have happened")
+	app.AddAllowFlag(flags, &o.Allow, "with the `code` undecided, run work that may have happened")
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
 	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow", "allow-undone", "delay"}
 	app.GroupFlags(flags, app.RetryGroup, names...)

@@ -117,7 +117,7 @@ or was cancelled halfway.`,
 	cmd.Flags().BoolVar(&request.UndoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd, &request)
-	app.AddAllowFlag(cmd.Flags(), &request.Allow, "with the `code` absent_input, let steps run without a skipped or expired result")
+	app.AddAllowFlag(cmd.Flags(), &request.Allow, "with the `code` absent_input, let steps run without an input")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")

@@ -108,7 +108,7 @@ shows the progress. It fails if it leaves out failed or half-done periods, or re
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
-	app.AddAllowFlag(cmd.Flags(), &allow, "with the `code` absent_input, let steps run without a skipped or expired result")
+	app.AddAllowFlag(cmd.Flags(), &allow, "with the `code` absent_input, let steps run without an input")
 	jobcmd.AddFailOnRefused(cmd.Flags(), &f.failOnRefused)
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
