@@ -1,4 +1,4 @@
--- Coppice schema version 151, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 154, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1501,6 +1501,8 @@ $$$$ DECLARE
   omitted boolean[] := array_fill(false, ARRAY[cardinality(batch)]);
   skipped integer[] := array_fill(0, ARRAY[cardinality(batch)]); -- of each job's children
   rest jobs[] := '{}';
+  freed text[] := '{}'; -- the keys of the removed rows, which a later job of the tree may take
+  has_new_work boolean; -- a once-only job has got its key; otherwise the tree may be a repeated insert
 BEGIN
   id := job.id;
   outcome := 'inserted';
@@ -1517,14 +1519,25 @@ BEGIN
     SELECT bool_or(u.has_key) AND count(*) = 1
     FROM (SELECT j.id, j.dedup_key IS NOT NULL FROM unnest(batch) AS j UNION ALL SELECT unnest(taken), false) AS u(id, has_key)
     GROUP BY u.id ORDER BY u.id);
+  has_new_work := EXISTS (SELECT FROM unnest(keyed) AS j WHERE j.once_key IS NOT NULL AND j.id = ANY (taken));
 
   FOR i IN 1..cardinality(batch) LOOP
     job := batch[i];
+    IF held[i] AND job.dedup_key = ANY (freed) AND NOT omitted[parents[i]] THEN
+      held[i] := cardinality(_insert_rows(ARRAY[job])) = 0;
+    END IF;
     IF i > 1 AND omitted[parents[i]] THEN
       omitted[i] := true;
       IF job.dedup_key IS NOT NULL AND NOT held[i] THEN
         DELETE FROM jobs j WHERE j.id = job.id;
+        freed := array_append(freed, job.dedup_key);
       END IF;
+    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL AND has_new_work
+      AND NOT EXISTS (SELECT FROM jobs j WHERE j.dedup_key = job.dedup_key COLLATE "C" AND j.once_key IS NULL)
+    THEN -- the check at its start knows the work by that key anyway
+      job.dedup_key := NULL;
+      job.dedup_ms := NULL;
+      batch[i] := job;
     ELSIF held[i] AND policies[i] <> 'skip' THEN
       holder := (_holder(job.dedup_key)).id;
       path := _path(parents, ordinals, i, 'dedup_key');
@@ -1670,6 +1683,7 @@ $$$$ DECLARE
   clash record;
   field text;
   written record;
+  has_once_rows boolean := false;
   blocked boolean := false;
   checked record;
 BEGIN
@@ -1683,6 +1697,7 @@ BEGIN
       blocked := blocked OR parsed.inherited ? 'coppice.after';
       policies[i] := parsed.on_duplicate;
       job := parsed.job;
+      has_once_rows := has_once_rows OR (i > 1 AND job.once_ms = 0) IS TRUE;
       job.id := nextval('job_ids');
       ids[i] := job.id;
       IF i = 1 THEN
@@ -1703,8 +1718,10 @@ BEGIN
           min(j.ordinality::integer) OVER (PARTITION BY j.parent_id, j.child_key) AS first
         FROM unnest(batch) WITH ORDINALITY AS j WHERE j.child_key IS NOT NULL
         UNION ALL
-        SELECT 'dedup_key', j.dedup_key, j.ordinality::integer, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key)
-        FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        SELECT 'dedup_key', d.dedup_key, d.n, d.first FROM (
+          SELECT j.dedup_key, j.once_key, j.ordinality::integer AS n, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key) AS first
+          FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        ) AS d WHERE policies[d.n] IS DISTINCT FROM 'skip' AND num_nulls(d.once_key, (batch[d.first]).once_key) > 0
       ) AS k WHERE k.n > k.first ORDER BY k.field <> 'key', k.n LIMIT 1;
       IF FOUND THEN
         current := clash.n;
@@ -1719,6 +1736,22 @@ BEGIN
       current := checked.current;
       IF checked.problem IS NOT NULL THEN
         PERFORM _refuse('after', checked.problem);
+      END IF;
+    END IF;
+    IF has_once_rows THEN -- as Plan.checkOnceRows
+      SELECT * INTO clash FROM (
+        SELECT r.n, min(r.n) OVER (PARTITION BY coalesce(r.step_key, r.step_kind), r.kind, r.args::jsonb::text) AS first FROM (
+          SELECT b.*, first_value(b.child_key) OVER branch AS step_key, first_value(b.kind) OVER branch AS step_kind FROM (
+            SELECT j.ordinality::integer AS n, j.kind, j.args, j.child_key, j.once_ms,
+              max(j.ordinality) FILTER (WHERE j.parent_id = j.root_id) OVER (ORDER BY j.ordinality) AS step
+            FROM unnest(batch) WITH ORDINALITY AS j
+          ) AS b WINDOW branch AS (PARTITION BY b.step ORDER BY b.n)
+        ) AS r WHERE r.once_ms = 0 AND (r.n > r.step OR r.child_key IS NULL)
+      ) AS k WHERE k.n > k.first ORDER BY k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse('once', format('it has the kind and args of %s, so only one of them would run; remove one, or add an ID that tells them apart',
+          _path(parents, ordinals, clash.first, '')));
       END IF;
     END IF;
   EXCEPTION WHEN invalid_parameter_value OR untranslatable_character OR character_not_in_repertoire THEN
@@ -3252,6 +3285,10 @@ BEGIN
   IF TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
     RETURN NULL;
   ELSIF OLD.once_ms IS NOT NULL THEN
+    IF OLD.steps IS NOT NULL AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
+      UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+      WHERE begun_by = OLD.id AND interrupted_at IS NULL;
+    END IF;
     setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
   IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
@@ -5399,4 +5436,36 @@ BEGIN
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._take_over_edges FROM PUBLIC;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules SET (autovacuum_analyze_scale_factor = 100);
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 151; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 154; oldest program version 1';
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".selected_trees (
+  list        bigint      NOT NULL,
+  bulk_id     bigint      NOT NULL DEFAULT 0,
+  call_id     bigint      NOT NULL DEFAULT 0,
+  selected_at timestamptz NOT NULL DEFAULT now(),
+  roots       bigint[]    NOT NULL,
+  CONSTRAINT selected_trees_pkey PRIMARY KEY (list, bulk_id, call_id)
+);
+INSERT INTO "${COPPICE_SCHEMA:-coppice}".selected_trees (list, bulk_id, roots)
+SELECT root / 128, bulk, array_agg(DISTINCT root) FROM (
+  SELECT b.id AS bulk, d.root_id AS root FROM "${COPPICE_SCHEMA:-coppice}".bulks b
+  CROSS JOIN LATERAL (
+    SELECT unnest(b.ids) UNION ALL SELECT unnest(e.ids) FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e WHERE e.bulk_id = b.id
+  ) u (id) JOIN "${COPPICE_SCHEMA:-coppice}".dead_jobs d ON d.id = u.id
+  WHERE b.kind = 'retry' AND b.finished_at IS NULL
+  UNION ALL
+  SELECT b.id, d.root_id FROM "${COPPICE_SCHEMA:-coppice}".bulks b
+  JOIN "${COPPICE_SCHEMA:-coppice}".dead_jobs d ON d.failed_at < b.started_at AND d.queue = coalesce(b.filter ->> 'queue', d.queue)
+  WHERE b.kind = 'retry' AND b.finished_at IS NULL AND b.ids IS NULL
+    AND NOT EXISTS (SELECT FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e WHERE e.bulk_id = b.id)
+  UNION ALL
+  SELECT b.id, unnest(e.ids) FROM "${COPPICE_SCHEMA:-coppice}".rerun_bulks b
+  JOIN "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e ON e.bulk_id = b.id WHERE b.finished_at IS NULL
+) selected GROUP BY 1, 2;
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".archive_batches (
+  queue     text COLLATE "C" NOT NULL,
+  id        bigint      NOT NULL,
+  purged_at timestamptz NOT NULL DEFAULT now(),
+  job_ids   bigint[]    NOT NULL,
+  records   bytea       NOT NULL,
+  CONSTRAINT archive_batches_pkey PRIMARY KEY (queue, id)
+);

@@ -387,6 +387,8 @@ export interface JobOutcome {
   outcome: string;
   /** why it died, was cancelled or was skipped */
   error?: string;
+  /** it is the root of a tree that has completed without some of its jobs */
+  incomplete?: boolean;
   /** of a dead letter */
   reason?: string;
   /** of a completed job that has one */
@@ -408,8 +410,6 @@ export interface RetryResult {
   jobs: number;
   /** the first few */
   refusals: Refusal[];
-  /** the selected work that it leaves undone; if set, it has failed */
-  shortfall?: string;
 }
 
 /** The server's settings. */
