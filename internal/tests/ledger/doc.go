@@ -59,7 +59,7 @@
 //	decide                                  completes the undecided dead letters whose work has happened, and retries the others
 //	decide together                         does that with two commands, by filter
 //	judge                                   checks the properties, as at the end
-//	coppice ...                             runs the command with --yes and --json; a usage error fails the test
+//	coppice ...                             runs the command with --yes and --json; a mistyped flag fails the test
 //	! coppice ...                           the same, for one that fails; a saved script must mark exactly those
 //
 // In a command, @orders/2025-03-01 is the id of the period's latest tree, @orders/2025-03-01~1 that of the tree before it, and

@@ -48,6 +48,7 @@ type scenario struct {
 	runs      map[run]*runRecord
 	versions  map[moment][]*execution // several if one command has completed them
 	following bool                    // the advice
+	isWritten bool                    // it is a saved script
 }
 
 // pause names a "queue" or a "schedule".
@@ -107,6 +108,7 @@ func replay(t *testing.T, command binary, script []string) outcome {
 func replaySaved(t *testing.T, command binary, script []string) outcome {
 	t.Helper()
 	return play(t, command, func(s *scenario) {
+		s.isWritten = true
 		var changed []string
 		for i, line := range script {
 			before := len(s.script)
