@@ -41,7 +41,9 @@ func (d *draft) describe(elsewhere []*job) {
 	warn := func(text string, applies func(*job) bool) {
 		out.Warnings = append(out.Warnings, warningAbout(those(jobs, applies), text, (*job).String)...)
 	}
-	effects := func(j *job) string { return tree.Clip(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String() }
+	effects := func(j *job) string {
+		return tree.Clip(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String()
+	}
 	onceOnly := those(jobs, func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
 	byHand = pgdb.Without(byHand, d.staysOnce)
