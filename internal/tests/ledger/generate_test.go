@@ -121,7 +121,7 @@ func (g *generator) line(words ...string) bool {
 	if g.do(text) {
 		return true
 	}
-	isStopped := strings.Contains(g.lastReply.stdout+g.lastReply.stderr, "--allow absent_input")
+	isStopped := strings.Contains(g.lastReply.stdout+g.lastReply.stderr, "absent_input")
 	if !isStopped || !g.chance(0.8) {
 		return false
 	}

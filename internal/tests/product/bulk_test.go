@@ -9,7 +9,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Bulks retries and deletes dead letters by filter, as after an outage. A filter is no decision about any one job.
+// Bulks retries and deletes dead letters by filter, as after an outage. A filter is no decision about any one job, unless
+// it allows its undecided matches.
 func (s features) Bulks() feature {
 	var retries []*bulkRetry
 	var started []dlq.BulkID
@@ -20,9 +21,10 @@ func (s features) Bulks() feature {
 	}
 	return feature{
 		recovery: true,
-		events:   []string{"bulk retry succeeded"},
+		events:   []string{"bulk retry succeeded", "bulk retry left a question", "bulk retry decided"},
 		actions: []action{
 			{"bulk retry", 5, s.onAny((*job).dead, atMost(5, retry))},
+			{"bulk retry of a question", 20, s.onAny((*job).undecided, atMost(3, retry))},
 			{"bulk delete", 1, s.onAny((*job).dead, atMost(1, s.deleteMatching))},
 		},
 		afterAction: func() { retries = slices.DeleteFunc(retries, s.checkOutcomes) },
@@ -71,6 +73,11 @@ func (s *scenario) runBulk(spec dlq.BulkSpec) *dlq.Bulk {
 func (s *scenario) retryMatching(j *job) *bulkRetry {
 	f, matches := s.filterFor(j)
 	options := dlq.Options{SkipSuperseded: s.chance(0.3), Only: s.chance(0.15), AllowUndone: s.chance(0.15)}
+	undecided := s.where((*job).undecided)
+	var decided []*job
+	if len(undecided) > 0 && s.chance(0.4) {
+		options.Allow, decided = tree.Allow{tree.FindingUndecided}, matches
+	}
 	planned, _, err := s.letters.PlanMatching(s.ctx(), options, f)
 	s.check(nil, err)
 	dead := s.where((*job).dead)
@@ -81,8 +88,16 @@ func (s *scenario) retryMatching(j *job) *bulkRetry {
 		s.enterRetry(root, options)
 		s.banDismissed(root.origin, root.origin)
 	}
-	s.acceptPlan(planned, matches...)
+	s.acceptPlan(planned)
+	s.allowRepeats(decided...)
 	s.observe(tree.Dead)
+	for _, j := range filter(undecided, (*job).live) {
+		s.count("bulk retry decided")
+		if !slices.Contains(decided, j) {
+			s.breachf(doubtAsks, "%v returns, although the retry has not decided about it", j)
+		}
+	}
+	s.checkErr(bulk, filter(matches, (*job).dead))
 
 	r := &bulkRetry{id: bulk.ID, restored: filter(dead, (*job).live)}
 	unplanned := filter(r.restored, func(j *job) bool { return !slices.Contains(planned.Roots, j.root().id) })
@@ -94,6 +109,21 @@ func (s *scenario) retryMatching(j *job) *bulkRetry {
 		return j.live() && len(needed) > 0 && first(needed, func(d *job) bool { return !slices.Contains(r.restored, d) }) == nil
 	})
 	return r
+}
+
+// checkErr requires that a retry fails if it leaves a question among its matches, and not if it leaves only orphans.
+func (s *scenario) checkErr(bulk *dlq.Bulk, left []*job) {
+	isCurrent := func(j *job) bool { return !j.belowOrphan() && j.origin == j.ledger.latest() }
+	if question := first(left, func(j *job) bool { return j.undecided() && isCurrent(j) }); question != nil {
+		s.count("bulk retry left a question")
+		if bulk.Err() == nil {
+			s.breachf(successIsDone, "the retry leaves %v undecided, and has no error", question)
+		}
+	}
+	hasCause := func(j *job) bool { return !j.belowOrphan() || j.undecided() }
+	if bulk.Err() != nil && first(left, hasCause) == nil && bulk.Sums.Cancelled == 0 {
+		s.breachf(successIsDone, "the retry leaves only %v, and has the error %v", left, bulk.Err())
+	}
 }
 
 // checkOutcomes requires that a retry does not report a success if a step that it has unblocked dies. It reports whether the

@@ -50,7 +50,9 @@ func (d *deployment) suggestions(refused commandLine, out output) (all []advice)
 			cancelFirst = match[1]
 		}
 		for _, match := range suggestedCommand.FindAllStringSubmatch(line, -1) {
-			add(mapped(strings.Fields(match[1]), fill.Replace), cancelFirst)
+			if c := commandLine(mapped(strings.Fields(match[1]), fill.Replace)); c.name() != "bulk watch" { // which would wait for the programs
+				add(c, cancelFirst)
+			}
 		}
 		for _, match := range suggestedFlag.FindAllStringSubmatch(line, -1) {
 			add(refused.with(match[1]), "")

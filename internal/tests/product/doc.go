@@ -12,6 +12,7 @@
 // of end states. Across a tree, its reruns and its repeated imports, it requires that:
 //
 //   - no once-only effect happens twice without an explicit decision;
+//   - a retry has an error if it leaves such a decision open, and none if it has done the selected work;
 //   - nothing dismissed runs, and nothing kept disappears;
 //   - no result mixes the inputs of two runs;
 //   - every failure is announced once;

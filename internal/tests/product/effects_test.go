@@ -23,14 +23,14 @@ func (s features) Effects() feature {
 // reachesPayment chooses whether an attempt with the given outcome gets as far as its payment. A job that fans out pays when
 // it finalizes.
 func (s *scenario) reachesPayment(a *attempt, outcome string) bool {
-	return a.job.plan.pays && (a.finalizes || !a.job.plan.fansOut) && (outcome == "complete" || s.chance(0.3))
+	return a.job.plan.pays && (a.finalizes || !a.job.plan.fansOut) && (outcome == "complete" || s.chance(0.6))
 }
 
 // payLocally pays in a Go handler. An attempt that fails anyway may lose the answer, so that nobody knows whether it has paid.
 func (s *scenario) payLocally(ctx context.Context, j *job, outcome string) error {
 	_, err := engine.Effect(ctx, engine.Once, effectName, func(context.Context) (engine.None, error) {
 		s.pay(j)
-		j.interrupted = outcome == "fatal" && s.chance(0.5)
+		j.interrupted = outcome != "complete" && s.chance(0.7)
 		if j.interrupted {
 			s.count("payment interrupted")
 			return engine.None{}, errors.New("planned")

@@ -58,9 +58,14 @@ func (j *job) live() bool      { return j.state.Live() }
 func (j *job) dead() bool      { return j.state == tree.Dead }
 func (j *job) completed() bool { return j.state == tree.Completed }
 
+func (j *job) undecided() bool { return j.dead() && j.interrupted }
+
 func (j *job) orphan() bool {
 	return j.dead() && j.parent != nil && !j.parent.live() && !j.parent.dead()
 }
+
+// belowOrphan reports whether the job or one of its ancestors is an orphan.
+func (j *job) belowOrphan() bool { return j.orphan() || (j.parent != nil && j.parent.belowOrphan()) }
 
 func (j *job) root() *job {
 	if j.parent == nil {

@@ -8,6 +8,8 @@ const (
 	decisionsStand property = "nothing dismissed runs, and nothing kept disappears"
 	noMixing       property = "no result mixes two runs"
 	announcedOnce  property = "every failure is announced once"
+	successIsDone  property = "a retry succeeds if, and only if, it has done the selected work"
+	doubtAsks      property = "a payment that may have happened waits for a decision"
 	dryRunsTell    property = "a dry run names what is then started or removed"
 )
 

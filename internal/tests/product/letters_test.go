@@ -60,7 +60,8 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	if l := j.ledger; retried.Jobs > 0 && j.origin != l.latest() { // naming a job of a replaced tree is a decision to run both
 		l.allowAll(l.trees...)
 	}
-	s.acceptPlan(planned, j)
+	s.acceptPlan(planned)
+	s.allowRepeats(j)
 	switch {
 	case len(retried.Refused) > 0:
 		s.observe()
@@ -70,6 +71,9 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 		s.observe(tree.Dead)
 	}
 	s.checkFailureJobsNamed("a retry", d)
+	if changed := retried.Jobs+retried.Skipped > 0; (retried.Err() == nil) != changed && retried.Cancelled == 0 {
+		s.breachf(successIsDone, "the retry of %v has restored %d jobs, and its error is %v", j, retried.Jobs, retried.Err())
+	}
 	return retried
 }
 
@@ -80,18 +84,20 @@ func (s *scenario) planRetry(o dlq.Options, j *job) dryRun {
 	})
 }
 
-// acceptPlan records what the operator has agreed to by carrying out the plan of a retry: that the selected jobs repeat their
-// interrupted payments, and that restored jobs are cancelled at once if they lack a required child.
-func (s *scenario) acceptPlan(planned *dlq.Plan, selected ...*job) {
+// acceptPlan records what the operator has agreed to by carrying out the plan of a retry: that restored jobs are cancelled at once if they
+// lack a required child.
+func (s *scenario) acceptPlan(planned *dlq.Plan) {
 	if planned.Cancelled > 0 {
 		s.mayRemove = s.where(func(j *job) bool {
 			return slices.Contains(planned.Roots, j.root().id) && !slices.ContainsFunc(planned.Superseded, func(k dlq.HeldKey) bool { return k.ID == j.id })
 		})
 	}
-	for _, j := range selected {
-		if j.interrupted && planned.InFlight > 0 {
-			j.ledger.allowed[j.work()] = true
-		}
+}
+
+// allowRepeats records that the operator has said of these jobs that their interrupted payments did not happen.
+func (s *scenario) allowRepeats(decided ...*job) {
+	for _, j := range filter(decided, (*job).undecided) {
+		j.ledger.allowed[j.work()] = true
 	}
 }
 
@@ -164,6 +170,7 @@ func (s *scenario) leaveDeadLetters(j *job, to tree.State) {
 		s.breachf(decisionsStand, "%v was kept, and is %s", j, to)
 	}
 	j.kept, j.root().resolved = false, true
+	j.interrupted = j.interrupted && !to.Live()
 }
 
 // Retention has the reaper purge dead letters and the history, and keeps no history of some jobs.

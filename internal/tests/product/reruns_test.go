@@ -33,7 +33,7 @@ func (s features) Reruns() feature {
 	}
 	return feature{
 		recovery: true,
-		events:   []string{"reused job", "bulk rerun"},
+		events:   []string{"reused job", "bulk rerun", "rerun that repeats a payment"},
 		actions: []action{
 			{"rerun", 5, s.onAny(func(j *job) bool { return j.parent == nil && ended(j) }, atMost(4, s.rerun))},
 			{"rerun from a job", 7, s.onAny(func(j *job) bool { return j.parent != nil && ended(j) }, atMost(5, s.rerun))},
@@ -51,21 +51,22 @@ func (s *scenario) rerun(from *job) bool {
 	refusal := s.request(http.MethodPost, path, body, &planned)
 	// choose sometimes adds an option that the dry run has suggested.
 	choose := func(option string) bool {
-		if !strings.Contains(refusal+strings.Join(planned.Warnings, "\n"), option) || s.chance(0.5) {
+		text, field := refusal+strings.Join(planned.Warnings, "\n"), strings.ReplaceAll(option, "-", "_")
+		if isSuggested := strings.Contains(text, option) || strings.Contains(text, field); !isSuggested || s.chance(0.5) {
 			return false
 		}
-		body[strings.ReplaceAll(option, "-", "_")], planned = true, rerunPlan{}
+		body[field], planned = true, rerunPlan{}
 		refusal = s.request(http.MethodPost, path, body, &planned)
 		return true
 	}
-	insists, undoesReused := choose("allow-undone"), choose("undo-reused")
+	insists, repeats, undoesReused := choose("allow-undone"), choose("repeat-once-only"), choose("undo-reused")
 	var got struct {
 		rerunPlan
 		Tree tree.ID
 	}
 	delete(body, "dry_run")
 	refused := ""
-	if got.Tree, got.rerunPlan = s.rerunInBulk(from, insists, undoesReused); got.Tree == 0 {
+	if got.Tree, got.rerunPlan = s.rerunInBulk(from, store.RerunBulkSpec{AllowUndone: insists, UndoReused: undoesReused, RepeatOnceOnly: repeats}); got.Tree == 0 {
 		refused = s.request(http.MethodPost, path, body, &got)
 	}
 	s.logf("rerun %v %v: %s", old, body, cmp.Or(refused, fmt.Sprintf("%+v", got.rerunPlan)))
@@ -75,21 +76,22 @@ func (s *scenario) rerun(from *job) bool {
 	if refused != "" {
 		return false
 	}
+	if repeats {
+		s.count("rerun that repeats a payment")
+	}
 	s.checkUndoCompleted("a rerun", old, insists)
 	s.copies = map[tree.ID]*job{got.Tree: old}
 	s.observe()
 	s.job(got.Tree).undoesReused = undoesReused
 	s.checkCopies(s.job(got.Tree), planned)
-	s.enterRerun(s.job(got.Tree), planned)
+	s.enterRerun(s.job(got.Tree), planned, repeats)
 	return true
 }
 
 // rerunInBulk reruns about half of the trees by a selection, and returns the new tree and its plan. It returns zero for the others,
 // and if the selection is refused or the job has no key that names it.
-func (s *scenario) rerunInBulk(from *job, allowUndone, undoReused bool) (tree.ID, rerunPlan) {
-	spec := store.RerunBulkSpec{
-		Where: []string{fmt.Sprint("root=", from.root().id)}, AllowUndone: allowUndone, UndoReused: undoReused, Again: true, RepeatOnceOnly: true,
-	}
+func (s *scenario) rerunInBulk(from *job, spec store.RerunBulkSpec) (tree.ID, rerunPlan) {
+	spec.Where, spec.Again = []string{fmt.Sprint("root=", from.root().id)}, true
 	if from.parent != nil {
 		spec.FromKey = from.key
 	}
@@ -174,8 +176,8 @@ func (s *scenario) checkCopies(root *job, planned rerunPlan) {
 	}
 }
 
-// enterRerun records the operator's decision. It covers repeated payments only if the dry run has warned of them.
-func (s *scenario) enterRerun(root *job, planned rerunPlan) {
+// enterRerun records the operator's decision. It covers repeated payments only if it has the option repeat_once_only.
+func (s *scenario) enterRerun(root *job, planned rerunPlan, repeats bool) {
 	l := root.ledger
 	// Coppice cannot count the effects of jobs that are still live or no longer stored, and says so.
 	unknowable := first(s.jobs, func(j *job) bool { return j.ledger == l && j.origin != root && (j.live() || !j.stored || j.detached) }) != nil
@@ -184,7 +186,7 @@ func (s *scenario) enterRerun(root *job, planned rerunPlan) {
 	}
 	s.banDismissed(root, root.source)
 	for _, p := range root.plan.branch() {
-		if l.allowed[work{root.source, p}] || planned.OnceOnly > 0 && l.paid[p] != nil {
+		if l.allowed[work{root.source, p}] || (repeats && planned.OnceOnly > 0 && l.paid[p] != nil) {
 			l.allowed[work{root, p}] = true
 		}
 	}
