@@ -10,10 +10,11 @@ import (
 // Most secrets are never declared, so the variables of a program are searched for them. A guess may be wrong. It is therefore only
 // masked in logs and errors, and [Masker.Check] ignores it. Nor is anything guessed that ordinary output is likely to have:
 //
-//	API_TOKEN=k3Jd82hXq                        the value
+//	API_TOKEN=k3Jd82hXq, DB_PASSWORD=sunshine  the value
 //	CACHE=redis://:k3Jd82@cache                k3Jd82
 //	DATABASE_URL=postgres://app:test@db/shop   only ":test@", or every "test" would be masked
 //	MAX_TOKENS=4096, TOKEN_FILE=/run/token     nothing
+//	TOKEN_TYPE=personal, DB_PASSWORD=postgres  nothing
 
 const (
 	// minGuessBytes is the length from which the value of a variable with a telling name is taken for a secret.
@@ -26,9 +27,14 @@ var (
 	tellingName = lazyregexp.New(`(?i)TOKEN|SECRET|PASSWORD|API_KEY`)
 	// misleadingName matches the variables that say where a secret is, or that are about another kind of token.
 	misleadingName = lazyregexp.New(`(?i)_(?:FILE|PATH|DIR|NAME)$|TOKEN_(?:UR[LI]|ENDPOINT)$|TOKENI[SZ]`)
+	// secretName matches the telling names that are the secret itself, unlike TOKEN_TYPE or PASSWORD_MAX_AGE.
+	secretName = lazyregexp.New(`(?i)(?:TOKEN|SECRET|PASSWORD|API_KEY|SECRET_KEY)$`)
+	// settingWord matches what such a variable has if it is a switch or a default. Ordinary output has these words.
+	settingWord    = lazyregexp.New(`^(?i:postgres(?:ql)?|password|(?:dis|en)abled|required|optional|undefined)$`)
 	wordOrNumber   = lazyregexp.New(`^(?:[A-Z]?[a-z]+|[A-Z]+|[\d.]+)$`)
 	portAndPath    = lazyregexp.New(`^\d+[/?]`)
-	passwordName   = lazyregexp.New(`(?i)(?:password|pwd) *=$`)
+	passwordName   = lazyregexp.New(`(?i)(?:password|pwd|AccountKey|SharedAccessKey) *=$`) // the keys are Azure's
+	oraclePassword = lazyregexp.New(`jdbc:oracle:\w+:\w+/(\S+)@`)
 )
 
 // keysVariable has Coppice's own encryption keys, as ID:SECRET. A program that calls coppice needs it.
@@ -49,7 +55,7 @@ func guessedParts(variable string) parts {
 		for key := range strings.FieldsSeq(strings.ReplaceAll(value, ",", " ")) {
 			p.add(key[strings.IndexByte(key, ':')+1:])
 		}
-	case len(value) >= minGuessBytes && hasTellingName(name) && !isCommonText(value):
+	case isSecretByName(name, value):
 		p = partsOf(value)
 	case strings.ContainsAny(value, "@="):
 		p.addGuessedPasswords(value)
@@ -57,8 +63,16 @@ func guessedParts(variable string) parts {
 	return p
 }
 
-func hasTellingName(name string) bool {
-	return tellingName.MatchString(name) && !misleadingName.MatchString(name)
+// isSecretByName reports whether a variable's name shows that its whole value is secret. People choose words and numbers as passwords,
+// so those count if the name leaves no doubt.
+func isSecretByName(name, value string) bool {
+	switch {
+	case len(value) < minGuessBytes, !tellingName.MatchString(name), misleadingName.MatchString(name):
+		return false
+	case secretName.MatchString(name):
+		return !settingWord.MatchString(value)
+	}
+	return !isCommonText(value)
 }
 
 // isCommonText reports whether a value is a short word or number, such as "postgres" or "disabled".
@@ -88,6 +102,9 @@ func (p parts) addGuessedPasswords(value string) {
 			}
 		}
 	}
+	if found := oraclePassword.FindStringSubmatch(value); found != nil {
+		p.addGuessedPassword("/", found[1], "@", value)
+	}
 	for _, at := range passwordSetting.Compiled().FindAllStringSubmatchIndex(value, -1) {
 		separator, name := value[at[2]:at[3]], value[at[4]:at[5]]
 		inQuery := hasURL && (separator == "?" || separator == "&")
@@ -105,7 +122,8 @@ func (p parts) addGuessedPasswords(value string) {
 
 // addGuessedPassword adds a password that stands in a line between left and right. One that ordinary output may have is masked only there.
 func (p parts) addGuessedPassword(left, password, right, line string) {
-	if len(password) < minPasswordBytes || isCommonText(password) {
+	isShortWord := len(password) < minGuessBytes && isCommonText(password)
+	if len(password) < minPasswordBytes || isShortWord || settingWord.MatchString(password) {
 		p.mask(left + password + right)
 		return
 	}

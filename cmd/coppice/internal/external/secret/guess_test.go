@@ -12,6 +12,13 @@ func TestGuessedSecretsAreMaskedButRefuseNothing(t *testing.T) {
 		{"API_TOKEN=k3Jd82hXq", "<k3Jd82hXq>", "<[redacted]>"},
 		{"shop_api_key=plum-tree", "<plum-tree>", "<[redacted]>"},
 		{"PGPASSWORD=correcthorsebattery", "<correcthorsebattery>", "<[redacted]>"},
+		{"DB_PASSWORD=supersecret", "<supersecret>", "<[redacted]>"},
+		{"SMS_TOKEN=73920184", "<73920184>", "<[redacted]>"},
+		{"DB=postgres://app:sunshine@db/shop", "password='sunshine'", "password='[redacted]'"},
+		{"DB=postgres://app:password@db/shop", "password authentication failed", "password authentication failed"},
+		{"DB=postgres://warehouse:warehouse@db/shop", "the warehouse", "the warehouse"},
+		{"DB=jdbc:oracle:thin:scott/plum-tree@db:1521/shop", "<plum-tree> scott", "<[redacted]> scott"},
+		{"BLOBS=AccountName=shop;AccountKey=k3Jd82hXq==;EndpointSuffix=example.com", "<k3Jd82hXq==> shop", "<[redacted]> shop"},
 		{"AWS_SECRET_ACCESS_KEY=/k3Jd82+hXq", "<%2Fk3Jd82%2BhXq>", "<[redacted]>"},
 		{"CACHE=redis://:k3Jd82@cache", "redis://:k3Jd82@cache <k3Jd82>", "redis://:[redacted]@cache <[redacted]>"},
 		{"DB=postgres://app:plum%2Ftree@db/shop", "<plum%2Ftree> <plum/tree> app db shop", "<[redacted]> <[redacted]> app db shop"},
@@ -41,6 +48,7 @@ func TestOrdinaryVariablesAreNoSuspects(t *testing.T) {
 		"API_TOKEN=", "PATH=/usr/local/bin:/usr/bin", "MAIL=ann@example.com", "REPO=git@example.com:shop/pipelines.git",
 		"REPO=ssh://git@example.com/shop", "PAGE=https://example.com:8443/users/ann@example.com", "LS_COLORS=rs=0:di=01;34",
 		"FEED=https://example.com/a?sort_key=name&auth=none", "JAVA_OPTS=-Xmx1g -Dcache.key=orders",
+		"TOKEN_TYPE=personal", "USE_TOKEN=disabled", "DB_PASSWORD=password", "MAX_TOKENS=10000000",
 	}))
 }
 
