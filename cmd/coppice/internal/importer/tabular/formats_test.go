@@ -52,6 +52,7 @@ func TestAListLosesNoLineToAHeader(t *testing.T) {
 		"docs/a.pdf\ndocs/b.txt\n", ".\n./a\n", "files\nfiles/a\n", "docs/\ndocs/a\n", "README.md\nsrc\n", "a.com\nb.org\n",
 		"docs\\a b.pdf\r\nsrc\\c\r\n", "docs/a.pdf\n", "docs/a.pdf\ndocs/b, c.txt\ndocs/d\n", "42\n",
 		"alice\nbob\n", "alice\n", "New York\nRome\n", "ab12\nzz\n", "Zoë\r\nBo\r\n",
+		"users\norders\n", "public.users\npublic.orders\n", "order_items\ninvoices\n", "customer\nnation\nregion\n", "A1001\n1002\n",
 	} {
 		for _, name := range []string{"", "list.txt", "list.csv"} {
 			assertRefused(t, sample{text, "line 1: .*--header-row 1.*--lines", Options{Name: name, AllowEmpty: true}})
@@ -63,6 +64,7 @@ func TestAListLosesNoLineToAHeader(t *testing.T) {
 func TestOneColumnNeedsNoFlagIfItsHeaderIsEvident(t *testing.T) {
 	for name, cell := range map[string]string{
 		"email": "jo", "tenant_id": "acme", "user.name": "jo.doe", "owner/repo": "acme/site.js", ".id": "a.b", "km/h": "1.5", "Kunde": "jo@example.com",
+		"users": "jo@example.com", "ids": "7", "names": "Jo Doe", "status": "open", "q1": "7", "sales_2024": "7",
 	} {
 		assertRows(t, sample{text: name + "\n" + cell + "\n", want: `{"` + name + `":"` + cell + `"}`})
 	}
