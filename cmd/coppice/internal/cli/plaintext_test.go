@@ -89,3 +89,13 @@ func TestARunWithoutKeysDoesNotReplaceAnEncryptedOne(t *testing.T) {
 	d.start("--new").fails(exitFailed, plaintextAdvice)
 	assert.Equal(t, "done\n", d.start("--new", "--allow", "plaintext").ok())
 }
+
+func TestARunWithoutKeysDoesNotFollowAFailedEncryptedOne(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "params: {card: none}\nsteps: {s: {script: 'test $card != bad || exit 65'}}")
+	d.withKeys(func() { d.start("--param", "card=bad").fails(exitFailed, "s failed") })
+	d.start("--param", "card=zqzq").fails(exitFailed, plaintextAdvice)
+	assert.False(t, d.stores("zqzq"))
+	d.start("--param", "card=plain", "--allow", "plaintext").ok()
+	d.start("--param", "card=next").ok()
+}

@@ -119,7 +119,7 @@ func (s *session) open(ctx context.Context) (unhandled bool, err error) {
 
 // checkPlaintext refuses to run without keys what earlier runs have encrypted, here or on the workers that serve the file.
 func (s *session) checkPlaintext(ctx context.Context) error {
-	queues := []string{s.run.Queue}
+	queues := s.run.RecentQueues()
 	if s.run.Name != "" {
 		served := pipelinefile.File{Pipeline: s.run.Pipeline}
 		queues = append(queues, served.QueueNames()...)

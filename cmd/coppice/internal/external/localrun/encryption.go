@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/store"
@@ -24,6 +25,15 @@ func (r *Run) checkKeys(ctx context.Context) error {
 		err = fmt.Errorf("%w its jobs: no encryption keys are configured", payload.ErrDecrypt)
 	}
 	return explainKeys(root.ID, err)
+}
+
+// RecentQueues returns the queue of the run and that of the command's latest run. They differ if that run is unfinished and has other
+// params, as after a night that has failed.
+func (r *Run) RecentQueues() []string {
+	if r.latest == nil {
+		return []string{r.Queue}
+	}
+	return slices.Compact([]string{r.Queue, queueOf(r.latest.name)})
 }
 
 // explainKeys adds advice to a failure to decrypt, and returns any other error as it is.

@@ -87,6 +87,9 @@ func (r *Run) find(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(all) > 0 {
+		r.latest = slices.MaxFunc(all, func(a, b *record) int { return cmp.Compare(a.Tree, b.Tree) })
+	}
 	chosen, err := r.choose(ctx, candidates)
 	if chosen == nil && !r.New && r.origin == "" && (err == nil || r.Continue != 0) {
 		if found, err := r.findElsewhere(ctx); found || err != nil {

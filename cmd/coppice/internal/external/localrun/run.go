@@ -53,6 +53,7 @@ type Run struct {
 	file    *pipelinefile.File
 	secrets secret.Masker
 	record  *record
+	latest  *record           // of the command's last run before this invocation, or nil
 	unlock  map[string]func() // by the names that it has locked
 
 	origin     string            // the host on which the run began, if that is not Host
