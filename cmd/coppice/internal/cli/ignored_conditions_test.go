@@ -31,9 +31,12 @@ func TestAnActionThatDestroysRefusesWhatItWouldIgnore(t *testing.T) {
 	t.Parallel()
 	f, cause := newSparingFixture(t)
 	before, _ := f.effects()
+	fingerprint := tree.Fingerprint("mailbox full")
+	mistyped := "o" + fingerprint[1:]
 	type condition struct{ flag, field, problem string }
 	shared := []condition{
 		{"--where queue!=mial", `"where": "queue!=mial"`, `did you mean "mail"`},
+		{"--where queue!=mai1", `"where": "queue!=mai1"`, `did you mean "mail"`},
 		{"--where args.custmer!=7", `"where": "args.custmer!=7"`, "check its spelling"},
 		{"--where args.custmer=null", `"where": "args.custmer=null"`, "check its spelling"},
 		{"--where args!~customer=7", `"where": "args!~customer=7"`, "args.customer!=7"},
@@ -47,6 +50,9 @@ func TestAnActionThatDestroysRefusesWhatItWouldIgnore(t *testing.T) {
 		{"--orphans=false", `"orphans": false`, "omit it"},
 		{"--roots=false", `"roots": false`, "omit it"},
 		{"--args {}", `"args": {}`, "omit it"},
+		{"--where fingerprint!=" + fingerprint[:8], `"where": "fingerprint!=` + fingerprint[:8] + `"`, "not a whole fingerprint"},
+		{"--where fingerprint!=" + cause, `"where": "fingerprint!=` + cause + `"`, "not a whole fingerprint"},
+		{"--where fingerprint!=" + mistyped, `"where": "fingerprint!=` + mistyped + `"`, "did you mean"},
 		{"--until 6m", `"until": "6m"`, "6min or 180d"},
 		{"--where finished<now-6m", `"where": "finished<now-6m"`, "6min or 180d"},
 		{"--id=", `"id": ""`, ""},
@@ -85,10 +91,12 @@ func TestConditionsThatSpareOrOnlyNarrowAreAccepted(t *testing.T) {
 	t.Parallel()
 	f, cause := newSparingFixture(t)
 	f.runWords("queue pause sms").ok()
+	f.runWords("queue pause mail2").ok()
 	for flags, matched := range map[string]float64{
 		"--exclude-cause " + cause: 1, "--where queue!=mail": 1, "--where args.customer!=7": 1, "--where args.customer!=9": 2,
 		"--where queue!=sms": 2, "--where args.custmer=7": 0, "--cause 0badc0de": 0, "--kept=false": 2,
-		"--until 6min": 2, "--until 1h30m": 2, "--since 6m": 0, "--where finished>now-6m": 0,
+		"--where fingerprint!=" + tree.Fingerprint("mailbox full"): 1, "--where fingerprint!=" + tree.Fingerprint("other"): 2,
+		"--where queue!=mail2": 2, "--until 6min": 2, "--until 1h30m": 2, "--since 6m": 0, "--where finished>now-6m": 0,
 	} {
 		assert.InDelta(t, matched, readJSON[map[string]any](f.runWords("dlq delete --dry-run --json " + flags))["matched"], 0, flags)
 	}

@@ -104,7 +104,7 @@ func (r review) doubt(ctx context.Context) (Doubt, error) {
 		text, err := r.unknownKey(ctx, sample)
 		return Doubt{text, r.holdsWithoutKey()}, err
 	}
-	text := cmp.Or(r.unlikeDates(sample), r.unlikeBooleans(sample))
+	text := cmp.Or(r.unlikeDates(sample), r.unlikeBooleans(sample), r.unlikeFingerprints(sample))
 	if text == "" {
 		text, err = r.misspelledValue(ctx, sample)
 	}
@@ -180,14 +180,16 @@ func (r review) typedValues() []string {
 }
 
 // absentWords returns the values of a negation that no job has. Values with digits are left out, because they often differ by one
-// character on purpose.
+// character on purpose. That does not hold for a fingerprint, and for a queue or a kind, [Candidates.InUse] can tell.
 func (r review) absentWords(s Sample) []string {
 	if r.op != NotEqual || r.field.values != nil {
 		return nil
 	}
+	isName := slices.Contains([]string{"fingerprint", "queue", "kind"}, strings.TrimPrefix(r.field.name, "root."))
 	return slices.DeleteFunc(slices.Clone(r.typedValues()), func(text string) bool {
 		isBoolean := strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
-		return isBoolean || strings.ContainsFunc(text, unicode.IsDigit) || slices.Contains(s.Texts, text)
+		isNumbered := !isName && strings.ContainsFunc(text, unicode.IsDigit)
+		return isBoolean || isNumbered || slices.Contains(s.Texts, text)
 	})
 }
 
@@ -211,6 +213,20 @@ func (r review) misspelledValue(ctx context.Context, s Sample) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// unlikeFingerprints is for the exclusion of a fingerprint by its prefix, which only a flag accepts, or by the id of a cause.
+func (r review) unlikeFingerprints(s Sample) string {
+	if r.field.name != "fingerprint" || len(s.Texts) == 0 {
+		return ""
+	}
+	for _, word := range r.absentWords(s) {
+		if !slices.ContainsFunc(s.Texts, func(text string) bool { return len(text) == len(word) }) {
+			return fmt.Sprintf("%q is not a whole fingerprint, so that leaves nothing out; write all its characters, or exclude a cause",
+				tree.Clip(word, quotedBytes))
+		}
+	}
+	return ""
 }
 
 // unlikeBooleans is for a field that holds only true and false.
