@@ -54,6 +54,6 @@ func (e *Edit) checkCurrent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job ed
 	if payload.IsEncrypted([]byte(job.args)) { // even the names of its fields are secret
 		undone = "some fields"
 	}
-	return fmt.Errorf("%w: the new args would undo an earlier edit of %s; start from the current args, or set single fields",
-		jobsql.ErrEditConflict, undone)
+	return fmt.Errorf("%w: the new args would undo an earlier edit of %s; start from the current args, or set single fields; "+
+		"to undo it on purpose, also give the current args (--from-args, or if_args in the API)", jobsql.ErrEditConflict, undone)
 }
