@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -13,6 +14,15 @@ func (s *Session) Bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error
 		return nil, err
 	}
 	return s.Store.Bulk(ctx, id)
+}
+
+// SparedBy is [deadletter.CountSpared] for all nodes.
+func (s *Session) SparedBy(ctx context.Context, id store.BulkID) (total int64, err error) {
+	counts, err := Each(ctx, s, func(node *Session) (int64, error) { return deadletter.CountSpared(ctx, node.db(), id) })
+	for _, n := range counts {
+		total += n
+	}
+	return total, err
 }
 
 // Bulks is [store.Store.Bulks] for all nodes.

@@ -155,6 +155,21 @@ func spareForCall(ctx context.Context, db *pgdb.DB, list func(tx pgx.Tx, call in
 	}, nil
 }
 
+// CountSpared counts the expired dead letters that retention spares only for a bulk operation, and so purges once that is cancelled.
+// It reads like [CountExpired], but only while some tree is listed.
+func CountSpared(ctx context.Context, db *pgdb.DB, bulk BulkID) (int64, error) {
+	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
+		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+			AND NOT `+Undecided+` AND (SELECT bool_and(sel.bulk_id = $1::bigint) FROM {s}.selected_trees sel
+				WHERE sel.list = d.root_id / `+idsPerList+` AND d.root_id = ANY (sel.roots)
+					AND sel.bulk_id IS DISTINCT FROM d.bulk_id AND `+listEnds+` > now())) d
+		WHERE q.dead_retention IS NOT NULL AND `+anyListed, int64(bulk))
+	if err != nil {
+		return 0, fmt.Errorf("count the dead letters that retention spares for bulk %d: %w", bulk, err)
+	}
+	return n[0], nil
+}
+
 // ForgetSelections deletes the lists of the retries and reruns that have ended.
 func ForgetSelections(ctx context.Context, db *pgdb.DB) error {
 	if err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(forgetSelectionsSQL)}); err != nil {

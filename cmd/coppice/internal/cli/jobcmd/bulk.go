@@ -171,6 +171,24 @@ type bulkAction struct {
 	run                    func(*store.Store, context.Context, store.BulkID, store.By) (bool, error)
 }
 
+// confirmCancel says what the cancellation of a bulk operation leaves undone and what it lets reapers delete, and asks.
+func confirmCancel(a *app.App, cmd *cobra.Command, s *ops.Session, b *store.Bulk) error {
+	what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.",
+		b.ID, bulkKind(b), human.Count(b.Left()), human.Count(b.Matched))
+	if b.Rerun != nil && b.Rerun.Downstream {
+		what += " Later runs then wait for the steps that it leaves outdated, until you repeat or accept those."
+	}
+	spared, err := s.SparedBy(cmd.Context(), b.ID)
+	if err != nil {
+		return err
+	}
+	if spared > 0 {
+		what += fmt.Sprintf(" Retention spares %s only for it, which the next reaper passes would permanently delete;"+
+			" to exempt them first, see %q.", human.Plural(spared, "expired dead letter"), "coppice dlq keep --help")
+	}
+	return a.Confirm(cmd, what)
+}
+
 func bulkActionCommand(a *app.App, action bulkAction) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     action.use + " ID",
@@ -185,12 +203,7 @@ func bulkActionCommand(a *app.App, action bulkAction) *cobra.Command {
 			}
 			st, id := s.Store, b.ID
 			if action.irreversible && !b.State.Ended() {
-				what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.",
-					id, bulkKind(b), human.Count(b.Left()), human.Count(b.Matched))
-				if b.Rerun != nil && b.Rerun.Downstream {
-					what += " Later runs then wait for the steps that it leaves outdated, until you repeat or accept those."
-				}
-				if err := a.Confirm(cmd, what); err != nil {
+				if err := confirmCancel(a, cmd, s, b); err != nil {
 					return err
 				}
 			}
