@@ -111,7 +111,7 @@ func allowsAbsentInput(c commandLine) bool {
 // mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has
 // given up or replaced.
 func (s *scenario) mayStayDead(j *job) bool {
-	return s.isOrphan(j) || s.runRecord(j.unit.run).abandonedAt > 0 || j.Kind == undoKind || !s.isLatest(j)
+	return s.isOrphan(j) || s.runRecord(j.unit.run).abandonedAt > 0 || !s.isLatest(j)
 }
 
 // mayNotRun excuses a step that a plan has named in vain.

@@ -53,7 +53,7 @@ func TestNoOrderIsPaidTwiceWhoeverRetriesWhat(t *testing.T) {
 		var helpers sync.WaitGroup
 		helpers.Go(func() { s.insert(n) })
 		helpers.Go(s.retryAll)
-		helpers.Go(func() { s.coppice("tree", "rerun", "--where", fmt.Sprint("args.Shop=", n/wave), "--again", "--yes") })
+		helpers.Go(func() { s.rerunShop(n / wave) })
 		helpers.Wait()
 	}
 	s.awaitRest()
@@ -100,6 +100,12 @@ func (s *site) retryAll() {
 	if err != nil {
 		assert.Contains(s.t, out, "may have happened", "%v", err)
 	}
+}
+
+// rerunShop repeats the orders of a shop. It fails if it has left out one that is still being paid.
+func (s *site) rerunShop(shop int) {
+	out, err := s.try("tree", "rerun", "--where", fmt.Sprint("args.Shop=", shop), "--again", "--yes")
+	assert.Equal(s.t, strings.Contains(out, "not_ended"), err != nil, "%v: %s", err, out)
 }
 
 // letter is a dead letter of an order.
