@@ -120,7 +120,7 @@ func (s *scenario) checkErr(bulk *dlq.Bulk, left []*job) {
 			s.breachf(successIsDone, "the retry leaves %v undecided, and has no error", question)
 		}
 	}
-	hasCause := func(j *job) bool { return !j.belowOrphan() || j.undecided() }
+	hasCause := func(j *job) bool { return !j.belowOrphan() || j.undecided() || j.root().undoJob() != nil }
 	if bulk.Err() != nil && first(left, hasCause) == nil && bulk.Sums.Cancelled == 0 {
 		s.breachf(successIsDone, "the retry leaves only %v, and has the error %v", left, bulk.Err())
 	}
