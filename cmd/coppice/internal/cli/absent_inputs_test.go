@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -88,6 +89,40 @@ func TestAnExpiredResultOfAOnceOnlyStepStopsItsReaders(t *testing.T) {
 		assert.Contains(t, d.runAndServe(command+" --allow absent_input"), "without the result of pay")
 		d.ran("book- load")
 	}
+}
+
+func TestTheResultOfAOnceOnlyStepStaysForAnUnfinishedRunOfItsPeriod(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.runAndServe(triggerPayday)
+	d.runAndServe("schedule trigger p --param day=2025-01-02")
+	d.ran("book-pay book-pay load load pay pay")
+	d.write("broken", "load\n")
+	d.runAndServe(backfillPayday)
+	d.expireHistory()
+	assert.Equal(t, "1", d.column("SELECT count(*) FROM {s}.history"), "only that day's payment stays")
+	d.write("broken", "")
+	d.write("ran", "")
+	assert.NotContains(t, d.runAndServe("dlq retry --all --yes"), "expired")
+	d.ran("book-pay load")
+	d.expireHistory()
+	assert.Empty(t, d.column("SELECT id FROM {s}.history"))
+}
+
+func TestALocalRunDoesNotContinueWithoutAnExpiredResult(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "params: {day: {date: 0d}}\nsteps:\n"+strings.TrimPrefix(payrollPipeline, yearlyPeriodsHeader))
+	const day = "--param=day=2025-01-01"
+	d.start(day).ok()
+	d.write("broken", "load\n")
+	d.start(day, "--new").fails(exitFailed, "load failed")
+	d.expireHistory()
+	d.write("broken", "")
+	d.write("ran", "")
+	d.start(day).fails(exitFailed, "book would run without the result of the once-only step pay (expired)")
+	d.ran("")
+	d.start(day, "--allow", "absent_input").ok()
+	d.ran("book- load")
 }
 
 func TestALocalRunStopsForAnExpiredResultOfAOnceOnlyStep(t *testing.T) {

@@ -35,7 +35,7 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 			"history", "h.ctid < $2", func() error { _, err := f.PurgeHistory(t.Context(), 32); return err },
 			[]string{
 				"tid range scan of history_default", "tid scan of history_default", "jobs_pkey", "jobs_tree", "dead_jobs_tree", "queues_pkey",
-				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey",
+				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey", "period_runs_pkey", "period_runs_period", "dead_jobs_pkey",
 			},
 		},
 		{

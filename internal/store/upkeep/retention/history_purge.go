@@ -41,6 +41,9 @@ type PurgeResult struct {
 // since the tree can then be reopened. It uses queues_pkey and, for rows in trees only, jobs_pkey, jobs_tree and
 // dead_jobs_tree. A cancelled job also stays until the outcomes of its bulk retry are final (bulk_outcomes_pkey), which would
 // otherwise count it as completed. A tree also stays for the unfinished bulk rerun that has selected it.
+//
+// A once-only step or row stays while another run of its period is live or dead, since that run's job for the work is skipped with this
+// result. Only such rows cost the lookups in period_runs_pkey and period_runs_period.
 const (
 	mustKeep = `(p.expiry >= now() OR ` + isHeld + `)`
 	isHeld   = `(((h.parent_id IS NOT NULL OR h.round > 0) AND (
@@ -48,6 +51,11 @@ const (
 		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.root_id = h.root_id AND j.parent_id IS NOT NULL)
 		OR EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.root_id = h.root_id)))
 		OR h.state = 'cancelled' AND h.bulk_id IS NOT NULL AND (SELECT final FROM {s}.bulk_outcomes WHERE bulk_id = h.bulk_id) IS FALSE
+		OR h.once_ms IS NOT DISTINCT FROM 0 AND h.state = 'completed' AND h.skipped IS NOT TRUE AND (
+			SELECT true FROM {s}.period_runs own CROSS JOIN LATERAL (SELECT root_id FROM {s}.period_runs
+				WHERE schedule = own.schedule AND starts_at = own.starts_at AND root_id <> own.root_id OFFSET 0) other
+			WHERE own.root_id = h.root_id AND coalesce((SELECT true FROM {s}.jobs WHERE id = other.root_id),
+				(SELECT true FROM {s}.dead_jobs WHERE id = other.root_id)) LIMIT 1) IS TRUE
 		OR ` + deadletter.AwaitsRerun + `)`
 	expiryJoin = `CROSS JOIN LATERAL (SELECT h.finished_at + coalesce(h.keep_ms * interval '1 millisecond',
 		(SELECT q.history_retention FROM {s}.queues q WHERE q.name = h.queue), {keep}) AS expiry OFFSET 0) p`

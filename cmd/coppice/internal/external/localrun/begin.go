@@ -161,6 +161,9 @@ func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
 	} else if err != nil || root.State == tree.Cancelled || root.Closing != "" || root.Cancelled+root.Removed > 0 {
 		return false, err
 	}
+	if err := r.checkOnceResults(ctx, r.db.Autocommit(), once.Prospect{Tree: id, InPlace: true}); err != nil {
+		return false, err
+	}
 	again := by("the run was started again")
 	if _, err := dlq.New(r.store).RetryMatching(ctx, again, dlq.Options{Again: true}, dlq.Filter{RootID: id}, nil); err != nil {
 		return false, err
@@ -219,7 +222,7 @@ func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree
 			return err
 		}
 		if field == &r.record.Tree {
-			if err := r.checkOnceResults(ctx, tx, id); err != nil {
+			if err := r.checkOnceResults(ctx, tx, once.Prospect{Tree: id}); err != nil {
 				return err
 			}
 		}

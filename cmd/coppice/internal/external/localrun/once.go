@@ -48,9 +48,9 @@ func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity
 	return &work, err
 }
 
-// checkOnceResults refuses a new tree in which a step would run without the result of a once-only step, because that work has happened and its
+// checkOnceResults refuses a tree in which a step would run without the result of a once-only step, because that work has happened and its
 // result has expired.
-func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, id tree.ID) error {
+func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, p once.Prospect) error {
 	var steps []string
 	for _, s := range r.Steps {
 		mayBeSkipped := s.Job.Once && !r.isDone(s) && !slices.Contains(r.RepeatOnce, s.Name)
@@ -61,7 +61,8 @@ func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, id tree.ID) erro
 	if len(steps) == 0 || r.Allow.Has(tree.FindingAbsentInput) {
 		return nil
 	}
-	answers, err := once.Foresee(ctx, r.db, tx, once.Prospect{Tree: id, Steps: steps})
+	p.Steps = steps
+	answers, err := once.Foresee(ctx, r.db, tx, p)
 	if err != nil {
 		return err
 	}
