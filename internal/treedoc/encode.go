@@ -11,6 +11,16 @@ import (
 // Node returns the job and its descendants as a node, which is validated when it is planned. Errors: [*Error].
 func (j *Job) Node() (*tree.Node, error) { return j.node(nil) }
 
+// OnceOnlySteps returns the keys of the children that are once-only, or whose rows are.
+func (j *Job) OnceOnlySteps() (keys []string) {
+	for _, child := range j.Children {
+		if child.Once && child.Key != nil {
+			keys = append(keys, *child.Key)
+		}
+	}
+	return keys
+}
+
 // All returns the job, its failure job and their descendants, level by level.
 func (j *Job) All() []*Job {
 	jobs := []*Job{j}

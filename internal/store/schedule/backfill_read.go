@@ -231,8 +231,16 @@ func (r *backfillRules) readRepeated(ctx context.Context, c *BackfillPeriod) err
 	}
 	var undoFailed bool
 	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(undoSQL), []any{int64(c.record.Root)}, pgdb.ScanTxRow(&c.old.mayUndo, &undoFailed))
-	c.old.areAvoidable = len(c.Skip) > 0 && !undoFailed && strings.HasPrefix(r.Kind, params.RootKindPrefix)
-	if err == nil && c.old.areAvoidable {
+	if err != nil || undoFailed || !c.record.Withheld {
+		return err
+	}
+	root, err := r.definition(ctx)
+	if err != nil {
+		return err
+	}
+	c.old.onceOnly = root.OnceOnlySteps()
+	c.old.areAvoidable = len(c.Skip) > 0 && strings.HasPrefix(r.Kind, params.RootKindPrefix)
+	if c.old.areAvoidable || len(c.old.onceOnly) > 0 {
 		c.old.decisions, err = standing.ReadDecisions(ctx, r.db, r.tx, c.record.Root)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,6 +58,8 @@ type oldRun struct {
 	// incomplete undo safe.
 	decisions    []standing.Decision
 	areAvoidable bool
+
+	onceOnly []string // the once-only steps of the current definition
 }
 
 // Runs reports whether the period gets a new tree.
@@ -104,12 +107,18 @@ func (b *backfillState) repeatsAll() bool { return b.Rerun && !b.Missing }
 // verdictOnRepeat decides about a period whose run would be repeated from the start.
 func (c *BackfillPeriod) verdictOnRepeat() verdict {
 	switch {
-	case c.record.Withheld && !c.avoidsDecisions():
+	case c.record.Withheld && !c.hasOnlyCheckedDecisions() && !c.avoidsDecisions():
 		return leaveWithheld
 	case c.old.mayUndo:
 		return runLater
 	}
 	return runWhole
+}
+
+// hasOnlyCheckedDecisions reports whether an operator has only said that once-only work has happened, which a new run skips by itself.
+func (c *BackfillPeriod) hasOnlyCheckedDecisions() bool {
+	settled := pgdb.Without(c.old.decisions, func(d standing.Decision) bool { return !d.Withholds() })
+	return len(settled) > 0 && !slices.ContainsFunc(settled, func(d standing.Decision) bool { return !d.IsCheckedAtStart(c.old.onceOnly) })
 }
 
 // avoidsDecisions reports whether a new run certainly leaves out all that an operator has settled in the current one. That takes more
@@ -120,7 +129,7 @@ func (c *BackfillPeriod) avoidsDecisions() bool {
 	lostRows := slices.ContainsFunc(c.steps, func(s period.Step) bool { return s.Children > 0 && s.State == period.Cancelled })
 	for _, d := range c.old.decisions {
 		isExpiredRow := d.Name == "" && lostRows
-		if d.Withholds() && !isExpiredRow {
+		if d.Withholds() && !isExpiredRow && !d.IsCheckedAtStart(c.old.onceOnly) {
 			toSkip = append(toSkip, d.Step)
 		}
 	}

@@ -46,7 +46,9 @@ func TestWhatTheEndOfAProgramSaysOfOnceOnlyWork(t *testing.T) {
 	assert.NoError(t, os.Chmod(d.path("garbled"), 0o700))
 	d.serveFile()
 	d.runAndServe(triggerPayday)
-	reasonOf := func(step string) string { return d.column("SELECT reason FROM {s}.dead_jobs WHERE kind = 'p:" + step + "'") }
+	reasonOf := func(step string) string {
+		return d.column("SELECT reason FROM {s}.dead_jobs WHERE kind = 'p:" + step + "'")
+	}
 	for i, end := range ends {
 		assert.Equal(t, end.want, reasonOf(fmt.Sprint("end", i)), end.script)
 	}

@@ -40,17 +40,6 @@ func (d *pipelineDir) rerunPayday() string {
 	return "tree rerun --yes " + d.column("SELECT root_id FROM {s}.periods")
 }
 
-// backfillPaydayAfter repeats the day. If an operator has completed a job, the day is withheld, and so the command fails.
-func (d *pipelineDir) backfillPaydayAfter(decision string) {
-	d.t.Helper()
-	if got := d.runWords(backfillPayday); strings.Contains(decision, "dlq complete") {
-		got.fallsShort(d.t, "withheld")
-	} else {
-		got.ok()
-	}
-	d.serveFile()
-}
-
 // undecided returns the dead letters that wait for a decision.
 func (d *pipelineDir) undecided() []string {
 	return strings.Fields(d.column("SELECT id FROM {s}.dead_jobs WHERE reason = 'effect_in_flight' ORDER BY id"))
@@ -133,11 +122,36 @@ func TestAnInterruptedOnceOnlyStepWaitsForADecision(t *testing.T) {
 
 			d.runAndServe(decision + pay[0])
 			d.ran(want)
-			d.backfillPaydayAfter(decision)
+			d.runAndServe(backfillPayday)
 			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
 			assert.Empty(t, d.undecided())
 		})
 	}
+}
+
+func TestABackfillRepeatsADayWhosePaymentWasCompletedByHand(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	d.ran("load pay")
+	d.runAndServe(`dlq complete --yes --result 7 ` + d.undecided()[0])
+	d.ran("book-7")
+	d.runAndServe(backfillPayday + " --downstream")
+	d.ran("book-7 load")
+
+	const backfillNextDay = "schedule backfill p --period 2024-01-01 --rerun --yes"
+	d.runAndServe(backfillNextDay)
+	d.ran("load pay")
+	d.runAndServe(`dlq complete --yes --result 8 ` + d.undecided()[0])
+	d.ran("book-8")
+	d.write("p.yaml", strings.Replace(payrollPipeline, "once: true, ", "", 1))
+	d.serveFile()
+	d.runWords(backfillNextDay).fallsShort(t, "withheld") // nothing would keep the payment from running
+	d.write("p.yaml", payrollPipeline)
+	d.serveFile()
+	d.runAndServe(backfillNextDay)
+	d.ran("book-8 load")
 }
 
 func TestGivingUpOnAnInterruptedOnceOnlyStepDecidesNothing(t *testing.T) {
@@ -331,7 +345,7 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			if c.decision != "" {
 				d.runAndServe(strings.ReplaceAll(c.decision, "ID", bob))
 			}
-			d.backfillPaydayAfter(c.decision)
+			d.runAndServe(backfillPayday)
 			d.ran(c.ran)
 			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
 		})

@@ -3,6 +3,7 @@ package standing
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
@@ -56,6 +57,12 @@ func (d Decision) Dismisses(key, kind string) bool {
 // Withholds reports whether the operator has settled the work for good, and not just stopped it. Reruns and backfills refuse such work
 // or leave it out, where the other decisions only get a warning.
 func (d Decision) Withholds() bool { return endstate.State(d.Kind).IsDecision() }
+
+// IsCheckedAtStart reports whether the decision is the completion of one of these once-only steps, or of its rows. The check at the step's
+// start finds that work done, so a new run cannot overrule it.
+func (d Decision) IsCheckedAtStart(onceOnly []string) bool {
+	return d.Kind == CompletionByHand && d.Step != "" && slices.Contains(onceOnly, d.Step)
+}
 
 // Covers reports whether the decision is about a step. own is that step's state in the decision's tree: cancelling a run says nothing
 // about the steps that had ended well.

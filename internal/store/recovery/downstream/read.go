@@ -227,7 +227,9 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 		return err
 	}
 	for _, d := range pgdb.Without(decisions, func(d standing.Decision) bool { return !d.Withholds() }) {
-		runOfTree[d.Tree].decisions = append(runOfTree[d.Tree].decisions, d)
+		if run := runOfTree[d.Tree]; run.hidden || !d.IsCheckedAtStart(run.definition.document.OnceOnlySteps()) {
+			run.decisions = append(run.decisions, d)
+		}
 	}
 	if err := r.readSteps(ctx, runs); err != nil {
 		return err
