@@ -136,6 +136,8 @@ type backfillRequest struct {
 	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
 	Strict   bool     `json:"strict,omitempty" doc:"Fail and start nothing if there is a finding, or a period is left out."`
 
+	RepeatOnceOnly bool `json:"repeat_once_only,omitempty" doc:"Accept that once-only effects of earlier runs happen again. Otherwise such a backfill is refused."`
+
 	Allow tree.Allow `json:"allow,omitempty" doc:"With absent_input, steps may run without the result of a step that is skipped, or whose result has expired."`
 }
 
@@ -160,6 +162,7 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 		return out, bodyProblem(err)
 	}
 	options.MaxTicks = in.Body.MaxTicks
+	options.RepeatOnceOnly = in.Body.RepeatOnceOnly
 	if c.limited() { // an earlier run of a period may be in other queues than the schedule is now
 		options.DryRun = true
 		plan, err := c.scheduler().Backfill(ctx, in.Name, options, by)

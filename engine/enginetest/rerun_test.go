@@ -218,6 +218,25 @@ func TestASingleRerunRepeatsAnEffectOnlyOnRequest(t *testing.T) {
 	r.again(beside.Tree, "pay", "[a2 pay3]")
 }
 
+func TestABackfillRepeatsAnEffectOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	r := newReruns(t)
+	r.must(r.Scheduler().Create(t.Context(), schedule.Definition{Name: "s", Cron: "0 0 29 2 *", Job: stamps(stamp("a"), stamp("pay", "a"))}, r.by))
+	backfill := func(o schedule.BackfillOptions) error {
+		o.From = time.Date(2024, time.February, 29, 0, 0, 0, 0, time.UTC)
+		o.To, o.Rerun = o.From, true
+		_, err := r.Scheduler().Backfill(t.Context(), "s", o, r.by)
+		r.RunFor(t, time.Minute)
+		return err
+	}
+	require.NoError(t, backfill(schedule.BackfillOptions{}), "the period has never run")
+	require.Regexp(t, `charge in job \d+ \(pay\).*repeat-once-only`, backfill(schedule.BackfillOptions{}))
+	require.Error(t, backfill(schedule.BackfillOptions{DryRun: true}))
+	require.NoError(t, backfill(schedule.BackfillOptions{Skip: "pay"}))
+	require.Error(t, backfill(schedule.BackfillOptions{}), "the run before the last has the effect")
+	require.NoError(t, backfill(schedule.BackfillOptions{RepeatOnceOnly: true}))
+}
+
 func TestRerunAsksForALaterApprovalAgain(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

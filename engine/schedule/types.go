@@ -217,6 +217,8 @@ type ListOptions = rows.ListOptions
 //	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
 //	Strict   bool      // return the plan with tree.ErrStrict if it has a finding or leaves out a period
 //
+//	RepeatOnceOnly bool // accept that a stored engine.Effect of an earlier run happens again; otherwise the backfill is refused
+//
 // In both cases a strict backfill starts nothing. Periods that have already run do not count as left out.
 // Once it has started, it omits a period that has a finding at its turn.
 //

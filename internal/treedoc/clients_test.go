@@ -190,7 +190,7 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "Insert", name: "Inserted", doc: "What an insert did.", typeScriptOnly: true},
 		{schema: "JobOutcome", doc: "How a job ended, or that it has not.", typeScriptOnly: true},
 		{schema: "Refusal", doc: "Why a dead letter was not retried.", typeScriptOnly: true},
-		{schema: "RetryResult", doc: "What a retry did.", only: []string{"jobs", "refusals"}, typeScriptOnly: true},
+		{schema: "RetryResult", doc: "What a retry did.", only: []string{"jobs", "refusals", "shortfall"}, typeScriptOnly: true},
 		{schema: "Session", doc: "The server's settings.", only: []string{"schema", "encrypts", "cluster"}, typeScriptOnly: true},
 	} {
 		object, name, python := api.Components.Schemas[d.schema], cmp.Or(d.name, d.schema), w.text.python

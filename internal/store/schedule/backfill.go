@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -77,7 +78,7 @@ func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptio
 	p.state.Actor = by.Actor
 	p.state.Plan.Reason = by.Reason
 	p.state.Plan.Allow = AllowOf(o.Allow)
-	if err := p.checkInputs(); err != nil {
+	if err := cmp.Or(p.checkInputs(), p.checkEffects(ctx, r.DB, o)); err != nil {
 		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	if err := gate.StrictPlan(o.Strict, p.state.Findings(), p.LeftOut()); err != nil || o.DryRun {

@@ -23,6 +23,8 @@ type BackfillOptions struct {
 	Allow    string // the same, for the codes of a tree.Allow
 	MaxTicks int64  // refuse to run more; zero: no limit
 	Strict   bool   // refuse if there is a finding, or a period is left out
+
+	RepeatOnceOnly bool // accept that the effects of earlier runs run again
 }
 
 // Backfill is the plan and the progress of a backfill. It is stored as JSON.

@@ -13,6 +13,9 @@ import (
 // NamedEffects is the column effect of a job that ends. A once-only job that has completed leaves nothing in flight.
 const NamedEffects = `nullif(effect, '` + reserved.OnceEffect + `')`
 
+// EffectNames lists the once-only effects that a row has completed or begun.
+const EffectNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), ` + NamedEffects + `)`
+
 // HasOnceEffect returns the condition that a row has the marker. A dead letter that has it waits for an operator's decision.
 func HasOnceEffect(row string) string {
 	return `(starts_with(` + row + `.effect, '` + reserved.OnceEffect + `') IS TRUE)`

@@ -30,7 +30,7 @@ const (
 		UNION ALL ` + selectOther + endstate.OfHistoryRow + ` FROM {s}.history j WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j`
 
 	// doneSQL lists the jobs of the trees $1 that have once-only effects or that an operator completed, latest first.
-	doneSQL = `SELECT id, kind, coalesce(child_key, ''), ` + stepNames + `
+	doneSQL = `SELECT id, kind, coalesce(child_key, ''), ` + jobsql.EffectNames + `
 		FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL ` + jobsOfTree + `
 		WHERE steps IS NOT NULL OR ` + jobsql.NamedEffects + ` IS NOT NULL OR state = '` + string(endstate.CompletedByOperator) + `' ORDER BY id DESC`
 	// unknownSQL finds the latest of the trees $1 that is live, or has fewer jobs than its root and the children that it counts.

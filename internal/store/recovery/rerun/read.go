@@ -57,12 +57,9 @@ type job struct {
 
 func (j *job) String() string { return fmt.Sprintf("job %d (%s)", j.ID, cmp.Or(j.Key, j.Kind)) }
 
-// stepNames lists the once-only effects that a row has completed or begun.
-const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), ` + jobsql.NamedEffects + `)`
-
 // shapeColumns are the columns that readShapes scans. The claim of an attempt that cannot be repeated may clear started_at.
 var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.DeclaredAfter + `,
-	` + stepNames + `, ` + jobsql.ShownRound + `,
+	` + jobsql.EffectNames + `, ` + jobsql.ShownRound + `,
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> '` + reserved.OpenMillis + `')::bigint
 		WHEN NOT sealed AND isfinite(seal_by) THEN (1000 * extract(epoch FROM ` + jobsql.TimeToSeal + `))::bigint END, -1),

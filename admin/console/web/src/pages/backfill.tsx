@@ -99,7 +99,8 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
   };
   const selected = request.from || request.missing || request.periods;
   const once = useRepeatOnce();
-  const plain = { ...request, repeat: once.repeat };
+  const [effects, bindEffects] = useForm({ repeat_once_only: false });
+  const plain = { ...request, ...effects, repeat: once.repeat };
   const preview = usePreview(plain, async (signal) =>
     selected ? send("post", "/schedules/{name}/backfill", { ...plain, dry_run: true }, { params: { name }, signal }) : null,
   );
@@ -155,6 +156,9 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
             <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
           </div>
           {skipInput && absent.check}
+          {form.rerun && !downstream.steps && (
+            <Check label="Repeat once-only effects" hint="They happen a second time." {...bindEffects("repeat_once_only")} />
+          )}
         </>
       }
     >

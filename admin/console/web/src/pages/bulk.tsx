@@ -177,7 +177,7 @@ function Settings({ bulk }: { bulk: Bulk }) {
       ? label(name)
       : name.endsWith("_ns")
         ? `${label(name.slice(0, -3))} ${duration(Number(value) / 1e9)}`
-        : `${label(name)} ${value}`,
+        : `${label(name)} ${String(value)}`,
   );
   return (
     <Card title="Details">

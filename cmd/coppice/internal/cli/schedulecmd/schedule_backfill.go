@@ -65,8 +65,8 @@ shows the progress. It fails if it leaves out failed or half-done periods, or re
 				return app.Usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
 			case !f.cancel && f.from == "" && !f.missing && len(periods) == 0:
 				return app.Usage(cmd, "--from is required, unless you pass --missing or --period")
-			case (f.repeatOnceOnly || f.noWait) && !f.downstream:
-				return app.Usage(cmd, "--repeat-once-only and --no-wait require --downstream")
+			case f.noWait && !f.downstream:
+				return app.Usage(cmd, "--no-wait requires --downstream")
 			case f.from == "" && cmd.Flags().Changed("from"):
 				return app.Usage(cmd, "--from is empty (is a shell variable unset?)")
 			case f.to == "" && cmd.Flags().Changed("to"):
@@ -104,7 +104,7 @@ shows the progress. It fails if it leaves out failed or half-done periods, or re
 	cmd.Flags().StringVar(&f.pace, "pace", "", "ticks to start per second, or e.g. 30/min (default: the schedule's)")
 	cmd.Flags().BoolVar(&f.rerun, "rerun", false, "include ticks that have already run")
 	cmd.Flags().BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on these periods")
-	cmd.Flags().BoolVar(&f.repeatOnceOnly, "repeat-once-only", false, "with --downstream, let once-only effects run again")
+	cmd.Flags().BoolVar(&f.repeatOnceOnly, "repeat-once-only", false, "let once-only effects run again")
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
@@ -134,6 +134,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait, FailOnRefused: f.failOnRefused})
 	}
 	options.DryRun = true
+	options.RepeatOnceOnly = f.repeatOnceOnly
 	options.Strict = a.Flags.Strict
 	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
 	if err != nil {
