@@ -53,11 +53,11 @@ func TestEveryRetentionCanBeSet(t *testing.T) {
 	require.Zero(t, f.QueryInt(`SELECT count(*) FROM coppice.retentions`))
 	body := object{}
 	for i, r := range plan.Retentions {
-		body["keep_"+r.Name] = 60 + i
+		body["keep_"+r.Name] = 7200 + i
 	}
 	decode[object](f.post(path, body))
 	for i, r := range decode[view.ReaperRetentions](f.get(path)).Retentions {
-		require.Equal(t, view.ReaperRetention{Name: r.Name, Seconds: new(float64(60 + i))}, r.ReaperRetention)
+		require.Equal(t, view.ReaperRetention{Name: r.Name, Seconds: new(float64(7200 + i))}, r.ReaperRetention)
 	}
 	var tables []string
 	for _, d := range decode[view.Storage](f.get("/reaper/storage")).Data {

@@ -410,6 +410,8 @@ export interface RetryResult {
   jobs: number;
   /** the first few */
   refusals: Refusal[];
+  /** the selected work that it leaves undone; if set, it has failed */
+  shortfall?: string;
 }
 
 /** The server's settings. */

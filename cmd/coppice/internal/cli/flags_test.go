@@ -24,7 +24,7 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			name := cmd.CommandPath() + " --" + flag.Name
 			switch fmt.Sprintf("%T", flag.Value) {
-			case "*app.repeated":
+			case "*app.repeated", "*app.allowFlag":
 			case "*app.parsedFlag":
 				if kind := flag.Value.Type(); kind != "bool" && kind != "string" {
 					text, want := "010", "10"

@@ -70,12 +70,12 @@ func TestTreeResultsNeedsKeysAndReveal(t *testing.T) {
 	f.run("tree", "results", "40", "--reveal").fails(exitFailed, app.KeysEnv)
 }
 
-func TestTreeRerunConfirmsOnceOnlySteps(t *testing.T) {
+func TestTreeRerunRepeatsEffectsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.addFinishedTree(row{"child_key": "pay", "steps": `{"charge": 1}`}, row{"child_key": "mail"})
-	require.Contains(t, f.run("tree", "rerun", "40", "--dry-run").ok(), "charge in job 41 (pay)")
-	require.Equal(t, exitUsage, f.run("tree", "rerun", "40").code)
+	f.run("tree", "rerun", "40", "--yes").fails(exitFailed, "charge in job 41 (pay)")
+	require.Contains(t, f.run("tree", "rerun", "40", "--repeat-once-only", "--dry-run").ok(), "charge in job 41 (pay)")
 	require.Equal(t, "100\n", f.run("tree", "rerun", "40", "--from", "mail").ok())
 	require.Contains(t, f.run("audit", "--tree", "40", "--action", "rerun").ok(), "to tree 100, 2 jobs")
 }

@@ -30,8 +30,7 @@ Use this for work that completed wrongly. For work that failed, use "coppice dlq
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID
 and a key, write id:7 or key:7.
 
---skip leaves a step out of this run. A step that would then lack its result
-stops the rerun, unless you add --allow absent_input.
+--skip leaves a step out. If another would lack its result, the rerun needs --allow absent_input.
 --replace cancels what is left of a stalled tree, without starting its failure job. Otherwise the
 old tree is unchanged, but from then on a retry by filter skips its dead letters.
 

@@ -194,5 +194,6 @@ operator has dismissed. With --strict, it then starts nothing.`,
 	app.AddAllowFlag(cmd.Flags(), &options.Allow, "go ahead despite this `code`: absent_input or plaintext")
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
+	app.UsualFlags(cmd, "param", "overlap", "dry-run")
 	return cmd
 }
