@@ -174,7 +174,10 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	f.exec(`UPDATE coppice.dead_jobs SET effect = 'charge card' WHERE id = 1`) // the youngest
 	plan, _, err = f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{Queue: "q"})
 	require.NoError(t, err)
-	require.Equal(t, 1, plan.InFlight, "a retry of all matches would repeat the step")
+	require.Zero(t, plan.InFlight, "a retry of all matches leaves it dead")
+	plan, _, err = f.PlanMatching(t.Context(), dlq.Options{Allow: tree.Allow{tree.FindingUndecided}}, dlq.Filter{Queue: "q"})
+	require.NoError(t, err)
+	require.Equal(t, 1, plan.InFlight, "unless it is allowed to repeat the effect")
 	require.Equal(t, []dlq.HalfDone{{ID: 1, Step: "charge card"}}, plan.HalfDone)
 	got, err := f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Queue: "q", Kind: "other"}, nil)
 	require.NoError(t, err)

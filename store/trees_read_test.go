@@ -110,7 +110,7 @@ func TestTreesShowTheirRoots(t *testing.T) {
 	}, byRoot[40])
 	require.Equal(t, store.TreeRow{
 		Place: store.PlaceHistory, RootID: 70, Kind: "k", Queue: "q", State: tree.Completed,
-		Round: 1, Sealed: true, Counters: store.Counters{Dead: 1},
+		Round: 1, Sealed: true, Counters: store.Counters{Dead: 1}, Incomplete: true,
 	}, byRoot[70])
 	require.Equal(t, "cancelled", byRoot[60].Closing)
 	require.False(t, byRoot[50].Sealed)

@@ -79,7 +79,8 @@ func TestSearchByConditions(t *testing.T) {
 		refused.requireProblem(http.StatusUnprocessableEntity, "invalid-filter")
 		assert.Contains(t, refused.body, "did you mean args.x")
 	}
-	for _, path := range []string{"/jobs?show=root.args", "/jobs/search/counts?by=root.args", "/jobs/search/export?show=root.args", "/jobs/fields"} {
+	const export = "/jobs/search/export?show=root.args&where=queue!=secret"
+	for _, path := range []string{"/jobs?show=root.args", "/jobs/search/counts?by=root.args", export, "/jobs/fields"} {
 		all, limited := f.get(path).body, f.as(api.RoleViewer, "a").get(path).body
 		assert.Contains(t, all, "owner", path)
 		assert.NotRegexp(t, `hunter2|args\.pin`, all, path)

@@ -49,6 +49,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newSeededTables(t)
+	ofIncomplete := []string{"audit_tree", "dismissed_jobs_tree", "history_tree", "period_runs_pkey", "reruns_pkey"}
 	reads := []struct {
 		name string
 		run  func() error
@@ -77,11 +78,11 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 		{"a page of trees", func() error {
 			_, _, err := f.Trees(t.Context(), store.TreeFilter{Finished: true, After: tree.ID(20000)})
 			return err
-		}, []string{"jobs_roots", "dead_jobs_roots", "history_roots", "jobs_stalled", "dead_jobs_tree"}},
+		}, append([]string{"jobs_roots", "dead_jobs_roots", "history_roots", "jobs_stalled", "dead_jobs_tree"}, ofIncomplete...)},
 		{"a page of stalled trees", func() error {
 			_, _, err := f.Trees(t.Context(), store.TreeFilter{StalledOnly: true, After: tree.ID(20000)})
 			return err
-		}, []string{"jobs_stalled", "jobs_pkey", "dead_jobs_tree"}},
+		}, append([]string{"jobs_stalled", "jobs_pkey", "dead_jobs_tree"}, ofIncomplete...)},
 	}
 	check := func(statistics string) {
 		for _, r := range reads {

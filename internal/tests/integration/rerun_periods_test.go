@@ -56,7 +56,7 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	require.Equal(t, want, outcomes())
 	plan := e.planReruns(spec)
 	require.Equal(t, []tree.ID{dead}, plan.Trees, "the cancelled rerun has charged")
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedRerunBefore: 3, store.RefusedNotEnded: 1}, plan.RefusedBy)
+	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedRerunBefore: 2, store.RefusedCutShort: 1, store.RefusedNotEnded: 1}, plan.RefusedBy)
 	spec.Replace = true
 	require.Equal(t, []tree.ID{dead, stalled}, e.planReruns(spec).Trees)
 

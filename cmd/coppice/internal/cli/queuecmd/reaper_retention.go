@@ -63,7 +63,7 @@ in the last week.`,
 		},
 	}
 	flags = app.AddFields(cmd, "", ops.ReaperRetentionFields())
-	cmd.Flags().Bool("dry-run", false, "only show the new settings and what they delete")
+	cmd.Flags().Bool("dry-run", false, "show the settings and what they delete; change nothing")
 	cmd.Flags().BoolVar(&all, "all", false, "with --json, list every setting, even if it has not been set")
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "keep-audit", "keep-errors", "keep-dismissed", "dry-run")

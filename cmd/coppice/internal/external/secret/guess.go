@@ -24,11 +24,11 @@ const (
 )
 
 var (
-	tellingName = lazyregexp.New(`(?i)TOKEN|SECRET|PASSWORD|API_KEY`)
+	tellingName = lazyregexp.New(`(?i)TOKEN|SECRET|PASSWORD|API_?KEY`)
 	// misleadingName matches the variables that say where a secret is, or that are about another kind of token.
 	misleadingName = lazyregexp.New(`(?i)_(?:FILE|PATH|DIR|NAME)$|TOKEN_(?:UR[LI]|ENDPOINT)$|TOKENI[SZ]`)
 	// secretName matches the telling names that are the secret itself, unlike TOKEN_TYPE or PASSWORD_MAX_AGE.
-	secretName = lazyregexp.New(`(?i)(?:TOKEN|SECRET|PASSWORD|API_KEY|SECRET_KEY)$`)
+	secretName = lazyregexp.New(`(?i)(?:TOKEN|SECRET|PASSWORD|API_?KEY|SECRET_KEY)$`)
 	// settingWord matches what such a variable has if it is a switch or a default. Ordinary output has these words.
 	settingWord    = lazyregexp.New(`^(?i:postgres(?:ql)?|password|(?:dis|en)abled|required|optional|undefined)$`)
 	wordOrNumber   = lazyregexp.New(`^(?:[A-Z]?[a-z]+|[A-Z]+|[\d.]+)$`)
