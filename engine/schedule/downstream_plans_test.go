@@ -121,7 +121,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			}
 			r.requireDone("pay1")
 			r.failing = ""
-			require.EqualValues(r.t, 1, rerunAll().RefusedBy[store.RefusedRerunBefore])
+			require.EqualValues(r.t, 1, rerunAll().RefusedBy[store.RefusedCutShort])
 			r.requireDone("")
 			r.plan(store.DownstreamSpec{Tree: first}, "")
 			spec.Again = true
