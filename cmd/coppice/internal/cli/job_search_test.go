@@ -40,7 +40,7 @@ func TestListsShowCountAndExportFields(t *testing.T) {
 
 	// Only the rows of an export have this column, so it fails after its scan has begun.
 	f.exec(`ALTER TABLE coppice.history RENAME result TO gone`)
-	failed := run("job search --format jsonl")
+	failed := run("job search --format jsonl --reveal")
 	f.exec(`ALTER TABLE coppice.history RENAME gone TO result`)
 	assert.NotEqual(t, exitOK, failed.code)
 	assert.Contains(t, failed.out, "this export is incomplete", "an empty file would say that nothing matches")

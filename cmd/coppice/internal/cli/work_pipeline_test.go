@@ -147,21 +147,21 @@ steps:
 	d.write("p.yaml", `name: p
 params: {kept: new, gained: new, day: {date: -1d}}
 steps:
-  a: {queue: other, script: 'sh do "$kept-$gained-$day-${lost-unset}"'}
+  a: {queue: other, script: 'sh do "$kept-$gained-$day-$(env | grep -c ^los.=)"'}
   added: {after: a, command: [sh, do, added]}
   rows: {each: added, command: [sh, do, "{}"]}
 `)
 	assert.Contains(t, d.serveFile().err, `the file of p has no step "removed", but live runs have 1 job of it, first in tree `+id)
-	d.ran("old-new-2026-03-09-unset")
+	d.ran("old-new-2026-03-09-0")
 	assert.Contains(t, d.column("SELECT error FROM {s}.dead_jobs"), "now takes its rows from added, on which it did not depend")
 
 	d.edit("  rows: {each: added", "  removed: {command: ['true']}\n  rows: {each: [z]")
 	d.run("dlq", "retry", "--tree", id, "--yes").ok()
 	d.serveFile().ok()
-	assert.JSONEq(t, `{"a": "old-new-2026-03-09-unset", "removed": null, "rows": ["z"]}`, d.run("tree", "wait", id).ok())
+	assert.JSONEq(t, `{"a": "old-new-2026-03-09-0", "removed": null, "rows": ["z"]}`, d.run("tree", "wait", id).ok())
 	d.run("tree", "rerun", id, "--from", "a", "--yes").ok()
 	d.serveFile().ok()
-	d.ran("old-new-2026-03-09-unset z")
+	d.ran("old-new-2026-03-09-0 z")
 }
 
 func TestServedScheduleRepeatsATickOnlyOnRequest(t *testing.T) {
@@ -195,7 +195,7 @@ steps:
 func TestInsertPassesOnlyDeclaredParamsToAServedFile(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, servedPipeline)
-	d.edit("steps:", "steps:\n  show: {script: 'sh do \"$v-${extra-unset}-$(cat)\"'}")
+	d.edit("steps:", "steps:\n  show: {script: 'sh do \"$v-$(env | grep -c ^extr.=)-$(cat)\"'}")
 	run := func(rest string) string { return `{"kind": "pipeline:p", ` + rest + `}` }
 	refused := []string{
 		`{"kind": "pipeline:p"}`,
@@ -219,7 +219,7 @@ func TestInsertPassesOnlyDeclaredParamsToAServedFile(t *testing.T) {
 	}
 	d.insertDocument(run(`"args": {"v": "given", "extra": "x"}, "children": [{"kind": "p:show", "args": {"command": ["sh", "do", "mine"]}}]`))
 	d.serveFile()
-	d.ran("given-unset-{}")
+	d.ran("given-0-{}")
 	assert.Empty(t, d.read("alerts"))
 	for document, id := range roots {
 		assert.Regexp(t, "not part of a run|object of strings", d.column("SELECT error FROM {s}.dead_jobs WHERE root_id = "+id), document)
