@@ -48,7 +48,6 @@ func (m *Migrator) uninstall(ctx context.Context, db *sql.DB) ([]Applied, error)
 	}
 	var have int64
 	// Scans the version table; no locks.
-	//nolint:gosec // the table's name is quoted
 	err = db.QueryRowContext(ctx, `SELECT coalesce(max(version_id), 0) FROM `+versionTable(m.schema)+` WHERE is_applied`).Scan(&have)
 	if err != nil || have == 0 {
 		return nil, err

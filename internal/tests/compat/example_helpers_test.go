@@ -39,8 +39,8 @@ func declarationsIn(t testing.TB, name string) (all []testDeclaration) {
 		d := testDeclaration{names: declaredBy(decl), uses: map[string]bool{}, text: source(decl)}
 		ast.Inspect(decl, func(n ast.Node) bool {
 			if id, ok := n.(*ast.Ident); ok {
-				isTopLevel := id.Obj != nil && id.Obj == file.Scope.Lookup(id.Name)                     //nolint:staticcheck // one file's scopes suffice
-				d.uses[id.Name] = d.uses[id.Name] || isTopLevel || slices.Contains(file.Unresolved, id) //nolint:staticcheck // likewise
+				isTopLevel := id.Obj != nil && id.Obj == file.Scope.Lookup(id.Name)
+				d.uses[id.Name] = d.uses[id.Name] || isTopLevel || slices.Contains(file.Unresolved, id)
 			}
 			return true
 		})

@@ -239,9 +239,9 @@ func (f *fixture) addAlbumTree() {
 }
 
 // fallsShort requires that a rerun or backfill fails for a reason, and returns what it printed.
-func (r result) fallsShort(tb testing.TB, reason string) string {
+func (s result) fallsShort(tb testing.TB, reason string) string {
 	tb.Helper()
-	require.Equal(tb, exitFailed, r.code, r.out+r.err)
-	require.Regexp(tb, "is incomplete: .*"+reason, r.err)
-	return r.out
+	require.Equal(tb, exitFailed, s.code, s.out+s.err)
+	require.Regexp(tb, "is incomplete: .*"+reason, s.err)
+	return s.out
 }

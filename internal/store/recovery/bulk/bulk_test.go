@@ -303,18 +303,21 @@ func TestTreeRestoredEntryByEntryCountsOnce(t *testing.T) {
 }
 
 // The entries may be taken in different steps of the bulk.
-func TestBulkRetryRepeatsOnceOnlyStepsOfAllSelectedEntries(t *testing.T) {
+func TestBulkRetryRepeatsOnlyTheEffectsThatItDecidesFor(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
+	all := func([]tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{Kind: "task"}} }
 	for name, in := range map[string]struct {
-		spec func(ids []tree.ID) store.BulkSpec
-		back int
+		spec    func(ids []tree.ID) store.BulkSpec
+		allowed bool
+		back    int
 	}{
-		"named":             {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{IDs: ids[1:]} }, 2},
-		"matching":          {func([]tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{Kind: "task"}} }, 2},
-		"matching, by tree": {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{RootID: ids[0]}} }, 2},
-		"one named":         {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{IDs: ids[1:2]} }, 0},
-		"one matching":      {func([]tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{Tags: []string{"a"}}} }, 0},
+		"named":             {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{IDs: ids[1:]} }, false, 2},
+		"one named":         {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{IDs: ids[1:2]} }, false, 1},
+		"not allowed":       {all, false, 0},
+		"matching":          {all, true, 2},
+		"matching, by tree": {func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{RootID: ids[0]}} }, true, 2},
+		"one matching":      {func([]tree.ID) store.BulkSpec { return store.BulkSpec{Filter: store.DeadFilter{Tags: []string{"a"}}} }, true, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -328,13 +331,16 @@ func TestBulkRetryRepeatsOnceOnlyStepsOfAllSelectedEntries(t *testing.T) {
 			}
 			spec := in.spec(ids)
 			spec.Kind, spec.Pace = store.BulkRetry, 5
+			if in.allowed {
+				spec.Options.Allow = tree.Allow{tree.FindingUndecided}
+			}
 			b := k.MustStartBulk(spec)
 			for !b.State.Ended() {
 				advanceClock(k, b.ID, time.Second)
 				b = &k.MustStepBulk(b.ID).Bulk
 			}
 			require.EqualValues(t, in.back, b.Jobs)
-			require.EqualValues(t, 1-in.back/2, b.Refused)
+			require.Equal(t, in.back == 0, b.Refused > 0)
 		})
 	}
 }

@@ -46,7 +46,7 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 	w, hook := k.Worker(), &beforeStatement{}
 	st := k.Configured(func(c *pgxpool.Config) { c.ConnConfig.Tracer = hook })
 	edit := store.DeadEdit{Args: []byte(`{"v":"new"}`)}
-	const beforeLock, beforeWrite = "FOR UPDATE", "'edit'"
+	const beforeLock, beforeWrite = "FOR UPDATE", "'edit', p.queue"
 	for i, c := range []struct {
 		at                    string
 		run, filter, prefetch bool

@@ -232,7 +232,7 @@ func (r *reader) checkRun(ctx context.Context, run *run) (rerun.Result, error) {
 		return rerun.Result{}, err
 	}
 	if slices.ContainsFunc(run.steps, (*step).mayGiveNoResult) {
-		if err := rerun.CheckInputs(ctx, r.db, r.tx, run.intent(), r.Options.Allow); err != nil {
+		if err := rerun.CheckInputs(ctx, r.db, r.tx, run.intent(), r.Allow); err != nil {
 			return rerun.Result{}, err
 		}
 	}

@@ -206,7 +206,7 @@ func (s *codeSearch) follow() {
 		case filepath.Ext(path) == ".sh", filepath.Ext(path) == ".bash":
 			s.addPath(path, true)
 		}
-		return nil
+		return nil //nolint:nilerr // the other files still count
 	})
 	for _, c := range s.code[named:] {
 		c.guessed = true
@@ -294,7 +294,7 @@ func (s *codeSearch) addPath(path string, isShell bool) {
 	if s.seen[path] || len(s.code) >= maxCodeFiles {
 		return
 	}
-	info, err := os.Stat(path)
+	info, err := os.Stat(path) //nolint:gosec // G703: the operator's own file names it
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxProgramBytes {
 		return
 	}

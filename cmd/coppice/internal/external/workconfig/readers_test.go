@@ -45,7 +45,7 @@ func stepWithFiles(t *testing.T, script string, after ...string) *Step {
 	} {
 		file := filepath.Join(filepath.Dir(path), name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
-		require.NoError(t, os.WriteFile(file, []byte(text), 0o700)) //nolint:gosec // G306: some are programs
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o700))
 	}
 	p, err := LoadPipeline(path, os.Getenv)
 	require.NoError(t, err)

@@ -86,7 +86,7 @@ func (s *fileSearch) addDir(path string) {
 	if len(s.dirs) == maxSearchDirs || slices.Contains(s.dirs, path) {
 		return
 	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
+	if info, err := os.Stat(path); err == nil && info.IsDir() { //nolint:gosec // G703: the operator's own file names it
 		s.dirs = append(s.dirs, path)
 	}
 }
@@ -120,7 +120,7 @@ func readShellFile(path string, afterShell bool) string {
 // readSmallFile returns "" unless a path names a regular file that is small enough to be a script.
 func readSmallFile(path string) string {
 	const maxBytes = 1 << 20
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxBytes {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxBytes { //nolint:gosec // G703: likewise
 		return ""
 	}
 	text, _ := os.ReadFile(path) //nolint:gosec // G304: the user's command names it
