@@ -69,10 +69,10 @@ func TestConsole(t *testing.T) {
 		{"dead letters show their impact", testImpact},
 		{"a tree's limit is shown and changed", testTreeLimit},
 		{"a queue shows its shares and becomes fair", testShares},
+		{"waiting steps can be approved and rejected", testSignals}, // before the queue has an encrypted job
 		{"encrypted args are named, and not edited without keys", testEncrypted},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},
-		{"waiting steps can be approved and rejected", testSignals},
 		{"a queue's data can be hidden", testHide},
 		{"a queue's concurrency can be limited", testConcurrency},
 		{"the chart shows the sampled queue depth", testQueueDepth},
