@@ -59,6 +59,8 @@ type cluster struct {
 	env    []string // of the processes that connect to the database
 	modes  []string // of every worker
 
+	encrypted bool
+
 	api     *balancer
 	servers []*server
 	token   string
@@ -71,7 +73,7 @@ type cluster struct {
 // newCluster creates a database that ends with the invariant check.
 func newCluster(t *testing.T, encrypted bool) *cluster {
 	t.Helper()
-	c := &cluster{db: testdb.New(t)}
+	c := &cluster{db: testdb.New(t), encrypted: encrypted}
 	var config engine.ClientConfig
 	if encrypted {
 		keys := strings.TrimSpace(c.coppice(t, "encryption", "keygen", "test"))

@@ -243,7 +243,11 @@ func diamond(r *trial) {
 	inputs, err := engine.Wait[map[string]json.RawMessage](r.t.Context(), r.client, ids[5])
 	require.NoError(r.t, err)
 	assert.Equal(r.t, tokens(r.t, []byte(`{"join":null,"left":{"top":`+value+`}}`)), tokens(r.t, toJSON(inputs)))
-	assert.Equal(r.t, "not needed", query[string](r.t, r.cluster,
+	reason := "not needed"
+	if r.encrypted && (r.path == command || r.path == webhook) {
+		reason = fmt.Sprintf("[see the encrypted log: coppice job logs %d]", ids[3])
+	}
+	assert.Equal(r.t, reason, query[string](r.t, r.cluster,
 		`SELECT error FROM coppice.history WHERE id = $1 AND skipped AND result IS NULL`, ids[3]))
 	assert.JSONEq(r.t, "null", string(r.result(ids[0])))
 }
