@@ -48,7 +48,11 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
                 value={count(plan.matched, partial)}
                 note={partial && !full.error ? "still counting" : "deleted permanently"}
               />
-              <Figure name="Waiting finalizers" value={count(plan.stalled, plan.at_least)} note="may run without them, leaving their trees incomplete" />
+              <Figure
+                name="Waiting finalizers"
+                value={count(plan.stalled, plan.at_least)}
+                note="may run without them, leaving their trees incomplete"
+              />
             </Figures>
             {plan.requiring > 0 && (
               <Notice tone="warn">{`${plural(plan.requiring, "other job", undefined, plan.at_least)} cannot run without them, and will be cancelled.`}</Notice>
