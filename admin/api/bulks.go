@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -35,7 +36,7 @@ func (s *server) bulkRoutes() {
 	register(s, operation{
 		ID: "cancelBulk", Method: http.MethodPost, Path: "/bulks/{id}/cancel", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Cancel a bulk operation", Description: "The work that it has done is not undone.",
-	}, changeBulk((*dlq.Letters).Cancel))
+	}, cancelBulk)
 }
 
 type bulkList struct {
@@ -171,6 +172,32 @@ func changeBulk(
 		}
 		return out, nil
 	}
+}
+
+type cancelBulkInput struct {
+	ID   store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	Body cancelBulkRequest
+}
+
+type cancelBulkRequest struct {
+	param.Action
+	Confirm bool `json:"confirm,omitempty" doc:"Cancel although reapers then purge dead letters. Otherwise the response is 409, with their count."`
+}
+
+func cancelBulk(ctx context.Context, c *call, in *cancelBulkInput) (out view.BulkChange, err error) {
+	if out.Bulk, err = getBulk(ctx, c, &getBulkInput{in.ID}); err != nil {
+		return out, err
+	}
+	if out.Spared, err = c.ops.SparedBy(ctx, in.ID); err != nil || in.Body.DryRun {
+		return out, err
+	}
+	spared := out.Spared
+	if spared > 0 && !in.Body.Confirm {
+		return out, unconfirmed([]string{human.Plural(spared, "expired dead letter") + " that retention spares only for this operation"})
+	}
+	out, err = changeBulk((*dlq.Letters).Cancel)(ctx, c, &changeBulkInput{ID: in.ID, Body: in.Body.Change})
+	out.Spared = spared
+	return out, err
 }
 
 // How long, and how often, followBulk checks whether a small operation has ended.

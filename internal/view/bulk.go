@@ -133,6 +133,8 @@ type BulkChange struct {
 	Bulk    Bulk `json:"bulk"`
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
+
+	Spared int64 `json:"spared,omitempty"` // of a cancellation: the expired dead letters that reapers then purge
 }
 
 // NewBulk returns the view of a bulk operation.

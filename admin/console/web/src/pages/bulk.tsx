@@ -23,14 +23,20 @@ import { RetryDialog } from "./retry-dialog";
 type Bulk = Schema["Bulk"];
 
 function CancelDialog({ bulk }: { bulk: Bulk }) {
+  const params = { id: bulk.id };
+  const spared =
+    usePreview(params, (signal) => send("post", "/bulks/{id}/cancel", { dry_run: true }, { params, signal })).data?.spared ?? 0;
   const run = async (reason?: string) => {
-    const { changed } = await send("post", "/bulks/{id}/cancel", { reason }, { params: { id: bulk.id } });
+    const { changed } = await send("post", "/bulks/{id}/cancel", { reason, confirm: spared > 0 }, { params });
     return { message: changed ? "Cancelled the operation." : "The operation had already ended." };
   };
   return (
     <ActionDialog danger title={`Cancel bulk operation #${bulk.id}`} confirm="Cancel the operation" run={run}>
       <p>{`${count(bulk.left)} of ${count(bulk.matched)} will not be processed. What has been done is not undone, and the operation cannot be resumed.`}</p>
       {bulk.rerun?.downstream && <p>Steps that it has not repeated may stay outdated. The overview lists them.</p>}
+      {spared > 0 && (
+        <Notice tone="bad">{`Reapers then permanently delete ${plural(spared, "expired dead letter")} that retention spares only for this operation.`}</Notice>
+      )}
     </ActionDialog>
   );
 }
