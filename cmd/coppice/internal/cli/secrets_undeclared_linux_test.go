@@ -22,7 +22,6 @@ steps:
   own: {script: 'echo "own $OWN_SECRET" >&2; exit 1', env: {OWN_SECRET: zqzq-own-zqzq}}
   logs: {script: 'set -x; test "$API_TOKEN"'}
   skips: {script: 'echo "skip $API_TOKEN" > "$COPPICE_OUTCOME_FILE"'}
-  cancels: {script: 'echo "cancel $API_TOKEN" > "$COPPICE_OUTCOME_FILE"'}
   outcome: {script: 'echo "$API_TOKEN" > "$COPPICE_OUTCOME_FILE"'}
   progress: {script: 'echo "$API_TOKEN" > "$COPPICE_PROGRESS_FILE"'}
   invalid: {script: 'echo "{\"kind\":\"k\",\"$OWN_SECRET\":1}" > "$COPPICE_FAN_OUT_FILE"', env: {OWN_SECRET: zqzq-own-zqzq}}
@@ -68,6 +67,17 @@ func TestUndeclaredSecretsReachNeitherTheDatabaseNorTheOutput(t *testing.T) {
 	dump := d.dumpData()
 	assert.Empty(t, leaksIn(dump))
 	assert.Contains(t, dump, "out [redacted]", "the search sees the logs")
+}
+
+// A step that cancels ends the others, so it has a pipeline of its own.
+func TestTheReasonOfACancellationMasksAnUndeclaredSecret(t *testing.T) {
+	t.Parallel()
+	d := newLeakyDir(t, `steps: {cancels: {script: 'echo "cancel refused $API_TOKEN" > "$COPPICE_OUTCOME_FILE"'}}`)
+	d.env["API_TOKEN"] = "zqzq-token-zqzq"
+	assert.Empty(t, leaksIn(d.output("run", "p.yaml")))
+	dump := d.dumpData()
+	assert.Empty(t, leaksIn(dump))
+	assert.Contains(t, dump, "refused [redacted]")
 }
 
 func TestAGuessedSecretFailsNoJobAndChangesNoResult(t *testing.T) {
