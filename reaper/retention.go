@@ -7,7 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 )

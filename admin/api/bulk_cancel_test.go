@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestCancellingARetryNeedsConfirmationIfReapersThenPurge(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) causeRoutes() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
 func (s *server) deadLetterRoutes() {

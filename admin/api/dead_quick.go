@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // planInParts responds to a quick request for a plan, or continues one.

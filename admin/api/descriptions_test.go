@@ -17,7 +17,7 @@ import (
 // viewComments returns the comments of package view's structs and their JSON fields, in the form of descriptions.json.
 func viewComments(t *testing.T) map[string]string {
 	t.Helper()
-	names, err := filepath.Glob("../../internal/view/*.go")
+	names, err := filepath.Glob("../../internal/operator/view/*.go")
 	require.NoError(t, err)
 	comments := map[string]string{}
 	link := regexp.MustCompile(`\[([\w.]+)\]`)

@@ -18,10 +18,10 @@
 //	func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (view.DeadLetterPage, error)
 //
 // The input is a huma input struct, with path and query tags and a Body field. It embeds the shared types of
-// internal/param: Page, DeadFilter, Action and DeadSelection. The output is the body, a type of internal/view. Errors
+// internal/param: Page, DeadFilter, Action and DeadSelection. The output is the body, a type of internal/operator/view. Errors
 // of the library become problems (problem.go); wrap any other error about the input with invalid.
 //
-// A change that the command line makes too belongs in internal/ops, and its handler only plans and applies it.
+// A change that the command line makes too belongs in internal/operator/ops, and its handler only plans and applies it.
 //
 // The call has the redacted store and the actor (call.go). A caller that is limited to queues is refused unless the
 // operation is Scoped, in which case its handler must apply the checks in scope.go. Tests use fixture_test.go.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) runGridRoutes() {

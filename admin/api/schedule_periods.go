@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) periodRoutes() {

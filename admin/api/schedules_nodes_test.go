@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestClusterSchedulesNeedOnlyTheHomeNode(t *testing.T) {

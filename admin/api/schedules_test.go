@@ -11,9 +11,9 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/changes"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // newSchedule returns a request for a schedule that has no ticks before 2090, unless more says otherwise.

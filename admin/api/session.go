@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // session is the caller's identity and what the server serves.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) statusRoutes() {

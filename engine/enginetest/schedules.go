@@ -9,8 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
 )
 
 // scheduleOwner is the owner of the schedules that an Env declares.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 

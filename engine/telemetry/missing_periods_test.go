@@ -7,8 +7,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/telemetry"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 

@@ -2,7 +2,7 @@
 --
 -- Suppose that orders:load is rerun, and that report:sum had needed it. From the commit of that rerun on, the sum is outdated, and no
 -- other step may start on the old load. Any release may make that commit, so this half of the rule is in SQL. The other half, which
--- steps inherit from the sum, is stored nowhere: internal/store/base/standing/outdated.go computes it from what is noted here.
+-- steps inherit from the sum, is stored nowhere: internal/store/periods/standing/outdated.go computes it from what is noted here.
 --
 --  1. An input in the step's own run has changed: _changed_inputs decides, and _note_changed_inputs stores the answer.
 --  2. A needed step has changed: need_state decides, and recheck_needs stores the answer.

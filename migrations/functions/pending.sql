@@ -1,5 +1,5 @@
 -- Rule 3 of docs/reference/standing.md: defines the work that has been asked for, and has no tree yet (docs/internals/schedules.md,
--- Pending work). internal/store/base/standing/pending.go reads it.
+-- Pending work). internal/store/periods/standing/pending.go reads it.
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/once"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/once"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 func (p *backfillPlan) timeline() (timeline, error) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 func TestWhichPeriodsFailABackfillThatLeavesThemOut(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 // GiveUp records that missing periods need not be made up. It changes no job. Locks: the schedule, then the periods.

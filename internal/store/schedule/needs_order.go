@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/needs"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
 )
 

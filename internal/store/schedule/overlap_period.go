@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
 )
 

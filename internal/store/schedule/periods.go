@@ -11,9 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
-	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 // snapshot reads a schedule without its lock and its runs, for work that only reads and may take long. It uses schedules_pkey.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 // queuedPeriod is the period of a tick that was queued under an earlier expression or zone. In another zone the tick may fall on

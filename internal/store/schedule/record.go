@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/gate"
-	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
 // writesRecords tells the trigger on schedule_runs that this program records periods itself.

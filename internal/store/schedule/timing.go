@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
 

@@ -76,7 +76,7 @@ func TestSemanticsListsEveryReason(t *testing.T) {
 	found := map[string]bool{"Reason": false, "Outcome": false, "State": false, "Because": false, "RefusedBecause": false} // by type
 	for _, f := range goFiles(t) {
 		if f.isTest() || !f.under("tree", "store", "internal/store") ||
-			f.under("internal/store/recovery/bulk", "internal/store/base/period", "internal/store/base/standing") { // their State is not a job's
+			f.under("internal/store/recovery/bulk", "internal/store/periods/period", "internal/store/periods/standing") { // their State is not a job's
 			continue
 		}
 		for node := range ast.Preorder(f.ast) {

@@ -2,9 +2,9 @@ package param
 
 import (
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // SchedulePath is the name of a schedule in a path.

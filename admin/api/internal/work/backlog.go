@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // scanShare limits the scans of a queue by heartbeats to about 1/scanShare of the time. An old snapshot makes them slow.

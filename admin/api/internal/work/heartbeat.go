@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
@@ -15,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // maxHeartbeatInterval bounds how long a request to stop a job takes to reach its worker.

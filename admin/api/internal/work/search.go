@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/util/backoff"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // ClaimRequest is the content of a claim.

@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -160,7 +160,7 @@ func TestJobLogsOfHandlersDoNotDelayOutcomes(t *testing.T) {
 	client, err := engine.NewClient(f.Pool, engine.ClientConfig{Schema: f.Schema})
 	require.NoError(t, err)
 	reg := engine.NewRegistry()
-	require.NoError(t, engine.Work(reg, func(ctx context.Context, job *external.Job) (engine.None, error) {
+	require.NoError(t, engine.Work(reg, func(ctx context.Context, job *runner.Job) (engine.None, error) {
 		job.Logger().Debug("began", "n", job.Attempt)
 		switch job.Attempt {
 		case 1:

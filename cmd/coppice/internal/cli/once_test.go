@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
 // payrollPipeline has a payment between two ordinary steps. A program whose name is in the file "crash" is killed after its work.

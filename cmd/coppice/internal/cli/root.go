@@ -19,7 +19,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/servecmd"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/workcmd"
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
 // App runs the commands of coppice.

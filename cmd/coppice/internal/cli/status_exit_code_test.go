@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 const loadStep = "  load: {command: [sh, do, load]}\n"

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 const recordedPipeline = "name: p\nsteps:\n  load: {script: echo 1}\n"

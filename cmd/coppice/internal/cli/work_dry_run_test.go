@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // folderToCheck returns a folder with files, given as names and texts in turn. A text that begins with "->" makes a link.

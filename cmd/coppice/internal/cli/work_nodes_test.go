@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestClusterRunsProgramsSchedulesAndReapers(t *testing.T) {

@@ -1,7 +1,7 @@
 package jobsql
 
 // This file has the errors that send a job to the dead-letter queue with a reason of their own. The engine raises
-// them for Go handlers, and package external for handlers that get their output from elsewhere.
+// them for Go handlers, and package runner for handlers that get their output from elsewhere.
 
 // BadResult means that a result cannot be stored. A retry would produce the same result.
 type BadResult struct{ Err error }

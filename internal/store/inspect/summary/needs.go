@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
 // needFindings holds what a status says of needs.

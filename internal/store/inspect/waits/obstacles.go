@@ -1,6 +1,6 @@
 package waits
 
-import "github.com/coppicehq/coppice/internal/store/base/standing"
+import "github.com/coppicehq/coppice/internal/store/periods/standing"
 
 // obstacleColumns is the [standing.Obstacles] of run r. A step with a dismissed row counts as dismissed, since it would add that row again.
 // It uses the primary keys and the indexes of trees.

@@ -1,9 +1,9 @@
 package failure
 
 import (
-	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/tree"
 )
 

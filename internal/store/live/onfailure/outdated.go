@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 )
 
 // WhySkipped returns why a worker must skip a claimed job, or "".

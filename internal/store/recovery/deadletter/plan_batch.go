@@ -11,12 +11,12 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/once"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )

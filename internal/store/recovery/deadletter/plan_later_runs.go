@@ -8,10 +8,10 @@ import (
 	"time"
 
 	runparams "github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
 // A dead letter of a scheduled run may be out of date if a later run has done the same work. A run with other params, such as another

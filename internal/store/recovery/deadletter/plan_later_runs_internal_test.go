@@ -10,7 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
 func TestWhichLaterRunsMayOutdateADeadLetter(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 )
 
 // ErrBadPlanCursor is returned for a cursor that [PlanInParts] did not issue.

@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
-	"github.com/coppicehq/coppice/internal/store/base/gate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -3,8 +3,8 @@ package rerun
 import (
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/tree"
 )
 

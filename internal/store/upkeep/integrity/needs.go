@@ -3,7 +3,7 @@ package integrity
 import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/periods/needs"
 )
 
 // StepNeeds is the invariant that a step is blocked until it is released, and is released once its needs are met.

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/base/standing"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
 // purgeOnceWorkSQL examines the first $1 rows that are due, deletes those that nothing needs, and counts both. A row is needed while the job

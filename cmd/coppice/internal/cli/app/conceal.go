@@ -3,8 +3,8 @@ package app
 import (
 	"context"
 
-	"github.com/coppicehq/coppice/internal/ops"
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
 )
 

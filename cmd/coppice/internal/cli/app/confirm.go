@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coppicehq/coppice/internal/ops"
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
 // Confirm prints a description of a change, and returns nil if the user agrees, with --yes or at a prompt. Without

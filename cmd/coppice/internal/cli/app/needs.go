@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 

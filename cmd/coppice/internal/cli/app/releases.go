@@ -3,7 +3,7 @@ package app
 import (
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
 // WarnOfOutlook writes the findings of an action, and the steps of other runs that it releases. Like findings, these are written once.

@@ -1,8 +1,8 @@
 package app
 
 import (
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // WarnOfUnevaluated says how many jobs --where has left out without deciding on them. noun is what the command calls them.

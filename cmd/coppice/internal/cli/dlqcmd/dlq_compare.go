@@ -11,9 +11,9 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func dlqCompare(a *app.App) *cobra.Command {

@@ -11,10 +11,10 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func dlqList(a *app.App) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 )
 
 func dlqMove(a *app.App) *cobra.Command {

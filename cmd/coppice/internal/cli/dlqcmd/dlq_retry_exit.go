@@ -5,8 +5,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // retryEnd is what the exit code of a retry depends on.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	stored "github.com/coppicehq/coppice/internal/store/upkeep/retention"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/params"
 )
 

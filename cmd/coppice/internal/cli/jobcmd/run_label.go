@@ -2,9 +2,9 @@ package jobcmd
 
 import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // maxRunLabel is the width of a run's name and params in a list.

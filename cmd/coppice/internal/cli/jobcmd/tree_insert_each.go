@@ -18,9 +18,9 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 

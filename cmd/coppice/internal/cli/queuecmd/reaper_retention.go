@@ -7,9 +7,9 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func reaperRetention(a *app.App) *cobra.Command {

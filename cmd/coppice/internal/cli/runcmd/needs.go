@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/localrun"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/localrun"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 

@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/localrun"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/localrun"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // preview prints the params, and the commands in an order in which they could run.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/localrun"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/localrun"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/placeholder"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/cron"
-	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 

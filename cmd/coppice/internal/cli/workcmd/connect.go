@@ -5,8 +5,8 @@ import (
 	"log/slog"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 )
 
 // Connect connects as "coppice work" does, and returns a runner whose programs inherit none of the connection's secrets.

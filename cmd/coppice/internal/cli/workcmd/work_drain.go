@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/service"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 // reportDryRun prints what --dry-run has found, apart from the errors and warnings that a start prints too.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 )
 
 // setup is what a worker runs: the kinds of its configuration files or its flags, and its pipelines.

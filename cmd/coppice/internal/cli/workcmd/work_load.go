@@ -13,10 +13,10 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/secret"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
@@ -154,8 +154,8 @@ func (m *merger) defineKinds() {
 
 // checkRegistration returns the error with which the engine would refuse the handler of a kind.
 func checkRegistration(kind *workconfig.Kind) error {
-	unused := func(context.Context, *external.Job, *engine.Children) (json.RawMessage, error) { return nil, nil }
-	switch err := external.Register(engine.NewRegistry(), kind.Name, unused, kind.Options()...); {
+	unused := func(context.Context, *runner.Job, *engine.Children) (json.RawMessage, error) { return nil, nil }
+	switch err := runner.Register(engine.NewRegistry(), kind.Name, unused, kind.Options()...); {
 	case errors.Is(err, engine.ErrRegistered):
 		return fmt.Errorf("every worker already has a handler for %q; choose another name", kind.Name)
 	case err != nil:

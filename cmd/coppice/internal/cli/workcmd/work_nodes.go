@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"

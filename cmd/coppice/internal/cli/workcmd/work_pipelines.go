@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/secret"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/service"
@@ -117,12 +117,12 @@ func (r *workRun) register(config *setup) (*engine.Registry, error) {
 	var errs []error
 	for _, kind := range config.Kinds {
 		handler := kind.Handler(r.programs)
-		errs = append(errs, external.Register(handlers, kind.Name, external.Masked(handler, &r.secrets), kind.Options()...))
+		errs = append(errs, runner.Register(handlers, kind.Name, runner.Masked(handler, &r.secrets), kind.Options()...))
 	}
 	for _, file := range config.pipelines {
 		for _, kind := range file.Handlers(r.programs) {
 			if config.selects(kind.Name) {
-				errs = append(errs, external.Register(handlers, kind.Name, external.Masked(kind.Run, &r.secrets), kind.Options()...))
+				errs = append(errs, runner.Register(handlers, kind.Name, runner.Masked(kind.Run, &r.secrets), kind.Options()...))
 			}
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/secret"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/util/shell"
 )
 

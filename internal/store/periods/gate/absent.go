@@ -1,0 +1,119 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A load that runs without the result of its extract overwrites the day with nothing. So an action that would start such a step stops,
+// unless its caller allows that. But many steps come after another only for the order, so a step that is known to have no result stops nothing.
+
+// AllowAbsentInput is the next step after an action has stopped for an absent input.
+const AllowAbsentInput = "run that step too, or skip those that read it, or allow absent_input if they can do without it"
+
+// CheckInputs returns an error if a step would run without a result that it may read, unless that is allowed.
+func (a Assessed) CheckInputs(allow tree.Allow) error {
+	stops := slices.Concat(a.stops...)
+	if len(stops) == 0 || allow.Has(tree.FindingAbsentInput) {
+		return nil
+	}
+	if more := len(stops) - 1; more > 0 {
+		return fmt.Errorf("%s (and %d more); %s", stops[0], more, AllowAbsentInput)
+	}
+	return errors.New(stops[0] + "; " + AllowAbsentInput)
+}
+
+// isSkipped reports whether an operator leaves a step out of the new tree, or left it out of the selected one.
+func (c *runCase) isSkipped(step string) bool {
+	was := c.selected().step(step)
+	wasSkipped := was.State == period.Skipped && was.ByOperator && !c.isStoppedByOnce(step) // which has a finding of its own
+	return c.actions[step] == Skip || (c.actions[step] == Reuse && wasSkipped)
+}
+
+// hasExpired reports whether a once-only step will not be repeated, and all or part of its result is no longer stored.
+func (c *runCase) hasExpired(step string) bool {
+	lacksRows := func(a onceAnswer) bool { return a.step == step && a.Rows.ResultsLost && c.actions[step] == Run }
+	return c.actions[step] == Expired || slices.ContainsFunc(c.onceRows, lacksRows)
+}
+
+// stops describes the steps that would run without a result that they may read.
+func (c *runCase) stops() (stops []string) {
+	if c.Path.isInPlace() { // the start of the tree has decided
+		return nil
+	}
+	report := func(why string, match func(input string) bool) {
+		if steps, inputs := c.inputsThat(match); len(steps) > 0 {
+			stops = append(stops, fmt.Sprintf("%s would run without the result of %s (%s)", c.name(steps...), list(inputs), why))
+		}
+	}
+	report("skipped", func(input string) bool { return c.isSkipped(input) && !c.withoutResult[input] })
+	report("expired", c.hasExpired)
+	report("its condition has expired", c.losesCondition)
+	return stops
+}
+
+// losesCondition reports whether a once-only step that does not run would cut off the steps after it. Its job is skipped if the result of its
+// condition has expired, or if it follows such a job, and then passes on no result, even if its own is still stored.
+func (c *runCase) losesCondition(step string) bool {
+	i := slices.IndexFunc(c.Steps, func(s Step) bool { return s.Name == step })
+	if i < 0 || !c.isStoppedByOnce(step) || c.hasExpired(step) {
+		return false
+	}
+	return slices.ContainsFunc(c.schedule.conditions[step], c.hasExpired) || slices.ContainsFunc(c.Steps[i].Inputs, c.losesCondition)
+}
+
+// withoutResultSQL lists those of the steps $3 that are known to have no result, by their places in the arrays. What counts is the step's last
+// completion in the runs $4 of its own period, or else those in the latest 50 runs of its schedule $1. A step that the selected tree $2 did without
+// by itself, as after a false condition, has none either. It uses period_steps_pkey and period_runs_period.
+const withoutResultSQL = `SELECT u.n - 1 FROM unnest($1::text[], $2::bigint[], $3::text[], $4::text[]) WITH ORDINALITY AS u(schedule, root, step, runs, n)
+	WHERE coalesce(
+		(SELECT NOT has_result FROM {s}.period_steps WHERE root_id = u.root AND name = u.step AND state = 'skipped' AND NOT by_operator LIMIT 1),
+		(SELECT NOT has_result FROM {s}.period_steps WHERE root_id = ANY (string_to_array(u.runs, ' ')::bigint[]) AND name = u.step AND state = 'completed'
+			ORDER BY root_id DESC LIMIT 1),
+		(SELECT NOT bool_or(s.has_result) FROM (SELECT root_id FROM {s}.period_runs WHERE schedule = u.schedule AND starts_at IS NOT NULL
+				ORDER BY starts_at DESC LIMIT 50) r
+			CROSS JOIN LATERAL (SELECT has_result FROM {s}.period_steps WHERE root_id = r.root_id AND name = u.step AND state = 'completed' OFFSET 0) s))`
+
+// readWithoutResult finds out which of the skipped inputs have no result anyway. It costs a statement only if there are some.
+func (r *reader) readWithoutResult(ctx context.Context) error {
+	type input struct {
+		of   *runCase
+		step string
+	}
+	var inputs []input
+	for _, c := range pgdb.Without(r.cases, func(c *runCase) bool { return c.Path.isInPlace() }) {
+		c.withoutResult = map[string]bool{}
+		_, skipped := c.inputsThat(c.isSkipped)
+		for _, step := range skipped {
+			if c.schedule.optional[step] { // the file says that the others can do without it
+				c.withoutResult[step] = true
+			} else {
+				inputs = append(inputs, input{c, step})
+			}
+		}
+	}
+	if len(inputs) == 0 {
+		return nil
+	}
+	args := []any{
+		pgdb.Column(inputs, func(in input) string { return in.of.Schedule }),
+		pgdb.Column(inputs, func(in input) int64 { return int64(in.of.Tree) }),
+		pgdb.Column(inputs, func(in input) string { return in.step }),
+		pgdb.Column(inputs, func(in input) string { return in.of.rootsOfSameWork() }),
+	}
+	var i int
+	return r.query(ctx, withoutResultSQL, args, []any{&i}, func() { inputs[i].of.withoutResult[inputs[i].step] = true })
+}
+
+// rootsOfSameWork lists the runs that are certainly the work of the intent, with spaces between them.
+func (c *runCase) rootsOfSameWork() string {
+	roots := pgdb.Column(pgdb.Without(c.runs, func(r *run) bool { return !c.isSameWork(r) }), func(r *run) string { return r.root.String() })
+	return strings.Join(roots, " ")
+}

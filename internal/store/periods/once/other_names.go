@@ -1,0 +1,100 @@
+package once
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
+)
+
+// Work is on record under the names of its step, its schedule and its period, and an edit of a file can change any of them. Suppose that "pay"
+// ran on Monday, is renamed to "transfer", and Monday is backfilled. Nothing is on record for "transfer". It may also be a really new step, and
+// "pay" may be gone for a reason of its own, so the job asks. If Monday's run had both steps, or the backfill has, they are different work.
+
+// otherNamesSQL finds the last job that has done or begun work which the step $1 of the schedule $2 may be under another name. The period is $3,
+// and its runs start at $4 or name the value $5. The step is in the tree $6, or else in the definition. The candidates are:
+//
+//  1. A once-only step that this run lacks, in a run of the period that lacks this step.
+//  2. This step, in a tick of the period whose params gave it another value, as before a date param became a time, or a required one was added.
+//  3. This step and period in another schedule, which was last declared before this one was created, or at least a minute ago.
+//
+// It uses period_runs_period and the primary keys, without locks.
+const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
+		SELECT root_id, value FROM {s}.period_runs WHERE schedule = $2::text AND starts_at = $4::timestamptz
+		UNION SELECT root_id, NULL FROM {s}.period_runs WHERE schedule = $2::text AND starts_at IS NULL AND named_value = $5::text
+	), gone AS (
+		SELECT DISTINCT s.name FROM runs r CROSS JOIN LATERAL (SELECT name FROM {s}.period_steps WHERE root_id = r.root_id AND once OFFSET 0) s
+		WHERE r.root_id <> $6::bigint AND NOT EXISTS (SELECT FROM {s}.period_steps WHERE root_id = r.root_id AND name = $1::text)
+			AND s.name NOT IN (SELECT name FROM {s}.period_steps WHERE root_id = $6::bigint
+				UNION ALL SELECT coalesce(step ->> 'key', step ->> 'kind') FROM {s}.schedules, json_array_elements(job -> 'children') AS step
+				WHERE $6::bigint = 0 AND name = $2::text)
+	), others (schedule) AS (
+		SELECT min(schedule) FROM {s}.once_work WHERE name = $1::text AND schedule > ''
+		UNION ALL SELECT (SELECT min(schedule) FROM {s}.once_work WHERE name = $1::text AND schedule > o.schedule) FROM others o WHERE o.schedule IS NOT NULL
+	), candidates (name, schedule, period, before) AS (
+		SELECT name, $2::text, $3::text, 'infinity'::timestamptz FROM gone
+		UNION SELECT $1::text, $2::text, value, 'infinity' FROM runs WHERE value <> $3::text
+		UNION SELECT $1::text, o.schedule, $3::text, own.created_at
+		FROM others o JOIN {s}.schedules own ON own.name = $2::text LEFT JOIN {s}.schedules old ON old.name = o.schedule
+		WHERE o.schedule <> $2::text AND (old.name IS NULL OR old.removed_at IS NOT NULL
+			OR old.owner IS NOT NULL AND old.seen_at < greatest(own.created_at, own.seen_at - interval '1 minute'))
+	) SELECT c.name, c.schedule, c.period, w.* FROM candidates c CROSS JOIN LATERAL (
+		SELECT coalesce(begun_by, done_by), greatest(interrupted_at, begun_at, done_at) AS at FROM {s}.once_work w
+		WHERE (w.name, w.schedule, w.period) = (c.name, c.schedule, c.period) AND num_nonnulls(done_in, begun_by) > 0
+			AND coalesce(begun_at, done_at) < c.before AND (c.schedule = $2::text OR NOT starts_with(run, '` + standing.LocalRun + `'))
+		ORDER BY 2 DESC LIMIT 1) w
+	ORDER BY w.at DESC LIMIT 1`
+
+// readOtherNames tells the steps and rows of scheduled runs about such work. The rows of a step share one statement.
+func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
+	type stepOfRun struct {
+		run  *run
+		name string
+	}
+	read := map[stepOfRun][]event{}
+	for _, j := range pgdb.Without(jobs, func(j *job) bool { return j.run == nil || j.run.Schedule == "" }) {
+		r, key := j.run, stepOfRun{j.run, j.step}
+		if _, known := read[key]; !known {
+			read[key] = nil
+			var other work
+			e := event{kind: renamed}
+			args := []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree)}
+			err := pgdb.QueryTx(ctx, tx, db.SQL(otherNamesSQL), args,
+				pgdb.ScanEach([]any{&other.name, &other.Schedule, &other.Period, (*int64)(&e.job), &e.at}, func() {
+					e.name = other.String()
+					read[key] = []event{e}
+				}))
+			if err != nil {
+				return err
+			}
+		}
+		j.events = append(j.events, read[key]...)
+	}
+	return nil
+}
+
+// String names the work of a scheduled step.
+func (w work) String() string {
+	if w.name == "" {
+		return fmt.Sprintf("%s for %s", w.Schedule, w.Period)
+	}
+	return fmt.Sprintf("%s:%s for %s", w.Schedule, w.name, w.Period)
+}
+
+// keptKeysSQL finds the jobs that have done their work and still keep the dedup keys $1. It uses kept_keys_pkey, without locks.
+const keptKeysSQL = `SELECT u.n, k.job_id, k.worked_at FROM unnest($1::text[]) WITH ORDINALITY AS u(key, n) CROSS JOIN LATERAL (
+	SELECT job_id, worked_at FROM {s}.kept_keys WHERE dedup_key = u.key AND expires_at > clock_timestamp() AND worked_at IS NOT NULL OFFSET 0) k`
+
+// queueKeptKeys tells the jobs with keys who keeps those. That matters if it was not once-only itself: a child is inserted although its key
+// is kept, and a retry has dropped its key.
+func queueKeptKeys(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
+	keyed := pgdb.Without(jobs, func(j *job) bool { return j.key == nil })
+	if len(keyed) == 0 {
+		return nil
+	}
+	var n int
+	e := event{kind: keyKept}
+	return pgdb.Queue(ctx, tx, db.SQL(keptKeysSQL), []any{pgdb.Column(keyed, func(j *job) string { return *j.key })},
+		pgdb.ScanEach([]any{&n, (*int64)(&e.job), &e.at}, func() { keyed[n-1].events = append(keyed[n-1].events, e) }))
+}

@@ -1,0 +1,130 @@
+package once
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A row is known only by its content. Suppose that "ann=1" was paid, another row failed, and the repaired list says "ann=1.0". Nothing is on
+// record for that row, and the step has not completed, but Ann must not be paid again. A row that was simply never reached has no record
+// either, and should run without a question.
+//
+// The difference is whether the run has every row on record. If it does, all payments are accounted for, and its other rows are really new.
+// If it lacks one, any new row may be that one in another form. The comparison reads the whole run, so it is made once, when the first row
+// of a step starts, and stored in once_work beside the rows.
+
+// itemOf returns the key of a row within its step, and whether its args could be read.
+func itemOf(db *pgdb.DB, kind string, stored []byte) (item string, readable bool) {
+	args := standing.ArgsOf(db.Cipher(), kind, stored)
+	return kind + " " + args.Hash(), args.Readable
+}
+
+// These statements use the primary keys and the indexes of trees. Only the last one locks anything: the row that it adds.
+const (
+	// comparisonSQL reads the stored comparison with the key $1 to $5. It is a row without done_in, whose done_by is the job that did the
+	// lacking row, if there is one.
+	comparisonSQL = `SELECT coalesce(done_by, 0), coalesce(done_at, 'epoch') FROM {s}.once_work
+		WHERE (name, schedule, period, item, run) = ($1::text, $2::text, $3::text, $4::text, $5::text)`
+
+	// begunRowsSQL lists the rows of the step $1 to $3 that have happened, or may have.
+	begunRowsSQL = `SELECT item, run, coalesce(begun_by, done_by), greatest(interrupted_at, begun_at, done_at) FROM {s}.once_work
+		WHERE (name, schedule, period) = ($1::text, $2::text, $3::text) AND item > '' AND num_nonnulls(done_in, begun_by) > 0`
+
+	treeRowsSQL = `SELECT kind, args FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+		UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+		UNION ALL SELECT kind, args FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL`
+
+	storeComparisonSQL = insertWorkSQL + `done_by, done_at) SELECT ` + workValues + `, nullif($11::bigint, 0), $12::timestamptz` + fromWorkSQL + `
+		ON CONFLICT ON CONSTRAINT once_work_pkey DO NOTHING`
+)
+
+// readLackingRows tells the rows without a record whether their run lacks a row that has one.
+func readLackingRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
+	lacking := map[work]event{}
+	for _, j := range pgdb.Without(jobs, func(j *job) bool { return j.run == nil || j.isStep }) {
+		comparison := *j
+		comparison.work.item = fmt.Sprint("rows of tree ", j.root)
+		e, known := lacking[comparison.work]
+		if !known {
+			var err error
+			if e, err = compareRows(ctx, db, tx, &comparison); err != nil {
+				return err
+			}
+			lacking[comparison.work] = e
+		}
+		if e.job != 0 && !j.hasRecord {
+			j.events = append(j.events, e)
+		}
+	}
+	return nil
+}
+
+// compareRows returns the latest row that the job's run lacks. It has no job if there is none. The job's work is the key of the comparison.
+func compareRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job) (latest event, err error) {
+	w := j.work
+	latest = event{kind: rowLacking, at: time.Unix(0, 0)}
+	var isStored bool
+	read := pgdb.ScanEach([]any{&latest.job, &latest.at}, func() { isStored = true })
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(comparisonSQL), []any{w.name, w.Schedule, w.Period, w.item, w.Run}, read); err != nil || isStored {
+		return latest, err
+	}
+	lacking, err := readRowsNotIn(ctx, db, tx, j)
+	if err != nil {
+		return latest, err
+	}
+	for _, e := range lacking {
+		if e.at.After(latest.at) {
+			latest = e
+		}
+	}
+	return latest, db.ExecTx(ctx, tx, storeComparisonSQL, append(insertArgs([]*job{j}), int64(latest.job), latest.at)...)
+}
+
+// readRowsNotIn returns the rows of the job's step that are on record, and not in its tree.
+func readRowsNotIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job) (map[string]event, error) {
+	rows := map[string]event{}
+	other := j.work.Identity
+	var item string
+	e := event{kind: rowLacking}
+	err := pgdb.QueryTx(ctx, tx, db.SQL(begunRowsSQL), []any{j.work.name, other.Schedule, other.Period},
+		pgdb.ScanEach([]any{&item, &other.Run, &e.job, &e.at}, func() {
+			if other == j.work.Identity || other.MayBe(j.work.Identity) {
+				rows[item] = e
+			}
+		}))
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	var kind string
+	var args []byte
+	return rows, pgdb.QueryTx(ctx, tx, db.SQL(treeRowsSQL), []any{int64(j.root)}, pgdb.ScanEach([]any{&kind, &args}, func() {
+		own, _ := itemOf(db, kind, args) // an unreadable row accounts for none
+		delete(rows, own)
+	}))
+}
+
+// Rows is what a plan can know of the rows of a step, before they are listed.
+type Rows struct {
+	Undecided   tree.ID // a row that was interrupted, and will ask if it is listed again; 0: none
+	ResultsLost bool    // some have completed, and their jobs are no longer stored
+}
+
+// rowsOfStepsSQL reads the [Rows] of the steps $1 to $3 in the runs $4. It uses once_work_pkey and history_id, without locks.
+const rowsOfStepsSQL = `SELECT u.n, coalesce(w.undecided, 0), w.lost IS TRUE
+	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, run, n) CROSS JOIN LATERAL (
+		SELECT min(begun_by) FILTER (WHERE interrupted_at IS NOT NULL AND done_in IS NULL) AS undecided,
+			bool_or(CASE WHEN done_in IS NOT NULL THEN (SELECT true FROM {s}.history WHERE id = w.done_by LIMIT 1) IS NULL END) AS lost
+		FROM {s}.once_work w WHERE (w.name, w.schedule, w.period) = (u.name, u.schedule, u.period) AND item > '' AND run = u.run) w`
+
+func readRowsOfSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []*job, into []Answer) error {
+	keys := workArgs(steps)
+	var n int
+	var rows Rows
+	return pgdb.QueryTx(ctx, tx, db.SQL(rowsOfStepsSQL), append(keys[:3:3], keys[4]),
+		pgdb.ScanEach([]any{&n, &rows.Undecided, &rows.ResultsLost}, func() { into[n-1].Rows = rows }))
+}
