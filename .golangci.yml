@@ -152,7 +152,7 @@ linters:
         linters: [gochecknoglobals]
         text: (SQL|Columns|Expr) is a global variable
       # The linter allows regexp.MustCompile, and these variables are no more mutable.
-      - source: = lazyregexp\.New\(
+      - source: = sync\.OnceValue\(func\(\) \*regexp\.Regexp
         linters: [gochecknoglobals]
       # Tests drive the protocols through their released forwarders, and so test those too.
       - path: _test\.go|^internal/testutil/storetest/

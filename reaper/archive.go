@@ -8,11 +8,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"sync"
 	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/util/export"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,7 +64,7 @@ func (d Directory) check() error {
 	return errors.Join(file.Close(), os.Remove(file.Name()))
 }
 
-var unsafeInName = lazyregexp.New(`[^\w.-]`)
+var unsafeInName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^\w.-]`) })
 
 // archiverState keeps the calls of an archiver apart. The reapers of a cluster's nodes share it.
 type archiverState struct {
@@ -86,7 +87,7 @@ func (s archiveSink) Check(ctx context.Context) error {
 func (s archiveSink) Write(ctx context.Context, b archive.Batch) error {
 	r := s.reaper
 	name := fmt.Sprintf("%s-%.150s-%.5x.jsonl", b.PurgedAt.UTC().Format("2006-01-02/150405.000000"),
-		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+b.Queue, "_"), sha256.Sum256(b.Records))
+		unsafeInName().ReplaceAllString(r.db.Schema()+"-"+b.Queue, "_"), sha256.Sum256(b.Records))
 	return r.callArchiver(ctx, func() error {
 		return r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: b.Queue, IDs: b.IDs, Records: b.Records})
 	})

@@ -2,23 +2,25 @@ package input
 
 import (
 	"math/big"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const day = 24 * time.Hour
 
 var (
-	durationTerm = lazyregexp.New(`^(\d+(?:[.,]\d+)*|\.\d+)\s*(\pL+)(?:\s*,)?\s*(?:and\s+)?`)
+	durationTerm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d+(?:[.,]\d+)*|\.\d+)\s*(\pL+)(?:\s*,)?\s*(?:and\s+)?`)
+	})
 	// clockForm is how psql prints the time part of an interval.
-	clockForm   = lazyregexp.New(`(^|\s)(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
-	shortClock  = lazyregexp.New(`^\d+:\d\d$`)
-	isoDuration = lazyregexp.New(`^p((?:[\d.,]+[ymwd])*)(?:t((?:[\d.,]+[hms])+))?$`)
+	clockForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|\s)(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`) })
+	shortClock  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d+:\d\d$`) })
+	isoDuration = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^p((?:[\d.,]+[ymwd])*)(?:t((?:[\d.,]+[hms])+))?$`) })
 	// capitalM is minutes in some tools and months in others. Beside hours or seconds it can only be minutes.
-	capitalM      = lazyregexp.New(`\d\s*M(\PL|$)`)
-	hourOrSeconds = lazyregexp.New(`(?i)\d\s*[hs]`)
+	capitalM      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d\s*M(\PL|$)`) })
+	hourOrSeconds = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\d\s*[hs]`) })
 )
 
 // Duration parses a length of time: what Go accepts, days and weeks (1.5d, 1w), units in words (30 days, 1h 30min), ISO 8601 (P30D)
@@ -35,17 +37,17 @@ func Duration(text string) (time.Duration, error) {
 	if !negative {
 		s = strings.TrimPrefix(s, "+")
 	}
-	switch iso := isoDuration.FindStringSubmatch(strings.ToLower(s)); {
+	switch iso := isoDuration().FindStringSubmatch(strings.ToLower(s)); {
 	case iso != nil:
 		s = strings.ReplaceAll(iso[1], "m", "mo") + iso[2]
-	case decimalForm.MatchString(s):
+	case decimalForm().MatchString(s):
 		return 0, ambiguous("duration", text, "it has no unit; add one of s, m, h, d or w")
-	case shortClock.MatchString(s):
+	case shortClock().MatchString(s):
 		return 0, ambiguous("duration", text, "it may be hours and minutes, or minutes and seconds; write it like 1h30m")
-	case capitalM.MatchString(s) && !hourOrSeconds.MatchString(s):
+	case capitalM().MatchString(s) && !hourOrSeconds().MatchString(s):
 		return 0, ambiguous("duration", text, "M may be minutes or months; write m for minutes, or a number of days")
 	}
-	d, err := sumTerms(text, clockForm.ReplaceAllString(strings.ToLower(s), "${1}${2}h${3}m${4}s"))
+	d, err := sumTerms(text, clockForm().ReplaceAllString(strings.ToLower(s), "${1}${2}h${3}m${4}s"))
 	if negative {
 		d = -d
 	}
@@ -58,7 +60,7 @@ func sumTerms(text, s string) (time.Duration, error) {
 	const longest = 200 // bounds the arithmetic
 	sum := new(big.Rat)
 	for first := true; first || s != ""; first = false {
-		term := durationTerm.FindStringSubmatch(s)
+		term := durationTerm().FindStringSubmatch(s)
 		if term == nil || len(s) > longest {
 			return 0, invalid("duration", text, "expected %s", expected)
 		}

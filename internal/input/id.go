@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/coppicehq/coppice/internal/util/cause"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,14 +19,14 @@ import (
 const maxIDBytes = 1 << 20
 
 var (
-	groupedID = lazyregexp.New(`^#?[1-9]\d{0,2}(,\d{3})+$`)
-	emptyItem = lazyregexp.New(`^\s*,|,\s*,`)
+	groupedID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^#?[1-9]\d{0,2}(,\d{3})+$`) })
+	emptyItem = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*,|,\s*,`) })
 )
 
 // ID parses the ID of a job or a bulk operation: a whole number from 1, with or without "#".
 func ID(text string) (int64, error) {
 	s := strings.TrimPrefix(strings.TrimSpace(text), "#")
-	if groupedID.MatchString(s) {
+	if groupedID().MatchString(s) {
 		return 0, ambiguousIDs(s)
 	}
 	id, err := parseInteger(s)
@@ -69,14 +70,14 @@ func IDList(text string) ([]int64, error) {
 	if len(ids) == 0 {
 		return nil, invalid("ID list", text, "no IDs found")
 	}
-	if emptyItem.MatchString(text) {
+	if emptyItem().MatchString(text) {
 		return nil, invalid("ID list", text, "an ID is missing before a comma")
 	}
 	return ids, nil
 }
 
 // LooksGrouped reports whether a list of IDs could also be one number with thousands separators.
-func LooksGrouped(text string) bool { return groupedID.MatchString(strings.TrimSpace(text)) }
+func LooksGrouped(text string) bool { return groupedID().MatchString(strings.TrimSpace(text)) }
 
 func ambiguousIDs(s string) error {
 	return ambiguous("ID", s, "a comma may separate thousands or IDs; write %s for one ID, or put a space after each comma for several",

@@ -3,33 +3,33 @@ package input
 import (
 	"errors"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	integerForm = lazyregexp.New(`^[+-]?\d+(_\d+)*$`)
+	integerForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[+-]?\d+(_\d+)*$`) })
 	// basedForm names its base, so it is as unambiguous as a decimal number.
-	basedForm   = lazyregexp.New(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`)
-	decimalForm = lazyregexp.New(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
+	basedForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`) })
+	decimalForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`) })
 	// oneSeparator has a comma or point that may group thousands or begin a fraction.
-	oneSeparator = lazyregexp.New(`^[+-]?[1-9]\d{0,2}[,.]\d{3}$`)
-	groupedForm  = lazyregexp.New(`^[+-]?[1-9]\d{0,2}(,\d{3})+(\.\d+)?$`)
-	decimalComma = lazyregexp.New(`^[+-]?\d+,\d+$`)
-	ratePeriod   = lazyregexp.New(`(?i)\s*/\s*|\s+(?:per|an?)\s+`)
+	oneSeparator = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[+-]?[1-9]\d{0,2}[,.]\d{3}$`) })
+	groupedForm  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[+-]?[1-9]\d{0,2}(,\d{3})+(\.\d+)?$`) })
+	decimalComma = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[+-]?\d+,\d+$`) })
+	ratePeriod   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\s*/\s*|\s+(?:per|an?)\s+`) })
 )
 
 // Int parses a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten. Digits may be grouped by
 // "_", or by two or more commas.
 func Int(text string) (int64, error) {
 	s := strings.TrimSpace(text)
-	if oneSeparator.MatchString(s) {
+	if oneSeparator().MatchString(s) {
 		return 0, ambiguousSeparator(s)
 	}
-	if groupedForm.MatchString(s) {
+	if groupedForm().MatchString(s) {
 		s = strings.ReplaceAll(s, ",", "")
 	}
 	n, err := parseInteger(s)
@@ -45,9 +45,9 @@ func Int(text string) (int64, error) {
 // parseInteger parses an integer without commas. Its errors are those of strconv.
 func parseInteger(s string) (int64, error) {
 	switch {
-	case basedForm.MatchString(s):
+	case basedForm().MatchString(s):
 		return strconv.ParseInt(s, 0, 64)
-	case integerForm.MatchString(s):
+	case integerForm().MatchString(s):
 		return strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
 	}
 	return 0, strconv.ErrSyntax
@@ -75,13 +75,13 @@ func Float(text string) (float64, error) {
 func decimal(text string) (string, error) {
 	s := strings.TrimSpace(text)
 	switch {
-	case decimalForm.MatchString(s):
+	case decimalForm().MatchString(s):
 		return s, nil
-	case oneSeparator.MatchString(s):
+	case oneSeparator().MatchString(s):
 		return "", ambiguousSeparator(s)
-	case groupedForm.MatchString(s), integerForm.MatchString(s):
+	case groupedForm().MatchString(s), integerForm().MatchString(s):
 		return strings.NewReplacer(",", "", "_", "").Replace(s), nil
-	case decimalComma.MatchString(s):
+	case decimalComma().MatchString(s):
 		return strings.Replace(s, ",", ".", 1), nil
 	}
 	return "", invalid("number", text, "expected a decimal number")
@@ -103,7 +103,7 @@ func Share(text string) (float64, error) {
 // Rate parses a rate, such as 500, 500/s, 30/min or 5/10s, and returns it per second.
 func Rate(text string) (float64, error) {
 	const expected = "a number per second, or a rate such as 500/s or 30/min"
-	parts := ratePeriod.Compiled().Split(strings.TrimSpace(text), 2)
+	parts := ratePeriod().Split(strings.TrimSpace(text), 2)
 	if len(parts) == 0 || parts[len(parts)-1] == "" {
 		return 0, invalid("rate", text, "expected %s", expected)
 	}

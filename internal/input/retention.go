@@ -1,17 +1,17 @@
 package input
 
 import (
+	"regexp"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
 	// shortM is a number with the unit m, which many write for months. Beside hours or seconds it can only be minutes.
-	shortM = lazyregexp.New(`(\d+(?:[.,]\d+)*)\s*m(?:\PL|$)`)
+	shortM = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(\d+(?:[.,]\d+)*)\s*m(?:\PL|$)`) })
 	// wholeNumber is the text of a count.
-	wholeNumber = lazyregexp.New(`^\d{1,6}$`)
+	wholeNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d{1,6}$`) })
 )
 
 // Retention parses how long something is kept: a [Duration], or "forever". A value that is read too short deletes data, so the unit
@@ -23,7 +23,7 @@ func Retention(text string) (d time.Duration, forever bool, err error) {
 	case "never", "none", "off":
 		return 0, false, ambiguous("retention", text, `it may mean keeping nothing or deleting nothing; write a duration or "forever"`)
 	}
-	if number := strings.TrimSpace(text); decimalForm.MatchString(number) && number != "0" {
+	if number := strings.TrimSpace(text); decimalForm().MatchString(number) && number != "0" {
 		return 0, false, ambiguous("retention", text, "it has no unit; write %[1]sd for days, or %[1]ss for seconds", number)
 	}
 	if d, err = Duration(text); err == nil && d > 0 {
@@ -34,11 +34,11 @@ func Retention(text string) (d time.Duration, forever bool, err error) {
 
 // CheckMinutes refuses a duration or an age whose m may have been meant as months. what names the value in the error.
 func CheckMinutes(what, text string) error {
-	m := shortM.FindStringSubmatch(text)
-	if m == nil || hourOrSeconds.MatchString(text) || isoDuration.MatchString(strings.ToLower(strings.TrimSpace(text))) {
+	m := shortM().FindStringSubmatch(text)
+	if m == nil || hourOrSeconds().MatchString(text) || isoDuration().MatchString(strings.ToLower(strings.TrimSpace(text))) {
 		return nil
 	}
-	if !wholeNumber.MatchString(m[1]) {
+	if !wholeNumber().MatchString(m[1]) {
 		return ambiguous(what, text, "m may be minutes or months; write %smin, or a number of days", m[1])
 	}
 	return ambiguous(what, text, "m may be minutes or months; write %smin or %dd", m[1], atoi(m[1])*30)

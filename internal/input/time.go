@@ -3,11 +3,11 @@ package input
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const expectedTime = "a time such as 2026-01-31, 2026-01-31 15:04 or 2026-01-31T15:04+01:00, or an age such as 90m or 30d"
@@ -28,23 +28,27 @@ func (m Moment) From(now time.Time) time.Time {
 
 // The forms are matched against text in upper case, with single spaces.
 var (
-	relativeForm = lazyregexp.New(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
+	relativeForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
+	})
 	// timeForm has a date, and optionally hour, minute, second, fraction, AM or PM, and zone.
-	timeForm = lazyregexp.New(`^(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})` +
-		`(?:(?:T|_|,? )(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?([AP])M\b)? ?(.*)| UTC)?$`)
-	compactForm = lazyregexp.New(`^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`)
-	weekday     = lazyregexp.New(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]*,? `)
-	dayFirst    = lazyregexp.New(`^(\d{1,2})[ -]([A-Z]{3,9})[ -](\d{4})\b`)
-	monthFirst  = lazyregexp.New(`^([A-Z]{3,9}) (\d{1,2}),? (\d{4})\b`)
-	yearLast    = lazyregexp.New(`^([A-Z]{3}) (\d{1,2}) (\d.*) (\d{4})( [+-]\d{4})?$`) // as date(1) and git print it
-	onlyClock   = lazyregexp.New(`^\d{1,2}:\d\d(:\d\d)?$`)
+	timeForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})` +
+			`(?:(?:T|_|,? )(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?([AP])M\b)? ?(.*)| UTC)?$`)
+	})
+	compactForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`) })
+	weekday     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]*,? `) })
+	dayFirst    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{1,2})[ -]([A-Z]{3,9})[ -](\d{4})\b`) })
+	monthFirst  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Z]{3,9}) (\d{1,2}),? (\d{4})\b`) })
+	yearLast    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Z]{3}) (\d{1,2}) (\d.*) (\d{4})( [+-]\d{4})?$`) }) // as date(1) and git print it
+	onlyClock   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d{1,2}:\d\d(:\d\d)?$`) })
 )
 
 // Time parses a date, a time or an age (2h, 2h ago, now-2h). A time without a zone is in UTC.
 func Time(text string) (Moment, error) {
 	s := strings.Join(strings.Fields(text), " ")
 	upper := strings.ToUpper(s)
-	if m := relativeForm.FindStringSubmatch(s); m != nil {
+	if m := relativeForm().FindStringSubmatch(s); m != nil {
 		d, err := Duration(m[1] + m[2] + m[3] + m[4])
 		if err != nil || d < 0 {
 			return Moment{}, restate(err, "time", text, expectedTime)
@@ -57,9 +61,9 @@ func Time(text string) (Moment, error) {
 	switch {
 	case upper == "NOW":
 		return Moment{}, nil
-	case upper == "TODAY", upper == "YESTERDAY", onlyClock.MatchString(s):
+	case upper == "TODAY", upper == "YESTERDAY", onlyClock().MatchString(s):
 		return Moment{}, ambiguous("time", text, "the day depends on the time zone; write a date such as 2026-01-31, or an age such as 24h")
-	case decimalForm.MatchString(s):
+	case decimalForm().MatchString(s):
 		return Moment{}, ambiguous("time", text, "a number may be a date, a Unix time or an age; write 2026-01-31, @1769817600 or 30d")
 	}
 	at, err := absolute(text, upper)
@@ -83,12 +87,12 @@ func Time(text string) (Moment, error) {
 // absolute parses s as a date with an optional time. It returns the zero time if s has another form. text is for errors.
 func absolute(text, s string) (at time.Time, err error) {
 	if seconds, ok := strings.CutPrefix(s, "@"); ok {
-		if d, err := time.ParseDuration(seconds + "s"); err == nil && decimalForm.MatchString(seconds) {
+		if d, err := time.ParseDuration(seconds + "s"); err == nil && decimalForm().MatchString(seconds) {
 			at = time.Unix(0, int64(d)).UTC()
 		}
 		return at, nil
 	}
-	m := timeForm.FindStringSubmatch(numericDate(s))
+	m := timeForm().FindStringSubmatch(numericDate(s))
 	if m == nil {
 		return at, nil
 	}
@@ -119,11 +123,11 @@ func absolute(text, s string) (at time.Time, err error) {
 
 // numericDate rewrites a date with the name of a month, or without separators, like 2026-01-31.
 func numericDate(s string) string {
-	s = compactForm.ReplaceAllString(s, "${1}-${2}-${3}T${4}:${5}:${6}")
-	s = weekday.ReplaceAllString(s, "")
-	s = yearLast.ReplaceAllString(s, "$1 $2 $4 $3$5")
-	s = monthFirst.ReplaceAllString(s, "$2 $1 $3")
-	if m := dayFirst.FindStringSubmatch(s); m != nil {
+	s = compactForm().ReplaceAllString(s, "${1}-${2}-${3}T${4}:${5}:${6}")
+	s = weekday().ReplaceAllString(s, "")
+	s = yearLast().ReplaceAllString(s, "$1 $2 $4 $3$5")
+	s = monthFirst().ReplaceAllString(s, "$2 $1 $3")
+	if m := dayFirst().FindStringSubmatch(s); m != nil {
 		for month := time.January; month <= time.December; month++ {
 			if strings.HasPrefix(strings.ToUpper(month.String()), m[2]) {
 				return fmt.Sprintf("%s-%d-%s%s", m[3], month, m[1], s[len(m[0]):])

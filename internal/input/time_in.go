@@ -17,7 +17,7 @@ func TimeIn(text string, zone *time.Location, now time.Time, endOfDay bool) (tim
 		return time.Time{}, err
 	}
 	at, upper := moment.From(now), strings.ToUpper(strings.Join(strings.Fields(text), " "))
-	m := timeForm.FindStringSubmatch(numericDate(upper))
+	m := timeForm().FindStringSubmatch(numericDate(upper))
 	switch {
 	case m == nil, m[9] != "":
 		return at, nil

@@ -2,24 +2,24 @@ package params
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // offset is a distance in the calendar. At most one field is not zero.
 type offset struct{ months, days int }
 
 // validOffset has "mo" for months, because "m" means minutes in every duration.
-var validOffset = lazyregexp.New(`^([+-]?\d{1,4})(d|w|mo)$`)
+var validOffset = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([+-]?\d{1,4})(d|w|mo)$`) })
 
 func parseOffset(text string) (offset, error) {
 	if text == "0" {
 		return offset{}, nil
 	}
-	match := validOffset.FindStringSubmatch(text)
-	if match == nil && validTimeOffset.MatchString(text) {
+	match := validOffset().FindStringSubmatch(text)
+	if match == nil && validTimeOffset().MatchString(text) {
 		return offset{}, fmt.Errorf(`invalid date offset %q: expected days, weeks or months, such as -1d or -1mo; for a shorter unit, use "time"`, text)
 	}
 	if match == nil {

@@ -7,13 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -68,7 +69,7 @@ func (p Param) Normalize(value string, zone *time.Location) (string, error) {
 }
 
 // validName accepts what a shell accepts as the name of a variable.
-var validName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`) })
 
 // Check returns the first fault in a list of declarations.
 func Check(declared []Param) error {
@@ -88,7 +89,7 @@ func Check(declared []Param) error {
 
 func (p Param) check() error {
 	switch {
-	case !validName.MatchString(p.Name):
+	case !validName().MatchString(p.Name):
 		return errors.New("expected a name of 1 to 64 letters, digits and underscores that does not begin with a digit")
 	case strings.HasPrefix(strings.ToUpper(p.Name), "COPPICE_"):
 		return errors.New("names that begin with COPPICE_ are reserved")

@@ -3,12 +3,13 @@ package params
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // timeOffset is the distance of a time param from its run. Values are cut to its unit.
@@ -18,13 +19,15 @@ type timeOffset struct {
 }
 
 var (
-	validTimeOffset = lazyregexp.New(`^([+-]?\d{1,4})(s|m|min|h|d|w|mo)$`)
+	validTimeOffset = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([+-]?\d{1,4})(s|m|min|h|d|w|mo)$`) })
 	// withoutMinutes matches a date with an hour, and perhaps a zone.
-	withoutMinutes = lazyregexp.New(`(?i)^(\d{4}-\d\d-\d\d[T _]\d\d?)( ?(?:Z|UTC|[AP]M|[+-][\d:]+))?$`)
+	withoutMinutes = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(\d{4}-\d\d-\d\d[T _]\d\d?)( ?(?:Z|UTC|[AP]M|[+-][\d:]+))?$`)
+	})
 )
 
 func parseTimeOffset(text string) (timeOffset, error) {
-	match := validTimeOffset.FindStringSubmatch(text)
+	match := validTimeOffset().FindStringSubmatch(text)
 	if match == nil {
 		return timeOffset{}, fmt.Errorf("invalid time offset %q: expected a whole number up to 9999 and one unit (s, m, h, d, w or mo), "+
 			"such as 0h, -1h or -15m", clip(text))
@@ -69,7 +72,7 @@ func (o timeOffset) elapsed(at time.Time, unit time.Duration) time.Time {
 }
 
 // CountsDays reports whether the param is a date, or a time that is cut to a day, a week or a month.
-func (p Param) CountsDays() bool { return p.Date != "" || validOffset.MatchString(p.Time) }
+func (p Param) CountsDays() bool { return p.Date != "" || validOffset().MatchString(p.Time) }
 
 // timeAt returns the default of a time param.
 func timeAt(at time.Time, offset string) (string, error) {
@@ -87,7 +90,7 @@ func normalizeTime(text, offset string, zone *time.Location) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text = withoutMinutes.ReplaceAllString(strings.TrimSpace(text), "${1}:00${2}")
+	text = withoutMinutes().ReplaceAllString(strings.TrimSpace(text), "${1}:00${2}")
 	moment, err := input.Time(text)
 	if err != nil || moment.At.Year() < 1970 || moment.At.Year() > 9998 {
 		return "", errors.New("expected a time that exists, from 1970 on, such as 2026-01-31T15:00 or 2026-01-31T15:00:00+01:00")

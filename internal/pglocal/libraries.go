@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // missingPartError reports that this system lacks something that a program of PostgreSQL is linked to.
@@ -21,8 +21,10 @@ func (e *missingPartError) Error() string {
 
 var (
 	// missingLibrary matches what the loaders of glibc, musl and macOS print.
-	missingLibrary = lazyregexp.New(`shared libraries: (\S+): cannot open|Error loading shared library (\S+): No such|Library not loaded: (\S+)`)
-	missingVersion = lazyregexp.New("(\\S+): version `(\\S+)' not found")
+	missingLibrary = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`shared libraries: (\S+): cannot open|Error loading shared library (\S+): No such|Library not loaded: (\S+)`)
+	})
+	missingVersion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("(\\S+): version `(\\S+)' not found") })
 )
 
 // statusDLLNotFound is the exit code with which Windows refuses a program. It does not say which library is missing.
@@ -32,7 +34,7 @@ const statusDLLNotFound = 0xC0000135
 func missingPart(program, output string, err error) error {
 	var names []string
 	for line := range strings.Lines(output) {
-		if match := missingLibrary.FindStringSubmatch(line); match != nil {
+		if match := missingLibrary().FindStringSubmatch(line); match != nil {
 			names = append(names, strings.Join(match[1:], ""))
 		}
 	}
@@ -40,7 +42,7 @@ func missingPart(program, output string, err error) error {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		return &missingPartError{program, strings.Join(names, ", "), "install " + packagesOf(names)}
 	}
-	if match := missingVersion.FindStringSubmatch(output); match != nil {
+	if match := missingVersion().FindStringSubmatch(output); match != nil {
 		return &missingPartError{program, "version " + match[2] + " of " + filepath.Base(match[1]), "upgrade that library"}
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && uint32(exit.ExitCode()) == statusDLLNotFound {

@@ -77,7 +77,7 @@ func ReadCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (Calendar
 }
 
 func readCalendar(ctx context.Context, db *pgdb.DB, o CalendarOptions) (out Calendar, err error) {
-	names := slices.DeleteFunc(slices.Clone(o.Names), func(name string) bool { return !validName.MatchString(name) })
+	names := slices.DeleteFunc(slices.Clone(o.Names), func(name string) bool { return !validName().MatchString(name) })
 	all, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(from pgx.CollectableRow) (*locked, error) {
 		r, err := scanRow(from)
 		return &locked{row: r, db: db, tx: db.Autocommit()}, err

@@ -6,15 +6,16 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,7 +34,7 @@ const (
 )
 
 // validName keeps names usable in a URL's path and as a command's argument.
-var validName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$`)
+var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$`) })
 
 // Prepared is a valid definition in the form in which it is stored.
 type Prepared struct {
@@ -113,7 +114,7 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 
 func checkSettings(def Definition) error {
 	switch {
-	case !validName.MatchString(def.Name):
+	case !validName().MatchString(def.Name):
 		return invalidf(`invalid name: expected 1 to 128 letters, digits and characters of "._:@-", beginning with a letter or digit`)
 	case def.Job == nil && len(def.Document) == 0:
 		return invalidf("a job is required")

@@ -12,7 +12,7 @@ import (
 )
 
 // IsName reports whether a schedule can have a name.
-func IsName(name string) bool { return validName.MatchString(name) }
+func IsName(name string) bool { return validName().MatchString(name) }
 
 // CheckNeeds refuses schedules that are declared together if one has a need that can never be met. Errors: [ErrInvalid].
 func CheckNeeds(declared []*Prepared) error {

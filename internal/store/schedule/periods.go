@@ -18,7 +18,7 @@ import (
 
 // snapshot reads a schedule without its lock and its runs, for work that only reads and may take long. It uses schedules_pkey.
 func snapshot(ctx context.Context, db *pgdb.DB, name string) (*locked, error) {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return nil, ErrNotFound
 	}
 	rows, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(from pgx.CollectableRow) (*row, error) { return scanRow(from) },

@@ -39,7 +39,7 @@ var (
 
 // Get returns a schedule.
 func Get(ctx context.Context, db *pgdb.DB, name string) (Schedule, error) {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return Schedule{}, wrap(db, "read", name, ErrNotFound)
 	}
 	found, err := read(ctx, db, getSQL, name)
@@ -168,7 +168,7 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, erro
 	var exists bool
 	var runs []*run
 	var err error
-	if validName.MatchString(name) {
+	if validName().MatchString(name) {
 		err = db.Batch(ctx, pgdb.TxOptions{},
 			pgdb.Step{SQL: db.SQL(`SELECT FROM {s}.schedules WHERE name = $1::text`), Args: []any{name}, Rows: pgdb.ScanFound(&exists)},
 			pgdb.Step{SQL: db.SQL(runsSQL()), Args: []any{name}, Rows: pgdb.ScanRows(&runs, rowToRun)})

@@ -155,7 +155,7 @@ func lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any
 
 // modify locks a schedule, calls change and saves the result. verb names the operation in errors.
 func modify(ctx context.Context, db *pgdb.DB, verb, name string, change func(*locked) error) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return wrap(db, verb, name, ErrNotFound)
 	}
 	return wrap(db, verb, name, pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {

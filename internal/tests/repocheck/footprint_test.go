@@ -56,7 +56,7 @@ func TestASmallProgramLinksAndInitializesLittle(t *testing.T) {
 	}
 	t.Log("bytes allocated by init:", total)
 	require.Positive(t, total)
-	assert.LessOrEqual(t, total, 500_000, "use lazyregexp or sync.OnceValue for costly package variables:\n%s", trace)
+	assert.LessOrEqual(t, total, 500_000, "use sync.OnceValue for costly package variables:\n%s", trace)
 }
 
 // The merge fails if Coppice's requirements upgrade the SDK, whose default resource then has a later schema.
@@ -107,8 +107,13 @@ func TestLazyPatternsCompile(t *testing.T) {
 			}
 		}
 		for n := range ast.Preorder(f.ast) {
-			if call, ok := n.(*ast.CallExpr); ok && text(call.Fun) == "lazyregexp.New" {
-				patterns[f.dir()] = append(patterns[f.dir()], text(call.Args[0]))
+			if once, ok := n.(*ast.CallExpr); !ok || text(once.Fun) != "sync.OnceValue" {
+				continue
+			}
+			for n := range ast.Preorder(n) {
+				if call, ok := n.(*ast.CallExpr); ok && text(call.Fun) == "regexp.MustCompile" {
+					patterns[f.dir()] = append(patterns[f.dir()], text(call.Args[0]))
+				}
 			}
 		}
 	}

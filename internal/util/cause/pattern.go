@@ -6,8 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // Bounds of the patterns for a cluster.
@@ -74,9 +73,9 @@ func commonPattern(texts [][]string) *regexp.Regexp {
 	return regexp.MustCompile(`^` + anySpace + `*` + strings.Join(parts, anySpace+`+`) + anySpace + `*$`)
 }
 
-var notPrintableASCII = lazyregexp.New(`[^!-~]+`)
+var notPrintableASCII = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^!-~]+`) })
 
 // literal quotes a field. It leaves characters outside ASCII open, because their form depends on the database's encoding.
 func literal(field string) string {
-	return notPrintableASCII.Compiled().ReplaceAllLiteralString(regexp.QuoteMeta(field), `[^ -~]+`)
+	return notPrintableASCII().ReplaceAllLiteralString(regexp.QuoteMeta(field), `[^ -~]+`)
 }

@@ -7,11 +7,11 @@
 package cause
 
 import (
+	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // variable stands for a part of a text that varies, as in [tree.FoldError].
@@ -77,11 +77,11 @@ func parse(folded string) (s shape) {
 	return s
 }
 
-var bracketedAddress = lazyregexp.New(`<[^<>]*@[^<>]*>`)
+var bracketedAddress = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<[^<>]*@[^<>]*>`) })
 
 // blankAddresses makes one word of each address in angle brackets, however malformed. It keeps the length of the text.
 func blankAddresses(text string) string {
-	return bracketedAddress.ReplaceAllStringFunc(text, func(address string) string { return "<" + strings.Repeat("@", len(address)-2) + ">" })
+	return bracketedAddress().ReplaceAllStringFunc(text, func(address string) string { return "<" + strings.Repeat("@", len(address)-2) + ">" })
 }
 
 // looksVariable recognizes words with a folded part, addresses, paths, URLs, host and file names, dates and random identifiers.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The patterns in this file mean the same to PostgreSQL in any locale, and to Go when it prefers the longest match.
@@ -30,7 +28,7 @@ var (
 	statusContext = longest(StatusContext)
 	statusCode    = longest(StatusCode)
 	foldedStatus  = longest(beforeStatus + variable + `|` + variable + afterStatus + `|SQLSTATE ` + variable)
-	validID       = lazyregexp.New(`^[0-9a-f]{8}(?:-(?:` + StatusCode + `))?$`)
+	validID       = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{8}(?:-(?:` + StatusCode + `))?$`) })
 )
 
 func longest(pattern string) func() *regexp.Regexp {
@@ -103,7 +101,7 @@ func JoinID(cluster, status string) string {
 func SplitID(id string) (cluster, status string, ok bool) {
 	cluster, status, hasStatus := strings.Cut(strings.TrimSpace(id), "-")
 	cluster, status = strings.ToLower(cluster), strings.ToUpper(status)
-	return cluster, status, hasStatus == (status != "") && validID.MatchString(JoinID(cluster, status))
+	return cluster, status, hasStatus == (status != "") && validID().MatchString(JoinID(cluster, status))
 }
 
 // CommonStatusPrefixes returns the usual ways to introduce a status code. [StatusContext] matches each of them.

@@ -2,10 +2,10 @@ package cause
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // A Place is a position in the errors of a cause. It is counted from a nearby word, so that text of varying length before that word
@@ -31,7 +31,9 @@ const (
 	quotedValue  = `^\\*["']?[ :=(]+\\*("[^"\n]*"|'[^'\n]*')`
 )
 
-var validVariant = lazyregexp.New(`^(?:([A-Za-z_-]{1,40}):([1-9a-z][0-9a-z]?)|:0)([0-9a-z])([0-9a-f]{8})$`)
+var validVariant = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:([A-Za-z_-]{1,40}):([1-9a-z][0-9a-z]?)|:0)([0-9a-z])([0-9a-f]{8})$`)
+})
 
 // AnchorPattern returns PostgreSQL's regular expression for the anchor as a whole word.
 func (p Place) AnchorPattern() string {
@@ -55,7 +57,7 @@ func (p Place) VariantID(causeID, value string) string {
 // CutVariant splits an id into that of its cause, and its variant. That is nil if it is absent or malformed.
 func CutVariant(id string) (causeID string, v *Variant) {
 	causeID, rest, _ := strings.Cut(id, ":")
-	m := validVariant.FindStringSubmatch(rest)
+	m := validVariant().FindStringSubmatch(rest)
 	if m == nil {
 		return id, nil
 	}

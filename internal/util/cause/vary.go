@@ -2,11 +2,11 @@ package cause
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // What counts as few values.
@@ -96,7 +96,9 @@ func (p Part) determines(q Part) bool {
 	return true
 }
 
-var timeWord = lazyregexp.New(`^(?:\d{4}-\d\d-\d\d.*|\d+\.\d+|(?:[\d.]+(?:[nµum]?s|m|h))+|\d{10,})\.?$`)
+var timeWord = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d.*|\d+\.\d+|(?:[\d.]+(?:[nµum]?s|m|h))+|\d{10,})\.?$`)
+})
 
 // part reads the values at a place, and reports whether they are few.
 func (c *corpus) part(at place) (Part, bool) {
@@ -125,7 +127,7 @@ func (c *corpus) part(at place) (Part, bool) {
 }
 
 // pieceOfID matches text with a digit, and a group of an IPv6 address, which may have only letters.
-var pieceOfID = lazyregexp.New(`\d|^[a-f]{1,4}$`)
+var pieceOfID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d|^[a-f]{1,4}$`) })
 
 // isShifted reports whether the frequent values of p are only the constant words after an id that splits into more or fewer words.
 func (c *corpus) isShifted(at place, p Part) bool {
@@ -133,7 +135,7 @@ func (c *corpus) isShifted(at place, p Part) bool {
 	hasWord := false
 	for i, v := range p.Values {
 		constant[i] = at.offset > 1 && !slices.ContainsFunc(c.distinct, func(t splitText) bool { return !t.has(v.Text) })
-		hasWord = hasWord || !constant[i] && v.Text != "" && !pieceOfID.MatchString(v.Text)
+		hasWord = hasWord || !constant[i] && v.Text != "" && !pieceOfID().MatchString(v.Text)
 	}
 	// Among numbers, the most frequent may be in every text by chance, as in "attempt 3 of 3". A port beside hexadecimal groups is not.
 	hasLetter := func(v Value) bool { return strings.ContainsFunc(v.Text, unicode.IsLetter) }
@@ -160,7 +162,7 @@ func (c *corpus) isShifted(at place, p Part) bool {
 	return rare > listed || listed == 0 && at.offset > 1
 }
 
-var ipv6Address = lazyregexp.New(`(?i)\[[0-9a-f]*:[0-9a-f:.]+\](?::\d+)?`)
+var ipv6Address = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\[[0-9a-f]*:[0-9a-f:.]+\](?::\d+)?`) })
 
 // splitsAddress reports whether a place is in the middle of an IPv6 address in any text. Colons separate words, so the second word after
 // "tcp" is the port in "tcp 192.0.2.7:587", and "db8" in "tcp [2001:db8::a0]:587". Neither says anything about the error.
@@ -171,7 +173,7 @@ func (c *corpus) splitsAddress(at place) bool {
 			return false
 		}
 		start := t.words[use.word+at.offset].start
-		return slices.ContainsFunc(ipv6Address.Compiled().FindAllStringIndex(t.text, -1), func(address []int) bool {
+		return slices.ContainsFunc(ipv6Address().FindAllStringIndex(t.text, -1), func(address []int) bool {
 			return start > address[0]+len("[") && start < address[1]
 		})
 	})
@@ -191,7 +193,7 @@ func (p *Part) keepFrequent(n int) bool {
 			covered += len(v.Members)
 		}
 	}
-	if 3*covered < 2*n || p.numeric && 4*len(p.Values) > n || timeWord.MatchString(typical) || inList(dateWords, typical) {
+	if 3*covered < 2*n || p.numeric && 4*len(p.Values) > n || timeWord().MatchString(typical) || inList(dateWords, typical) {
 		return false
 	}
 	if len(p.Values) > fewValues || len(p.Values) > fewSingles && len(p.Values[len(p.Values)-1-fewSingles].Members) == 1 {

@@ -3,11 +3,11 @@ package cron
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // field describes one field of an expression.
@@ -35,10 +35,12 @@ func fields() []field {
 const sunday = 7
 
 var (
-	itemForm    = lazyregexp.New(`^(?:([*?])|(\d+|[a-z]+)(?:-(\d+|[a-z]+))?)(?:/(\d+))?$`)
-	quartzLast  = lazyregexp.New(`^(l|lw|l-\d+|(\d+|sun|mon|tue|wed|thu|fri|sat)l)$`)
-	quartzNear  = lazyregexp.New(`^\d+w$`)
-	jenkinsHash = lazyregexp.New(`^h($|[(/])`)
+	itemForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?:([*?])|(\d+|[a-z]+)(?:-(\d+|[a-z]+))?)(?:/(\d+))?$`)
+	})
+	quartzLast  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(l|lw|l-\d+|(\d+|sun|mon|tue|wed|thu|fri|sat)l)$`) })
+	quartzNear  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d+w$`) })
+	jenkinsHash = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^h($|[(/])`) })
 )
 
 // normalize checks a field, and rewrites it in the numeric form that robfig's parser accepts.
@@ -60,7 +62,7 @@ func (f field) normalizeItem(item string) (numeric, note string, err error) {
 	if err := otherDialect(item); err != nil {
 		return "", "", err
 	}
-	m := itemForm.FindStringSubmatch(item)
+	m := itemForm().FindStringSubmatch(item)
 	if m == nil {
 		return "", "", fmt.Errorf("expected *, a number, a range such as 1-5 or a step such as */2, or a list of these, but found %s",
 			quote(item))
@@ -93,13 +95,13 @@ func (f field) normalizeItem(item string) (numeric, note string, err error) {
 func otherDialect(item string) error {
 	var form, instead string
 	switch {
-	case quartzLast.MatchString(item):
+	case quartzLast().MatchString(item):
 		form, instead = "Quartz's L (last)", "fire on days 28-31 or weekly and check the date in the job, or fire on day 1"
-	case quartzNear.MatchString(item):
+	case quartzNear().MatchString(item):
 		form, instead = "Quartz's W (nearest weekday)", "fire on MON-FRI and check the date in the job"
 	case strings.Contains(item, "#"):
 		form, instead = "Quartz's # (nth weekday of the month)", "fire weekly and check the date in the job"
-	case jenkinsHash.MatchString(item):
+	case jenkinsHash().MatchString(item):
 		form, instead = "Jenkins's H (hash)", "write a number, and give the schedule a jitter"
 	case strings.Contains(item, "~"):
 		form, instead = "~ (a random value)", "write a number, and give the schedule a jitter"

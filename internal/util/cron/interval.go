@@ -3,17 +3,17 @@ package cron
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // maxInterval is the longest interval.
 const maxInterval = 366 * 24 * time.Hour
 
 // intervalTerm matches a number and its unit. A word alone, as in "@every hour", counts once.
-var intervalTerm = lazyregexp.New(`^(\d+(?:\.\d+)?)? ?(\pL+)[ ,]*`)
+var intervalTerm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d+(?:\.\d+)?)? ?(\pL+)[ ,]*`) })
 
 // parseInterval parses what follows @every, in lower case.
 func (s *Schedule) parseInterval(text string) error {
@@ -39,7 +39,7 @@ func sumInterval(text string) (time.Duration, error) {
 	unreadable := errors.New("expected a length of time after @every, such as 30s, 1h30m or 2d")
 	var sum time.Duration
 	for first := true; first || text != ""; first = false {
-		term := intervalTerm.FindStringSubmatch(text)
+		term := intervalTerm().FindStringSubmatch(text)
 		if term == nil || term[1] == "" && (!first || len(term[2]) < 3) {
 			return 0, unreadable
 		}

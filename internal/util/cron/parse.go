@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	robfig "github.com/robfig/cron/v3"
 
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,9 +24,9 @@ const Manual = "@manual"
 const expectedFields = "five fields (minute, hour, day of month, month, day of week), or six with the second first"
 
 var (
-	zonePrefix  = lazyregexp.New(`(?i)^(?:CRON_)?TZ=(\S*) ?`)
-	comment     = lazyregexp.New(`(^| )#.*`)
-	spacedComma = lazyregexp.New(` ?, ?`)
+	zonePrefix  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^(?:CRON_)?TZ=(\S*) ?`) })
+	comment     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^| )#.*`) })
+	spacedComma = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` ?, ?`) })
 )
 
 // Parse parses an expression, whose times are in the named zone. An empty zone means that of the expression's CRON_TZ prefix, or else
@@ -35,7 +36,7 @@ func Parse(expr, zone string) (*Schedule, error) {
 		return nil, invalid(expr, fmt.Errorf("it is longer than %d bytes", MaxLength))
 	}
 	text, prefix := tidy(expr), ""
-	if m := zonePrefix.FindStringSubmatch(text); m != nil {
+	if m := zonePrefix().FindStringSubmatch(text); m != nil {
 		if text, prefix = unquote(text[len(m[0]):]), m[1]; prefix == "" {
 			return nil, invalid(expr, errors.New("the prefix names no time zone; write it like CRON_TZ=Europe/Berlin"))
 		}
@@ -79,8 +80,8 @@ func quote(text string) string {
 // tidy removes what comes along when an expression is pasted from a crontab, a YAML file or a web page.
 func tidy(expr string) string {
 	text := strings.NewReplacer("\u2013", "-", "\u2212", "-", "\u200b", "", "\ufeff", "").Replace(expr)
-	text = comment.ReplaceAllString(unquote(strings.Join(strings.Fields(text), " ")), "")
-	return spacedComma.ReplaceAllString(unquote(text), ",")
+	text = comment().ReplaceAllString(unquote(strings.Join(strings.Fields(text), " ")), "")
+	return spacedComma().ReplaceAllString(unquote(text), ",")
 }
 
 func unquote(text string) string { return strings.Trim(text, " \"'`\u2018\u2019\u201c\u201d") }
@@ -167,24 +168,24 @@ func checkLayout(texts []string) error {
 		return errors.New("expected spaces between the fields")
 	case n < 5:
 		return fmt.Errorf(`expected %s, but found %d; an interval is written like "@every 5m"`, expectedFields, n)
-	case n == 7 && yearForm.MatchString(texts[6]):
+	case n == 7 && yearForm().MatchString(texts[6]):
 		return errors.New("the seventh field is Quartz's year, which is not supported; remove it, and give the schedule a start or an end")
-	case n > 6, n == 6 && commandForm.MatchString(texts[5]):
+	case n > 6, n == 6 && commandForm().MatchString(texts[5]):
 		return fmt.Errorf("expected only %s; remove what follows them, such as a crontab's command", expectedFields)
-	case n == 6 && ((texts[2] == "?") != (texts[4] == "?") || fullYear.MatchString(texts[5])):
+	case n == 6 && ((texts[2] == "?") != (texts[4] == "?") || fullYear().MatchString(texts[5])):
 		return errors.New("the sixth field appears to be a year, as in EventBridge, which is not supported; " +
 			"remove it, and write days of the week as names")
-	case n == 6 && texts[3] == "?" && quartzWeekday.MatchString(texts[5]):
+	case n == 6 && texts[3] == "?" && quartzWeekday().MatchString(texts[5]):
 		return errors.New("this may be Quartz's syntax, in which day 1 is Sunday, but here it is Monday; write days of the week as names")
 	}
 	return nil
 }
 
 var (
-	yearForm      = lazyregexp.New(`^(\*|\d{4})[-,/\d]*$`)
-	fullYear      = lazyregexp.New(`^\d{4}`)
-	commandForm   = lazyregexp.New(`^[./~$]`)
-	quartzWeekday = lazyregexp.New(`^[1-7][-,/1-7]*$`)
+	yearForm      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\*|\d{4})[-,/\d]*$`) })
+	fullYear      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d{4}`) })
+	commandForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[./~$]`) })
+	quartzWeekday = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[1-7][-,/1-7]*$`) })
 )
 
 // checkDays examines an expression that restricts both day fields, which are in numeric form.

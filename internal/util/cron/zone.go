@@ -3,18 +3,18 @@ package cron
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	_ "time/tzdata" // containers often have no time zone database
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	offsetForm = lazyregexp.New(`^(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?$`)
-	zoneForm   = lazyregexp.New(`^[A-Za-z][\w+-]{0,30}(/[\w+-]{1,30}){0,2}$`)
-	zoneWord   = lazyregexp.New(`[a-z]+`)
+	offsetForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?$`) })
+	zoneForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z][\w+-]{0,30}(/[\w+-]{1,30}){0,2}$`) })
+	zoneWord   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[a-z]+`) })
 )
 
 // chooseZone loads the zone that an expression's prefix or its caller names. They must not disagree.
@@ -44,7 +44,7 @@ func LoadZone(name string) (*time.Location, error) {
 		return nil, fmt.Errorf("invalid time zone %s: an abbreviation does not say when clocks change; write a name such as "+
 			"America/New_York, or an offset such as -05:00", quote(name))
 	}
-	if m := offsetForm.FindStringSubmatch(upper); m != nil {
+	if m := offsetForm().FindStringSubmatch(upper); m != nil {
 		hours, _ := strconv.Atoi(m[2])
 		minutes, _ := strconv.Atoi(cmp.Or(m[3], "0"))
 		if offset := (hours*60 + minutes) * 60; hours <= 14 {
@@ -56,7 +56,7 @@ func LoadZone(name string) (*time.Location, error) {
 	}
 	text = strings.ReplaceAll(text, " ", "_")
 	// The posix and right directories exist only on some hosts.
-	if zoneForm.MatchString(text) && !strings.HasPrefix(text, "posix/") && !strings.HasPrefix(text, "right/") {
+	if zoneForm().MatchString(text) && !strings.HasPrefix(text, "posix/") && !strings.HasPrefix(text, "right/") {
 		for _, spelling := range []string{capitalize(text), text, upper} {
 			if zone, err := time.LoadLocation(spelling); err == nil {
 				return zone, nil
@@ -68,7 +68,7 @@ func LoadZone(name string) (*time.Location, error) {
 
 // capitalize returns the usual spelling of a zone's name.
 func capitalize(name string) string {
-	return zoneWord.ReplaceAllStringFunc(strings.ToLower(name), func(word string) string {
+	return zoneWord().ReplaceAllStringFunc(strings.ToLower(name), func(word string) string {
 		switch word {
 		case "us", "utc", "gmt", "cet", "eet", "wet", "nz", "gb":
 			return strings.ToUpper(word)

@@ -2,22 +2,24 @@ package export
 
 import (
 	"encoding/json"
+	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|(nov|dec)(ember)?)`
 
 var (
 	// converted matches text that a spreadsheet may take for a number, an amount, a date, a time, a boolean or an error value.
-	converted = lazyregexp.New(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
-		`\p{Nd}([\p{Nd}\p{Sc}\p{Zs}.,:/%)+-]|[et][+-]?\d|` + month + `)*(z|[ap]m| [ap])?)\s*$`)
+	converted = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
+			`\p{Nd}([\p{Nd}\p{Sc}\p{Zs}.,:/%)+-]|[et][+-]?\d|` + month + `)*(z|[ap]m| [ap])?)\s*$`)
+	})
 	// shortInteger matches the numbers that it shows as they are written, and longInteger those of which it loses digits.
-	shortInteger = lazyregexp.New(`^(0|[1-9]\d{0,10})$`)
-	longInteger  = lazyregexp.New(`^-?\d{16,}$`)
+	shortInteger = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(0|[1-9]\d{0,10})$`) })
+	longInteger  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-?\d{16,}$`) })
 )
 
 // maxConverted bounds the text that is matched against converted, which takes time.
@@ -29,7 +31,7 @@ func cell(encoded []byte) string {
 	if string(encoded) == "null" {
 		return ""
 	}
-	if longInteger.Compiled().Match(encoded) {
+	if longInteger().Match(encoded) {
 		return "'" + string(encoded)
 	}
 	var text string
@@ -39,7 +41,7 @@ func cell(encoded []byte) string {
 	text = guardText(text)
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }))
 	if strings.ContainsRune("'=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r") == 0 ||
-		len(text) <= maxConverted && !shortInteger.MatchString(text) && converted.MatchString(text) {
+		len(text) <= maxConverted && !shortInteger().MatchString(text) && converted().MatchString(text) {
 		return "'" + text
 	}
 	return text
@@ -52,10 +54,10 @@ const otherSeparators = ";\t\r\n"
 var (
 	// innerFormula matches a separator with any spaces and quotes, and then the formula. Apostrophes before the formula count as
 	// part of it, so that a reader can always remove one.
-	innerFormula = lazyregexp.New(`([;\t\r\n][ "]*)('*[=+@＝＋－＠-][^;\t\r\n]*)`)
+	innerFormula = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`([;\t\r\n][ "]*)('*[=+@＝＋－＠-][^;\t\r\n]*)`) })
 	// prose matches the item of a list, a rule, a long option or a number. Without a call, these are harmless and stay as they are.
-	prose = lazyregexp.New(`^([+-] +[^\d ]|--+(\D|$)|===|[+-][\d.]*$)`)
-	call  = lazyregexp.New(`[\pL\d]\(|\|.*!`)
+	prose = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([+-] +[^\d ]|--+(\D|$)|===|[+-][\d.]*$)`) })
+	call  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\pL\d]\(|\|.*!`) })
 )
 
 // guardText puts an apostrophe before each formula within a text.
@@ -63,9 +65,9 @@ func guardText(text string) string {
 	if !strings.ContainsAny(text, otherSeparators) {
 		return text
 	}
-	return innerFormula.ReplaceAllStringFunc(text, func(match string) string {
-		parts := innerFormula.FindStringSubmatch(match)
-		if prose.MatchString(parts[2]) && !call.MatchString(parts[2]) {
+	return innerFormula().ReplaceAllStringFunc(text, func(match string) string {
+		parts := innerFormula().FindStringSubmatch(match)
+		if prose().MatchString(parts[2]) && !call().MatchString(parts[2]) {
 			return match
 		}
 		return parts[1] + "'" + parts[2]
@@ -77,7 +79,7 @@ func guardJSON(encoded string) string {
 	if !strings.Contains(encoded, ";") {
 		return encoded
 	}
-	return innerFormula.ReplaceAllStringFunc(encoded, func(match string) string { return `\u003b` + match[1:] })
+	return innerFormula().ReplaceAllStringFunc(encoded, func(match string) string { return `\u003b` + match[1:] })
 }
 
 // quoted returns a field of CSV. Unlike package csv, it also quotes the other separators, since a spreadsheet may accept several.

@@ -3,10 +3,11 @@ package headline
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -14,9 +15,9 @@ import (
 const MaxBytes = 500
 
 var (
-	color = lazyregexp.New("\x1b\\[[0-9;]*m")
+	color = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("\x1b\\[[0-9;]*m") })
 	// failFast matches the error of a job that died because of another, whose error it quotes.
-	failFast = lazyregexp.New("^(job \\d+ died in queue \".*\": `)([^`]*)`$")
+	failFast = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(job \\d+ died in queue \".*\": `)([^`]*)`$") })
 )
 
 // Of returns the exception and message of a stack trace, the code and message of a JSON, XML or cloud SDK error, or the title of
@@ -24,7 +25,7 @@ var (
 func Of(text string) string {
 	text = tree.CleanText(text, tree.MaxErrorBytes)
 	var short string
-	if m := failFast.FindStringSubmatch(text); m != nil {
+	if m := failFast().FindStringSubmatch(text); m != nil {
 		short = m[1] + extract(strings.ReplaceAll(m[2], ` \n `, "\n")) + "`"
 	} else {
 		short = extract(text)
@@ -36,7 +37,7 @@ func Of(text string) string {
 }
 
 func extract(text string) string {
-	short := color.ReplaceAllString(strings.ReplaceAll(text, "\r\n", "\n"), "")
+	short := color().ReplaceAllString(strings.ReplaceAll(text, "\r\n", "\n"), "")
 	short = cmp.Or(fromTrace(short), short)
 	for _, shorten := range []func(string) string{fromMarkup, fromSDK, fromJSON} {
 		short = cmp.Or(shorten(short), short)

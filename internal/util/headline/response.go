@@ -4,35 +4,37 @@ import (
 	"cmp"
 	"encoding/json"
 	"html"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // Errors usually quote only the start of a response, so nothing here needs a complete document.
 
 var (
-	markup     = lazyregexp.New(`<(?i:!doctype html|html[ >]|head>|\?xml |Error(?:Response)?[ >])`)
-	title      = lazyregexp.New(`<(?i:title)[^>]*>([^<]*)`)
-	heading    = lazyregexp.New(`<[hH]1[^>]*>(?:\s*<[^/>]*>)*([^<]*)`)
-	xmlCode    = lazyregexp.New(`<(?:Code|faultcode)>([^<]*)`)
-	xmlMessage = lazyregexp.New(`<(?:Message|faultstring)>([^<\n]*)`)
+	markup = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`<(?i:!doctype html|html[ >]|head>|\?xml |Error(?:Response)?[ >])`)
+	})
+	title      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<(?i:title)[^>]*>([^<]*)`) })
+	heading    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<[hH]1[^>]*>(?:\s*<[^/>]*>)*([^<]*)`) })
+	xmlCode    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<(?:Code|faultcode)>([^<]*)`) })
+	xmlMessage = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<(?:Message|faultstring)>([^<\n]*)`) })
 )
 
 // fromMarkup replaces an HTML page with its title, and an XML error with its code and message.
 func fromMarkup(text string) string {
-	at := markup.FindStringIndex(text)
+	at := markup().FindStringIndex(text)
 	if at == nil {
 		return ""
 	}
-	find := func(re *lazyregexp.Regexp) string {
+	find := func(re *regexp.Regexp) string {
 		if m := re.FindStringSubmatch(text[at[0]:]); m != nil {
 			return oneLine(html.UnescapeString(m[1]))
 		}
 		return ""
 	}
-	found := cmp.Or(join(find(xmlCode), find(xmlMessage)), find(title), find(heading))
+	found := cmp.Or(join(find(xmlCode()), find(xmlMessage())), find(title()), find(heading()))
 	if found == "" {
 		return ""
 	}
@@ -48,28 +50,32 @@ func introduction(text string) string {
 }
 
 var (
-	awsGo     = lazyregexp.New(`operation error (?P<op>[^,]+), .*RequestID: [^,]*, (?:HostID: [^,]*, )?(?:api error )?(?P<message>.*)`)
-	awsPython = lazyregexp.New(`An error occurred \((?P<code>[^)]+)\) when calling the (?P<op>\w+) operation[^:]*: (?P<message>.*)`)
-	awsJava   = lazyregexp.New(` \(Service: [^)]*?(?:Error Code: (\w+)[^)]*)?\)`)
-	azureCode = lazyregexp.New(`(?:ERROR CODE|ErrorCode): ?(\w+)`)
+	awsGo = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`operation error (?P<op>[^,]+), .*RequestID: [^,]*, (?:HostID: [^,]*, )?(?:api error )?(?P<message>.*)`)
+	})
+	awsPython = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`An error occurred \((?P<code>[^)]+)\) when calling the (?P<op>\w+) operation[^:]*: (?P<message>.*)`)
+	})
+	awsJava   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` \(Service: [^)]*?(?:Error Code: (\w+)[^)]*)?\)`) })
+	azureCode = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:ERROR CODE|ErrorCode): ?(\w+)`) })
 )
 
 // fromSDK puts the code and message of a cloud SDK's error first, and drops its request ids.
 func fromSDK(text string) string {
-	for _, re := range []*lazyregexp.Regexp{awsGo, awsPython} {
-		if m := re.Compiled().FindStringSubmatchIndex(text); m != nil {
-			expand := func(template string) string { return string(re.Compiled().ExpandString(nil, template, text, m)) }
+	for _, re := range []*regexp.Regexp{awsGo(), awsPython()} {
+		if m := re.FindStringSubmatchIndex(text); m != nil {
+			expand := func(template string) string { return string(re.ExpandString(nil, template, text, m)) }
 			return join(expand("$code"), expand("$message")) + " (" + expand("$op") + ")"
 		}
 	}
 	if ids, message, ok := strings.Cut(text, ", api error "); ok && strings.Contains(ids, "RequestID") {
 		return message
 	}
-	if m := awsJava.FindStringSubmatch(text); m != nil {
+	if m := awsJava().FindStringSubmatch(text); m != nil {
 		return join(m[1], strings.Replace(text, m[0], "", 1))
 	}
 	if message, ids, ok := strings.Cut(text, "RequestId:"); ok {
-		if m := azureCode.FindStringSubmatch(ids); m != nil {
+		if m := azureCode().FindStringSubmatch(ids); m != nil {
 			return join(m[1], message)
 		}
 	}
@@ -77,10 +83,10 @@ func fromSDK(text string) string {
 }
 
 var (
-	object  = lazyregexp.New(`\{\s*\\?"`)
-	failure = lazyregexp.New(`(?i)err|fail|fatal|"code"`)
+	object  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\{\s*\\?"`) })
+	failure = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)err|fail|fatal|"code"`) })
 	// member matches a key and its string or number, or the first string of its array.
-	member = lazyregexp.New(`"(\w+)"\s*:[\s\[]*(?:"((?:[^"\\]|\\.)*)"?|(-?\d+))`)
+	member = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"(\w+)"\s*:[\s\[]*(?:"((?:[^"\\]|\\.)*)"?|(-?\d+))`) })
 )
 
 // telling lists the keys of a JSON error that a headline quotes, in lower case and without underscores.
@@ -89,7 +95,7 @@ const telling = "code errorcode declinecode status type errortype error errors r
 
 // fromJSON replaces a JSON object with its codes and messages, at any depth.
 func fromJSON(text string) string {
-	at := object.FindStringIndex(text)
+	at := object().FindStringIndex(text)
 	if at == nil {
 		return ""
 	}
@@ -103,7 +109,7 @@ func fromJSON(text string) string {
 	}
 	keys := strings.Fields(telling)
 	values := make([]string, len(keys))
-	for _, m := range member.FindAllStringSubmatch(body, -1) {
+	for _, m := range member().FindAllStringSubmatch(body, -1) {
 		i, value := slices.Index(keys, strings.ToLower(strings.ReplaceAll(m[1], "_", ""))), m[2]+m[3]
 		_ = json.Unmarshal([]byte(`"`+value+`"`), &value) // one that is cut within an escape stays as it is
 		if i >= 0 && values[i] == "" && value != "error" && (keys[i] != "type" || !strings.Contains(value, ":")) {
@@ -113,7 +119,7 @@ func fromJSON(text string) string {
 	if found := join(values...); found == "" || found == values[slices.Index(keys, "type")] { // any record may have a type
 		return ""
 	}
-	if strings.Contains(text[:at[0]], "\n\n") && strings.HasPrefix(rest, "\n") && !failure.MatchString(body) {
+	if strings.Contains(text[:at[0]], "\n\n") && strings.HasPrefix(rest, "\n") && !failure().MatchString(body) {
 		return "" // a program logged it, and went on
 	}
 	rest, _, _ = strings.Cut(rest, "\n\n")

@@ -2,10 +2,10 @@ package headline
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // fromTrace returns the exception and message of a Python, Node.js, Java or Go stack trace, followed by its root cause or the
@@ -32,23 +32,23 @@ func withCauses(exception string, causes ...string) string {
 }
 
 var (
-	groupMargin = lazyregexp.New(`^ *\| ?`)
-	groupRule   = lazyregexp.New(`^ *(?:\+-)?\+-{8}`)
-	modulePath  = lazyregexp.New(`^(?:(?:[a-z_]\w*|<locals>)\.)+([A-Z][\w$]*(?::|$))`)
-	className   = lazyregexp.New(`^[\pL_][\pL\w.$<>]*(?: \[\w+\])?(?::(?: |$)|$)`)
+	groupMargin = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ *\| ?`) })
+	groupRule   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ *(?:\+-)?\+-{8}`) })
+	modulePath  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:(?:[a-z_]\w*|<locals>)\.)+([A-Z][\w$]*(?::|$))`) })
+	className   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL_][\pL\w.$<>]*(?: \[\w+\])?(?::(?: |$)|$)`) })
 )
 
-func withoutModule(exception string) string { return modulePath.ReplaceAllString(exception, "$1") }
+func withoutModule(exception string) string { return modulePath().ReplaceAllString(exception, "$1") }
 
 // fromPython reads the last traceback. An exception is the first line after its frames that is not indented.
 func fromPython(lines []string) string {
 	var chain, members []string
 	var inFrames, inMessage, inGroup, chained bool
 	for _, raw := range lines {
-		margin := groupMargin.FindString(raw)
+		margin := groupMargin().FindString(raw)
 		line := raw[len(margin):]
 		switch {
-		case groupRule.MatchString(raw):
+		case groupRule().MatchString(raw):
 			inFrames, inMessage, inGroup = true, false, true
 		case strings.HasPrefix(line, `  File "`):
 			inFrames, inMessage, inGroup = true, false, inGroup && len(margin) > len("  | ")
@@ -58,7 +58,7 @@ func fromPython(lines []string) string {
 			inMessage = false
 		case inMessage:
 			chain[len(chain)-1] += " " + line
-		case !inFrames || !className.MatchString(line):
+		case !inFrames || !className().MatchString(line):
 		case inGroup:
 			inFrames = false
 			if margin != "" && !strings.Contains(line, " sub-exception") {
@@ -84,14 +84,14 @@ func fromPython(lines []string) string {
 }
 
 var (
-	goroutine = lazyregexp.New(`^goroutine \d+ .*\]:$`)
-	goPanic   = lazyregexp.New(`(?:panic|fatal error): .*`)
+	goroutine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^goroutine \d+ .*\]:$`) })
+	goPanic   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:panic|fatal error): .*`) })
 )
 
 func fromGo(lines []string) string {
-	before := lines[:max(slices.IndexFunc(lines, goroutine.MatchString), 0)]
+	before := lines[:max(slices.IndexFunc(lines, goroutine().MatchString), 0)]
 	for _, line := range slices.Backward(before) {
-		if found := goPanic.FindString(line); found != "" {
+		if found := goPanic().FindString(line); found != "" {
 			found, _, _ = strings.Cut(found, " [recovered")
 			return found
 		}
@@ -100,12 +100,12 @@ func fromGo(lines []string) string {
 }
 
 var (
-	frame       = lazyregexp.New(`^\s+at .*(?:\)|:\d+|\])(?: \{|,)?$`)
-	caret       = lazyregexp.New(`^\s*\^+$`)
-	javaThread  = lazyregexp.New(`^.*Exception in thread "[^"]*" `)
-	errorClass  = lazyregexp.New(`^[\w.$]*(?:Error|Exception)\b`)
-	causedBy    = lazyregexp.New(`^(?:Caused by|\s+\[?cause\]?): (.*[^ {])`)
-	nestedError = lazyregexp.New(`^ {4}(\w*Error\b.*)`)
+	frame       = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s+at .*(?:\)|:\d+|\])(?: \{|,)?$`) })
+	caret       = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\^+$`) })
+	javaThread  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^.*Exception in thread "[^"]*" `) })
+	errorClass  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w.$]*(?:Error|Exception)\b`) })
+	causedBy    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:Caused by|\s+\[?cause\]?): (.*[^ {])`) })
+	nestedError = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ {4}(\w*Error\b.*)`) })
 )
 
 // fromFrames reads a trace of Java or Node.js, in which the exception precedes its frames.
@@ -114,7 +114,7 @@ func fromFrames(lines []string) string {
 	if start < 0 {
 		return ""
 	}
-	exception := withoutModule(javaThread.ReplaceAllString(lines[start], ""))
+	exception := withoutModule(javaThread().ReplaceAllString(lines[start], ""))
 	lines = lines[start+1:]
 	if inner, ok := strings.CutSuffix(exception, "] {"); ok {
 		exception = strings.TrimPrefix(inner, "[")
@@ -123,7 +123,7 @@ func fromFrames(lines []string) string {
 			if line == "" && strings.HasSuffix(exception, ":") {
 				continue
 			}
-			if line == "" || frame.MatchString(line) || line == "Require stack:" || strings.HasPrefix(line, "(Use `node") {
+			if line == "" || frame().MatchString(line) || line == "Require stack:" || strings.HasPrefix(line, "(Use `node") {
 				break
 			}
 			exception += " " + line
@@ -131,9 +131,9 @@ func fromFrames(lines []string) string {
 	}
 	var causes []string
 	for _, line := range lines {
-		if m := causedBy.FindStringSubmatch(line); m != nil {
+		if m := causedBy().FindStringSubmatch(line); m != nil {
 			causes = []string{withoutModule(m[1])}
-		} else if m := nestedError.FindStringSubmatch(line); m != nil {
+		} else if m := nestedError().FindStringSubmatch(line); m != nil {
 			causes = append(causes, m[1])
 		}
 	}
@@ -145,18 +145,18 @@ func exceptionLine(lines []string) int {
 	crashed := slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "Node.js v") })
 	for i, line := range slices.Backward(lines) {
 		switch {
-		case crashed && caret.MatchString(line): // it points into the source line
+		case crashed && caret().MatchString(line): // it points into the source line
 			return i + 1 + slices.IndexFunc(lines[i+1:], func(next string) bool { return next != "" })
-		case strings.Contains(line, "Exception in thread") && javaThread.MatchString(line):
+		case strings.Contains(line, "Exception in thread") && javaThread().MatchString(line):
 			return i
 		}
 	}
 	start := -1
-	for i := slices.IndexFunc(lines, frame.MatchString) - 1; i >= 0; i-- {
+	for i := slices.IndexFunc(lines, frame().MatchString) - 1; i >= 0; i-- {
 		switch {
 		case lines[i] == "" && start >= 0 && (i == 0 || !strings.HasSuffix(lines[i-1], ":")):
 			return start
-		case errorClass.MatchString(lines[i]):
+		case errorClass().MatchString(lines[i]):
 			return i
 		case start < 0 && lines[i] != "" && lines[i] != "[...]":
 			start = i

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"sync"
 )
 
 // Bounds of what InCheckpoints compares.
@@ -17,8 +17,8 @@ const (
 )
 
 var (
-	simpleKey = lazyregexp.New(`^[A-Za-z_]\w{0,63}$`)
-	stageName = lazyregexp.New(`^"[\pL_ -]{1,64}"$`)
+	simpleKey = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_]\w{0,63}$`) })
+	stageName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^"[\pL_ -]{1,64}"$`) })
 )
 
 // Mark describes the checkpoints of the jobs that got further.
@@ -37,7 +37,7 @@ func InCheckpoints(checkpoints []string) (Mark, bool) {
 		var object map[string]json.RawMessage
 		_ = json.Unmarshal([]byte(checkpoint), &object) // any other value has no members
 		for _, key := range slices.Sorted(maps.Keys(object)) {
-			if members[key] == nil && len(members) < maxKeys && simpleKey.MatchString(key) {
+			if members[key] == nil && len(members) < maxKeys && simpleKey().MatchString(key) {
 				members[key] = map[string]int{}
 			}
 			if members[key] != nil {
@@ -80,7 +80,7 @@ func compareValues(key string, counts map[string]int) (Mark, bool) {
 	if key != "" && strings.Trim(strings.Join(values, ""), "0123456789") == "" {
 		return Mark{Key: key, Value: values[0]}, true
 	}
-	if slices.ContainsFunc(values, func(v string) bool { return !stageName.MatchString(v) }) {
+	if slices.ContainsFunc(values, func(v string) bool { return !stageName().MatchString(v) }) {
 		return Mark{}, false
 	}
 	// Names have no order. Unless exactly one reports an effect, the stage at which most jobs failed is taken for the first.

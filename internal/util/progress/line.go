@@ -1,11 +1,11 @@
 package progress
 
 import (
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // maxLineBytes is how much of a line is read.
@@ -42,9 +42,11 @@ var (
 	messageKeys = wordSet(`msg message event level severity levelname`)
 	stageKeys   = wordSet(`step stage phase state status result outcome`)
 
-	attribute    = lazyregexp.New(`([\w.]+)(?:=|": ?)("(?:[^"\\]|\\.)*"?|[^\s,}]*)`)
-	loggerName   = lazyregexp.New(`^\PL*(?:info\PL+)?(\pL[\w./-]*)(?::|\]| - )`)
-	beforeStatus = lazyregexp.New(`(?i)(status|code|http|http/[\d.]+|->|returned|responded|replied|answered)["=: ]+$`)
+	attribute    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`([\w.]+)(?:=|": ?)("(?:[^"\\]|\\.)*"?|[^\s,}]*)`) })
+	loggerName   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\PL*(?:info\PL+)?(\pL[\w./-]*)(?::|\]| - )`) })
+	beforeStatus = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(status|code|http|http/[\d.]+|->|returned|responded|replied|answered)["=: ]+$`)
+	})
 )
 
 // line is what a log line says, without its ids, numbers and times.
@@ -79,7 +81,7 @@ func isVariable(word string) bool { return strings.ContainsAny(word, "0123456789
 func isStatus(text string, from, to int) bool {
 	return from > 0 && strings.ContainsAny(text[from-1:from], `"=: `) &&
 		to-from == 3 && text[from] >= '2' && text[from] <= '5' && text[from+1] <= '2' && text[from+2] <= '9' &&
-		beforeStatus.MatchString(text[max(0, from-14):from])
+		beforeStatus().MatchString(text[max(0, from-14):from])
 }
 
 // mask replaces the variable words of a line, so that lines of one kind are mostly equal and are parsed once.
@@ -114,7 +116,7 @@ func isFailure(word string) bool {
 
 // withoutLogger removes a name such as "shop.orders:" from the start of a line, since it would make all lines look alike.
 func withoutLogger(text string) string {
-	found := loggerName.FindStringSubmatch(text)
+	found := loggerName().FindStringSubmatch(text)
 	if found == nil || slices.ContainsFunc(split(found[1]), func(w string) bool {
 		return isFailure(w) || effectWords[w] || asideLevels[w] || routineWords[w] && w == found[1]
 	}) {
@@ -126,8 +128,8 @@ func withoutLogger(text string) string {
 // parseLine reads a masked line in lower case: plain text, key=value pairs or JSON.
 func parseLine(text string) line {
 	var stages []string
-	message := split(attribute.ReplaceAllStringFunc(withoutLogger(text), func(pair string) string {
-		switch found := attribute.FindStringSubmatch(pair); {
+	message := split(attribute().ReplaceAllStringFunc(withoutLogger(text), func(pair string) string {
+		switch found := attribute().FindStringSubmatch(pair); {
 		case messageKeys[found[1]]:
 			return found[2]
 		case stageKeys[found[1]] && strings.Trim(found[2], `"`) == "accepted": // other states, such as paid, may describe the input

@@ -5,12 +5,13 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 //go:embed delegate.sql
@@ -55,11 +56,11 @@ func delegate(db *pgdb.DB, tx pgdb.Tx, tenant string, number int) pgdb.Tx {
 }
 
 // parameterOrQuoted matches a parameter, or text in which a dollar sign does not begin one.
-var parameterOrQuoted = lazyregexp.New(`\$\d+|"[^"]*"|'[^']*'|--.*`)
+var parameterOrQuoted = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\d+|"[^"]*"|'[^']*'|--.*`) })
 
 // asTemplate returns a statement as a template for SQL's format function, which inserts the parameters as literals.
 func asTemplate(statement string) string {
-	return parameterOrQuoted.ReplaceAllStringFunc(strings.ReplaceAll(statement, "%", "%%"), func(match string) string {
+	return parameterOrQuoted().ReplaceAllStringFunc(strings.ReplaceAll(statement, "%", "%%"), func(match string) string {
 		if number, ok := strings.CutPrefix(match, "$"); ok {
 			return "%" + number + "$L"
 		}

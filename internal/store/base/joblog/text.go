@@ -4,13 +4,14 @@ package joblog
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The bounds of a log. The clients have the same.
@@ -59,7 +60,9 @@ func (t Text) Marked() string {
 }
 
 // escapes matches a terminal's control sequences, such as colors, and its commands, such as titles and links.
-var escapes = lazyregexp.New(`\x1b(\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n]*(\a|\x1b\\)|\(B)`)
+var escapes = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n]*(\a|\x1b\\)|\(B)`)
+})
 
 // String is [Text.Marked] in whole lines, without escape sequences and control characters.
 func (t Text) String() string {
@@ -71,7 +74,7 @@ func (t Text) String() string {
 			return utf8.RuneError
 		}
 		return r
-	}, strings.ReplaceAll(escapes.ReplaceAllString(t.Marked(), ""), "\r\n", "\n")))
+	}, strings.ReplaceAll(escapes().ReplaceAllString(t.Marked(), ""), "\r\n", "\n")))
 }
 
 func endLine(text string) string {

@@ -5,10 +5,11 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // An envelope is the JSON that is stored in place of an encrypted value:
@@ -25,11 +26,11 @@ const (
 // MaxKeyIDBytes is the maximum length of a key's id.
 const MaxKeyIDBytes = 128
 
-var keyID = lazyregexp.New(`^[A-Za-z0-9._/-]+$`)
+var keyID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9._/-]+$`) })
 
 // CheckKeyID returns an error if id cannot name a key. The error does not quote id, which may be a misplaced key.
 func CheckKeyID(id string) error {
-	if len(id) > MaxKeyIDBytes || !keyID.MatchString(id) {
+	if len(id) > MaxKeyIDBytes || !keyID().MatchString(id) {
 		return fmt.Errorf(`a key id must be 1 to %d letters, digits, ".", "_", "/" or "-"`, MaxKeyIDBytes)
 	}
 	return nil

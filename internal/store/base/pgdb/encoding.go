@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -19,8 +21,6 @@ import (
 	"golang.org/x/text/encoding/japanese"
 	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/simplifiedchinese"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // pgx neither sets client_encoding nor converts text. A connection with another encoding than UTF8 therefore reads what
@@ -189,7 +189,7 @@ const MaxLastErrorLength = 500
 const EncodingHint = "add client_encoding=UTF8 to the database URL (see docs/reference/database-settings.md, Encodings)"
 
 // encodingName finds an encoding in a message of the server, whatever its language.
-var encodingName = lazyregexp.New(`[A-Z][A-Z0-9_]{2,}`)
+var encodingName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[A-Z][A-Z0-9_]{2,}`) })
 
 // ExplainEncoding adds [EncodingHint], once, to an error that arose because the server took UTF-8 for another encoding. The
 // server names that encoding first.
@@ -198,7 +198,7 @@ func ExplainEncoding(err error) error {
 	if !ok || !IsUnencodable(err) || strings.Contains(err.Error(), EncodingHint) {
 		return err
 	}
-	if assumed := encodingName.FindString(pg.Message); assumed == "" || assumed == "UTF8" {
+	if assumed := encodingName().FindString(pg.Message); assumed == "" || assumed == "UTF8" {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, EncodingHint)

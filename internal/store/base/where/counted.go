@@ -3,14 +3,16 @@ package where
 import (
 	"bytes"
 	"encoding/json"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
+	"regexp"
+	"sync"
 )
 
 var (
-	stringOrFraction = lazyregexp.New(`"(?:[^"\\]|\\.)*"|\.\d+`)
+	stringOrFraction = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\.\d+`) })
 	// quotedLiteral matches a string that spells a boolean, or a number in its shortest form without an exponent.
-	quotedLiteral = lazyregexp.New(`^"(true|false|0|-?[1-9]\d*|-?(0|[1-9]\d*)\.\d*[1-9])"$`)
+	quotedLiteral = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^"(true|false|0|-?[1-9]\d*|-?(0|[1-9]\d*)\.\d*[1-9])"$`)
+	})
 )
 
 // CountedAs returns the conditions under which a job is counted, each with the value to show, given what [Field.Value] has returned
@@ -43,8 +45,8 @@ func (f Field) commonForm(value json.RawMessage) json.RawMessage {
 	switch {
 	case f.typ != jsonType:
 		return value
-	case quotedLiteral.Compiled().Match(value):
+	case quotedLiteral().Match(value):
 		return value[1 : len(value)-1]
 	}
-	return stringOrFraction.Compiled().ReplaceAllFunc(value, func(token []byte) []byte { return bytes.TrimRight(token, ".0") })
+	return stringOrFraction().ReplaceAllFunc(value, func(token []byte) []byte { return bytes.TrimRight(token, ".0") })
 }

@@ -3,15 +3,16 @@ package where
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // This file builds the conditions for the typed fields of filters, such as Kinds and Text. The filters check their own values, so the
@@ -49,20 +50,22 @@ func ArgsContain(documents ...string) Condition {
 }
 
 var (
-	pathAndValue = lazyregexp.New(`(?s)^\s*(?:\$\.|\.)?([\pL\pN_-]+(?:\.[\pL\pN_-]+)*)\s*=\s*(.*?)\s*$`)
+	pathAndValue = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?s)^\s*(?:\$\.|\.)?([\pL\pN_-]+(?:\.[\pL\pN_-]+)*)\s*=\s*(.*?)\s*$`)
+	})
 	// plainLiteral excludes exponents, with which a number can exceed the range of jsonb.
-	plainLiteral = lazyregexp.New(`^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?)$`)
+	plainLiteral = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?)$`) })
 )
 
 // ArgsTerm returns the condition for "path=value", or else for a substring.
 func ArgsTerm(term string) Condition {
-	parts := pathAndValue.FindStringSubmatch(term)
+	parts := pathAndValue().FindStringSubmatch(term)
 	if parts == nil {
 		return ArgsText(term)
 	}
 	path, text := strings.Split(parts[1], "."), parts[2]
 	var values []any
-	if plainLiteral.MatchString(text) {
+	if plainLiteral().MatchString(text) {
 		values = append(values, json.RawMessage(text))
 	} else if len(text) > 1 && text[0] == '"' && strings.HasSuffix(text, `"`) {
 		text = text[1 : len(text)-1]

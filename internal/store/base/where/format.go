@@ -3,21 +3,22 @@ package where
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
-var plainValue = lazyregexp.New(`^[\pL\pN_.:/@+-]+$`)
+var plainValue = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN_.:/@+-]+$`) })
 
 func quote(text string) string { return unambiguous(string(jsonedit.Quote(text))) }
 
 // Format returns a condition, with the value in quotes unless it is a simple word, number or time. The value "null" is that text;
 // [Field.Is] writes the condition for a missing value.
 func Format(field string, op Op, value string) string {
-	if !plainValue.MatchString(value) || (literal{text: value}).isNull() {
+	if !plainValue().MatchString(value) || (literal{text: value}).isNull() {
 		value = quote(value)
 	}
 	return field + string(op) + value
@@ -35,7 +36,7 @@ func (c Condition) String() string { return c.field.String() + string(c.op) + c.
 func (f Field) String() string {
 	parts := []string{f.name}
 	for _, key := range f.path {
-		if key == "" || plainKey.FindString(key) != key {
+		if key == "" || plainKey().FindString(key) != key {
 			key = quote(key)
 		}
 		parts = append(parts, key)

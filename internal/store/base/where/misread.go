@@ -3,11 +3,11 @@ package where
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // This file refuses values that are valid as text, but were typed as a date, a pattern or a path.
@@ -15,18 +15,22 @@ import (
 const monthName = `(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?`
 
 var (
-	namedDay = lazyregexp.New(`(?i)^((today|yesterday|tomorrow|tonight|midnight|noon|current_(date|timestamp)|sysdate)\b|` +
-		`(last|next|this)[ _-](\d|hour|day|night|week|month|quarter|year|[a-z]+day)|(mon|tues|wednes|thurs|fri|satur|sun)day$|` +
-		`[-+]?\d+ ?(hour|day|week|month|year)s?$|\$[({a-z])`)
+	namedDay = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^((today|yesterday|tomorrow|tonight|midnight|noon|current_(date|timestamp)|sysdate)\b|` +
+			`(last|next|this)[ _-](\d|hour|day|night|week|month|quarter|year|[a-z]+day)|(mon|tues|wednes|thurs|fri|satur|sun)day$|` +
+			`[-+]?\d+ ?(hour|day|week|month|year)s?$|\$[({a-z])`)
+	})
 	// unsortedDate matches a date whose text does not sort by time.
-	unsortedDate = lazyregexp.New(`(?i)^(\d\d?[./ -] ?\d\d?[./ -] ?(19|20)\d\d\b|\d\d?/\d\d?/\d\d$|[0-3]\d\.[01]\d\.(\d\d)?$|` +
-		`\d\d?(\.|st|nd|rd|th)?[ /-]?` + monthName + `[ ,/-]*\d*$|` + monthName + ` \d|(19|20)\d\d-(\d-\d\d?|\d\d-\d)($|[T ]))`)
-	isoDate = lazyregexp.New(`^(19|20)\d\d-\d\d-\d\d($|[T ])`)
+	unsortedDate = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(\d\d?[./ -] ?\d\d?[./ -] ?(19|20)\d\d\b|\d\d?/\d\d?/\d\d$|[0-3]\d\.[01]\d\.(\d\d)?$|` +
+			`\d\d?(\.|st|nd|rd|th)?[ /-]?` + monthName + `[ ,/-]*\d*$|` + monthName + ` \d|(19|20)\d\d-(\d-\d\d?|\d\d-\d)($|[T ]))`)
+	})
+	isoDate = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(19|20)\d\d-\d\d-\d\d($|[T ])`) })
 
-	likePattern = lazyregexp.New(`^%.|.%$`)
-	percentage  = lazyregexp.New(`(^[-+]?|[\s=:(])\d{1,3}([.,]\d+)? ?%$`)
+	likePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^%.|.%$`) })
+	percentage  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^[-+]?|[\s=:(])\d{1,3}([.,]\d+)? ?%$`) })
 	// escapedPath matches a Windows path in double quotes, in which JSON would read \t as a tab.
-	escapedPath = lazyregexp.New(`(^|[\[, ])"[A-Za-z]:\\[bfnrt]\w`)
+	escapedPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[\[, ])"[A-Za-z]:\\[bfnrt]\w`) })
 )
 
 // checkMeaning rejects a parsed condition whose value would be misread.
@@ -34,7 +38,7 @@ func (c Condition) checkMeaning() error {
 	_, isText := c.operand.(string)
 	switch {
 	case strings.HasPrefix(c.value, "'"):
-	case escapedPath.MatchString(c.value):
+	case escapedPath().MatchString(c.value):
 		return errors.New(`in double quotes, a backslash begins an escape such as \t; write \\, or put the path in single quotes`)
 	case startsWithQuote(c.value):
 	case isText && c.op.orders() && isMisspelledDate(c.value):
@@ -47,11 +51,11 @@ func (c Condition) checkMeaning() error {
 }
 
 func isMisspelledDate(text string) bool {
-	if isoDate.MatchString(text) {
+	if isoDate().MatchString(text) {
 		_, err := time.Parse("2006-01", text[:len("2006-01")]) // the 31st is a sound bound for any month
 		return err != nil
 	}
-	return namedDay.MatchString(text) || unsortedDate.MatchString(text)
+	return namedDay().MatchString(text) || unsortedDate().MatchString(text)
 }
 
 // isPattern reports whether an unquoted value looks like a pattern. Payloads and errors may well contain a percent sign, so there it
@@ -63,12 +67,12 @@ func (c Condition) isPattern() bool {
 	case slices.Contains([]string{"kind", "queue", "schedule", "version"}, strings.TrimPrefix(c.field.name, "root.")):
 		return strings.ContainsAny(c.value, "%*?")
 	}
-	return c.op.negated() && likePattern.MatchString(c.value) && !percentage.MatchString(c.value)
+	return c.op.negated() && likePattern().MatchString(c.value) && !percentage().MatchString(c.value)
 }
 
 // unambiguous spells the escapes of a value so that it does not look like a Windows path.
 func unambiguous(value string) string {
-	return escapedPath.ReplaceAllStringFunc(value, strings.NewReplacer(":", `\u003a`).Replace)
+	return escapedPath().ReplaceAllStringFunc(value, strings.NewReplacer(":", `\u003a`).Replace)
 }
 
 // FromStored returns the conditions of a stored operation as [Parse] accepts them. Release 0.4.0 took the values that checkMeaning
@@ -80,7 +84,7 @@ func FromStored(texts []string) []string {
 		if err != nil || c.checkMeaning() == nil {
 			continue
 		}
-		if !escapedPath.MatchString(c.value) {
+		if !escapedPath().MatchString(c.value) {
 			c.value = quote(c.value)
 		}
 		c.value = unambiguous(c.value)

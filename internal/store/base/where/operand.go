@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The types of a condition's operand, beside string, int64, lists of those two, time.Time and time.Duration.
@@ -32,17 +33,19 @@ type (
 
 var (
 	// numberForm has the bounds that numberIn applies to stored numbers.
-	numberForm   = lazyregexp.New(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d{1,3})?$`)
-	almostNumber = lazyregexp.New(`^[-+]?[\d,_ ]*\.?\d[\d,_]*\.?(?: ?[a-zA-Z%]{1,3}|[eE][-+]?\d+)?$`)
-	releaseForm  = lazyregexp.New(`^[vV]?\d{1,30}(\.\d{1,30})*$`)
-	relativeTime = lazyregexp.New(`(?i)^\s*(now|in\s)|\sago\s*$`)
+	numberForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d{1,3})?$`) })
+	almostNumber = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[-+]?[\d,_ ]*\.?\d[\d,_]*\.?(?: ?[a-zA-Z%]{1,3}|[eE][-+]?\d+)?$`)
+	})
+	releaseForm  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[vV]?\d{1,30}(\.\d{1,30})*$`) })
+	relativeTime = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^\s*(now|in\s)|\sago\s*$`) })
 )
 
 // last returns the last time of the day that the database can store.
 func (d day) last() time.Time { return time.Time(d).Add(24*time.Hour - time.Microsecond) }
 
 func (l literal) isNumber() bool {
-	return !l.quoted && len(l.text) <= maxNumberBytes && numberForm.MatchString(l.text)
+	return !l.quoted && len(l.text) <= maxNumberBytes && numberForm().MatchString(l.text)
 }
 
 // parseOperand converts values to the field's type. There is exactly one value unless op is = or !=.
@@ -121,15 +124,15 @@ func parseBound(f Field, v literal) (any, error) {
 	case f.typ == numberType:
 		return input.Int(v.text)
 	case f.typ == versionType:
-		if !releaseForm.MatchString(v.text) {
+		if !releaseForm().MatchString(v.text) {
 			return nil, errors.New("only versions such as 7.31 or v1.2.3 have an order; use =, != or ~")
 		}
 		return release(v.text), nil
 	case v.isNumber():
 		return number(v.text), nil
-	case !v.quoted && almostNumber.MatchString(v.text):
+	case !v.quoted && almostNumber().MatchString(v.text):
 		return nil, errors.New("write a number like 10000 or 0.5; to compare text, put it in double quotes")
-	case !v.quoted && relativeTime.MatchString(v.text):
+	case !v.quoted && relativeTime().MatchString(v.text):
 		return nil, fmt.Errorf("%s is not a time, and is compared as text; write the value as it is stored, in double quotes", f)
 	}
 	return v.text, nil
@@ -140,9 +143,9 @@ func parseTime(f Field, op Op, text string) (any, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case moment.At.IsZero() && (op.equates() || !relativeTime.MatchString(text)):
+	case moment.At.IsZero() && (op.equates() || !relativeTime().MatchString(text)):
 		// "created>2h" reads as "older than two hours" to some, and as "since two hours ago" to others.
-		if relativeTime.MatchString(text) {
+		if relativeTime().MatchString(text) {
 			text = "2h"
 		}
 		return nil, fmt.Errorf("ambiguous time: write %[1]s>now-%[2]s for the last %[2]s, or %[1]s<now-%[2]s for the time before", f, text)
@@ -177,7 +180,7 @@ func parseJSONValues(values []literal) (out jsonValues, err error) {
 	return out, nil
 }
 
-var hugeNumber = lazyregexp.New(hugeNumberPattern)
+var hugeNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(hugeNumberPattern) })
 
 // storableDocument rewrites valid JSON so that jsonb accepts it.
 func storableDocument(text string) (string, error) {
@@ -189,7 +192,7 @@ func storableDocument(text string) (string, error) {
 	}
 	encoded, err := json.Marshal(value)
 	text = string(encoded)
-	if strings.Contains(strings.ReplaceAll(text, `\\`, ""), `\u0000`) || hugeNumber.MatchString(text) ||
+	if strings.Contains(strings.ReplaceAll(text, `\\`, ""), `\u0000`) || hugeNumber().MatchString(text) ||
 		strings.Count(text, "[")+strings.Count(text, "{") > maxContainers {
 		return "", errors.New("the JSON contains NUL, a number that is too large, or too many arrays and objects")
 	}

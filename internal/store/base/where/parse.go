@@ -4,11 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The limits of a selection.
@@ -93,7 +94,9 @@ func checkText(text string) error {
 }
 
 var (
-	operatorForm = lazyregexp.New(`^(?:[=!<>~]+|[:≠≤≥]|(?i:not +|is +)?[A-Za-z]+)`)
+	operatorForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?:[=!<>~]+|[:≠≤≥]|(?i:not +|is +)?[A-Za-z]+)`)
+	})
 	// foreignOperators are those of other languages, with what to write instead.
 	foreignOperators = map[string]string{ //nolint:gochecknoglobals // never modified
 		"==": "=", "===": "=", ":": "=", "eq": "=", "<>": "!=", "!==": "!=", "=!": "!=", "≠": "!=", "ne": "!=",
@@ -104,7 +107,7 @@ var (
 )
 
 func cutOperator(text string) (op Op, value string, err error) {
-	typed := operatorForm.FindString(text)
+	typed := operatorForm().FindString(text)
 	if op = Op(typed); op.equates() || op.orders() || op.searches() {
 		return op, strings.TrimSpace(text[len(typed):]), nil
 	}
@@ -162,10 +165,12 @@ func parseList(value string) ([]literal, error) {
 }
 
 var (
-	conjunction    = lazyregexp.New(`\s(AND|OR)(\s|$)|&&|\|\||(?i:\s(and|or)\s+[\w.]+\s*!?[=<>~])`)
-	laterCondition = lazyregexp.New(`[\s,;&|](\w+)(?:\.[^\s=!<>~]+)?\s*!?[=<>~]`)
-	alternatives   = lazyregexp.New(`^[^\s,|]+(?:(?:\s*[,|]\s*| or )[^\s,|]+)+$`)
-	wildcard       = lazyregexp.New(`^\*|\*$|\.\*|^%.+%$`)
+	conjunction = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`\s(AND|OR)(\s|$)|&&|\|\||(?i:\s(and|or)\s+[\w.]+\s*!?[=<>~])`)
+	})
+	laterCondition = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\s,;&|](\w+)(?:\.[^\s=!<>~]+)?\s*!?[=<>~]`) })
+	alternatives   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s,|]+(?:(?:\s*[,|]\s*| or )[^\s,|]+)+$`) })
+	wildcard       = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\*|\*$|\.\*|^%.+%$`) })
 )
 
 // checkUnquoted rejects a value that was probably not meant literally. Taken literally it would match no job, and so its negation
@@ -179,17 +184,17 @@ func checkUnquoted(op Op, value string) error {
 		return fmt.Errorf("the value begins with %q; write the operator without spaces, or put the value in double quotes", string(first))
 	case strings.ContainsRune("“”„‘’`", first):
 		return errors.New(`quote a value with " or '`)
-	case conjunction.MatchString(value):
+	case conjunction().MatchString(value):
 		return errCombined
-	case wildcard.MatchString(value), op.searches() && (first == '^' || strings.Contains(value, "|")):
+	case wildcard().MatchString(value), op.searches() && (first == '^' || strings.Contains(value, "|")):
 		return errWildcard
 	}
-	for _, m := range laterCondition.FindAllStringSubmatch(value, -1) {
+	for _, m := range laterCondition().FindAllStringSubmatch(value, -1) {
 		if lookUp(input.Canonical(m[1])) != nil {
 			return errCombined
 		}
 	}
-	if op.equates() && alternatives.MatchString(value) {
+	if op.equates() && alternatives().MatchString(value) {
 		return errors.New(`write several values as a list, like ["a","b"] or [1,2], and a number without separators; ` +
 			`if this is one text, put it in double quotes`)
 	}

@@ -3,14 +3,15 @@ package where
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,7 +22,7 @@ type Field struct {
 	path []string // the keys and indexes within JSON
 }
 
-var plainKey = lazyregexp.New(`^[\pL\pN\pM_$@-]+`)
+var plainKey = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN\pM_$@-]+`) })
 
 // ParseField parses a field whose value is wanted. Errors: [jobsql.ErrBadFilter].
 func ParseField(text string) (Field, error) {
@@ -70,7 +71,7 @@ func appendFields(fields []Field, text string) ([]Field, error) {
 // cutField parses the field at the start of text. The rest has no spaces around it.
 func cutField(text string) (f Field, rest string, err error) {
 	text = strings.TrimSpace(text)
-	name := plainKey.FindString(text)
+	name := plainKey().FindString(text)
 	if name == "" {
 		return f, "", errors.New("expected a field, such as kind or args.site")
 	}
@@ -88,7 +89,7 @@ func cutField(text string) (f Field, rest string, err error) {
 
 // cutKey parses .key, ."key", [key] or ["key"] at the start of text.
 func cutKey(text string) (key, rest string, err error) {
-	key = plainKey.FindString(text[1:])
+	key = plainKey().FindString(text[1:])
 	rest = text[1+len(key):]
 	if key == "" {
 		if !startsWithQuote(rest) {

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -239,11 +240,11 @@ func (r review) unlikeBooleans(s Sample) string {
 	return "the jobs have true or false there, which equal no other value; write one of those"
 }
 
-var keyAndValue = lazyregexp.New(`^([A-Za-z_]\w*)=([\w.@-]+)$`)
+var keyAndValue = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Za-z_]\w*)=([\w.@-]+)$`) })
 
 // searchesForPair is for a search of the args for KEY=VALUE. Lists print args in that form, but they are stored as JSON.
 func (r review) searchesForPair(ctx context.Context, text substring) (string, error) {
-	pair := keyAndValue.FindStringSubmatch(string(text))
+	pair := keyAndValue().FindStringSubmatch(string(text))
 	if pair == nil {
 		return "", nil
 	}
@@ -259,7 +260,7 @@ func (r review) searchesForPair(ctx context.Context, text substring) (string, er
 	return fmt.Sprintf("this searches the JSON for that very text; to test the key, write %s%s%s", field, op, pair[2]), err
 }
 
-var yearOrMonth = lazyregexp.New(`^\d{4}(-\d\d)?$`)
+var yearOrMonth = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d{4}(-\d\d)?$`) })
 
 // unlikeDates is for a field that holds dates as text.
 func (r review) unlikeDates(s Sample) string {
@@ -267,19 +268,19 @@ func (r review) unlikeDates(s Sample) string {
 		return len(s.Texts) > 0 && !slices.ContainsFunc(s.Texts, func(text string) bool { return !test(text) })
 	}
 	hasTime := func(text string) bool { return strings.ContainsAny(text, "T ") }
-	if r.op.orders() && all(unsortedDate.MatchString) {
+	if r.op.orders() && all(unsortedDate().MatchString) {
 		return fmt.Sprintf("the jobs have dates such as %q, whose order as text is not their order in time; list the dates after =",
 			tree.Clip(s.Texts[0], quotedBytes))
 	}
-	if !all(isoDate.MatchString) {
+	if !all(isoDate().MatchString) {
 		return ""
 	}
 	example := tree.Clip(s.Texts[0], quotedBytes)
 	_, isBound := r.operand.(string)
 	for _, text := range r.typedValues() {
 		switch {
-		case text == "", isBound && yearOrMonth.MatchString(text):
-		case !isoDate.MatchString(text):
+		case text == "", isBound && yearOrMonth().MatchString(text):
+		case !isoDate().MatchString(text):
 			return fmt.Sprintf("the jobs have dates such as %q, which are compared as text; write the value as YYYY-MM-DD", example)
 		case all(hasTime) && !hasTime(text) && r.op != Less && r.op != GreaterOrEqual:
 			return fmt.Sprintf("the jobs have times such as %q, which as text come after their date; use >= with a day, and < with the next", example)

@@ -1,15 +1,16 @@
 package claim
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
-var notHeld = lazyregexp.New(`NOT (\w)\.held`)
+var notHeld = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`NOT (\w)\.held`) })
 
 // sql expands a statement of the claim, and rewrites it to skip the excluded jobs. If there are none, the text and
 // therefore the plan are unchanged.
@@ -17,7 +18,7 @@ func (o *operation) sql(text string) string {
 	if text = o.db.SQL(text); len(o.Exclude) == 0 {
 		return text
 	}
-	return notHeld.ReplaceAllString(text, `NOT $1.held AND $1.id <> ALL (current_setting('coppice.except')::bigint[])`)
+	return notHeld().ReplaceAllString(text, `NOT $1.held AND $1.id <> ALL (current_setting('coppice.except')::bigint[])`)
 }
 
 // claimOptions returns the options of a claim's transaction, which include the jobs to skip.

@@ -3,6 +3,8 @@ package control
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,11 +13,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // falseResult matches the JSON of a result that is empty or false. The SQL function conditions_hold has the same pattern.
-var falseResult = lazyregexp.New(`(?i)^\s*(null|false|\[\s*\]|\{\s*\}|"( |\\[nrt])*(false)?( |\\[nrt])*")\s*$`)
+var falseResult = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)^\s*(null|false|\[\s*\]|\{\s*\}|"( |\\[nrt])*(false)?( |\\[nrt])*")\s*$`)
+})
 
 const (
 	// unreadSQL lists results that steps wait for as their conditions, after the child $1. It uses jobs_unsealed and results_child,
@@ -65,7 +68,7 @@ func evaluateUnread(ctx context.Context, db *pgdb.DB) (evaluated bool, _ error) 
 			}
 			parents := []int64{r.Parent}
 			err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, append(settle.LockSteps(db, parents, parents),
-				pgdb.Step{SQL: db.SQL(evaluatedSQL), Args: []any{r.Parent, r.Child, !falseResult.MatchString(string(value))}},
+				pgdb.Step{SQL: db.SQL(evaluatedSQL), Args: []any{r.Parent, r.Child, !falseResult().MatchString(string(value))}},
 				pgdb.Step{SQL: db.SQL(jobsql.UnblockSQL), Args: []any{parents}})...)
 			if err != nil && !pgdb.IsLockTimeout(err) { // the next pass tries again
 				return evaluated, err

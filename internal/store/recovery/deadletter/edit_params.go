@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -150,14 +150,14 @@ func (c argsChange) addedKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.after)), func(key string) bool { return c.before[key] != nil })
 }
 
-var stageVersion = lazyregexp.New(`^"[0-9a-f]{12}"$`)
+var stageVersion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^"[0-9a-f]{12}"$`) })
 
 // checkStage refuses a new field beside those in which package pipeline wraps the input and the args of a stage.
 func (c argsChange) checkStage() error {
 	isForeign := func(key string) bool {
 		return !slices.Contains([]string{"input", "args", "version", "after", "items"}, key)
 	}
-	if c.before["args"] == nil || !stageVersion.Compiled().Match(c.before["version"]) || slices.ContainsFunc(slices.Collect(maps.Keys(c.before)), isForeign) {
+	if c.before["args"] == nil || !stageVersion().Match(c.before["version"]) || slices.ContainsFunc(slices.Collect(maps.Keys(c.before)), isForeign) {
 		return nil
 	}
 	for _, key := range c.addedKeys() {

@@ -11,7 +11,7 @@ import (
 )
 
 // pickedForBuilder is pickedSQL with the placeholders of a builder. It uses each parameter once, in order.
-func pickedForBuilder() string { return paramPattern.ReplaceAllString(pickedSQL, "?") }
+func pickedForBuilder() string { return paramPattern().ReplaceAllString(pickedSQL, "?") }
 
 // addUnselected counts the dead letters that would be restored without being selected. It takes no locks.
 func (p *batchPlanner) addUnselected(ctx context.Context) error {

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"sync"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Lock clauses for the statements that take one.
@@ -34,13 +35,13 @@ type statement struct {
 // params holds the values of a statement's parameters, by name.
 type params map[string]any
 
-var paramPattern = lazyregexp.New(`@[a-z_]+`)
+var paramPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`@[a-z_]+`) })
 
 // named numbers the parameters of a statement in order of appearance. Keep the result in a package variable, so that this
 // happens once; [pgx.NamedArgs] would parse the text on every call, and does not work with other drivers.
 func named(source string) statement {
 	s := statement{source: source}
-	s.text = paramPattern.ReplaceAllStringFunc(source, func(param string) string {
+	s.text = paramPattern().ReplaceAllStringFunc(source, func(param string) string {
 		if !slices.Contains(s.names, param[1:]) {
 			s.names = append(s.names, param[1:])
 		}

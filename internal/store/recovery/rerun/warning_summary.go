@@ -3,17 +3,18 @@ package rerun
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // particulars matches what differs between two warnings of the same sort: ids, names, and the examples after a colon.
-var particulars = lazyregexp.New(`(?s)\d+|".*"|: .*`)
+var particulars = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?s)\d+|".*"|: .*`) })
 
 // WarningSummary collects the warnings of many reruns, and keeps one example of each sort. The zero value is empty.
 type WarningSummary struct {
@@ -36,7 +37,7 @@ func (s *WarningSummary) Add(r Result) {
 			s.stopped = append(s.stopped, fmt.Sprintf("tree %d: %s; to leave the tree out, add the condition root!=%[1]d", r.Source, text))
 			continue
 		}
-		pattern := particulars.ReplaceAllString(text, "")
+		pattern := particulars().ReplaceAllString(text, "")
 		if i := slices.IndexFunc(s.sorts, func(w warningSort) bool { return w.pattern == pattern }); i >= 0 {
 			s.sorts[i].trees++
 		} else {

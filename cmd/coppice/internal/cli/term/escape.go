@@ -2,15 +2,15 @@ package term
 
 import (
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // ownSequence matches the escape sequences that this package writes: its colors, and those with which it redraws lines.
-var ownSequence = lazyregexp.New(`\x1b\[(?:(?:0|2|3[1-4])m|\d*A|[JK])`)
+var ownSequence = regexp.MustCompile(`\x1b\[(?:(?:0|2|3[1-4])m|\d*A|[JK])`)
 
 // Escape returns a writer that escapes invisible characters, in text and JSON alike. It also replaces all control characters but those
 // of this package's own sequences, in case a caller has not sanitized a text. A write must not end inside a character or a sequence.
@@ -23,7 +23,7 @@ func (e escaper) Write(p []byte) (int, error) {
 	var out strings.Builder
 	done := 0
 	if strings.Contains(text, "\x1b") {
-		for _, at := range ownSequence.Compiled().FindAllStringIndex(text, -1) {
+		for _, at := range ownSequence.FindAllStringIndex(text, -1) {
 			out.WriteString(human.Sanitize(text[done:at[0]]) + text[at[0]:at[1]])
 			done = at[1]
 		}

@@ -1,10 +1,9 @@
 package secret
 
 import (
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Most secrets are never declared, so the variables of a program are searched for them. A guess may be wrong. It is therefore only
@@ -24,17 +23,17 @@ const (
 )
 
 var (
-	tellingName = lazyregexp.New(`(?i)TOKEN|SECRET|PASSWORD|API_?KEY`)
+	tellingName = regexp.MustCompile(`(?i)TOKEN|SECRET|PASSWORD|API_?KEY`)
 	// misleadingName matches the variables that say where a secret is, or that are about another kind of token.
-	misleadingName = lazyregexp.New(`(?i)_(?:FILE|PATH|DIR|NAME)$|TOKEN_(?:UR[LI]|ENDPOINT)$|TOKENI[SZ]`)
+	misleadingName = regexp.MustCompile(`(?i)_(?:FILE|PATH|DIR|NAME)$|TOKEN_(?:UR[LI]|ENDPOINT)$|TOKENI[SZ]`)
 	// secretName matches the telling names that are the secret itself, unlike TOKEN_TYPE or PASSWORD_MAX_AGE.
-	secretName = lazyregexp.New(`(?i)(?:TOKEN|SECRET|PASSWORD|API_?KEY|SECRET_KEY)$`)
+	secretName = regexp.MustCompile(`(?i)(?:TOKEN|SECRET|PASSWORD|API_?KEY|SECRET_KEY)$`)
 	// settingWord matches what such a variable has if it is a switch or a default. Ordinary output has these words.
-	settingWord    = lazyregexp.New(`^(?i:postgres(?:ql)?|password|(?:dis|en)abled|required|optional|undefined)$`)
-	wordOrNumber   = lazyregexp.New(`^(?:[A-Z]?[a-z]+|[A-Z]+|[\d.]+)$`)
-	portAndPath    = lazyregexp.New(`^\d+[/?]`)
-	passwordName   = lazyregexp.New(`(?i)(?:password|pwd|AccountKey|SharedAccessKey) *=$`) // the keys are Azure's
-	oraclePassword = lazyregexp.New(`jdbc:oracle:\w+:\w+/(\S+)@`)
+	settingWord    = regexp.MustCompile(`^(?i:postgres(?:ql)?|password|(?:dis|en)abled|required|optional|undefined)$`)
+	wordOrNumber   = regexp.MustCompile(`^(?:[A-Z]?[a-z]+|[A-Z]+|[\d.]+)$`)
+	portAndPath    = regexp.MustCompile(`^\d+[/?]`)
+	passwordName   = regexp.MustCompile(`(?i)(?:password|pwd|AccountKey|SharedAccessKey) *=$`) // the keys are Azure's
+	oraclePassword = regexp.MustCompile(`jdbc:oracle:\w+:\w+/(\S+)@`)
 )
 
 // keysVariable has Coppice's own encryption keys, as ID:SECRET. A program that calls coppice needs it.
@@ -105,7 +104,7 @@ func (p parts) addGuessedPasswords(value string) {
 	if found := oraclePassword.FindStringSubmatch(value); found != nil {
 		p.addGuessedPassword("/", found[1], "@", value)
 	}
-	for _, at := range passwordSetting.Compiled().FindAllStringSubmatchIndex(value, -1) {
+	for _, at := range passwordSetting.FindAllStringSubmatchIndex(value, -1) {
 		separator, name := value[at[2]:at[3]], value[at[4]:at[5]]
 		inQuery := hasURL && (separator == "?" || separator == "&")
 		if !inQuery && !passwordName.MatchString(name) {

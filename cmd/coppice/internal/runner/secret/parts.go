@@ -7,12 +7,11 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const (
@@ -29,25 +28,25 @@ const (
 )
 
 var (
-	passwordField = lazyregexp.New(sensitiveName + `$`)
+	passwordField = regexp.MustCompile(sensitiveName + `$`)
 	// passwordSetting matches a setting up to its value. Its groups are the separator before it, and its name with the equals sign.
-	passwordSetting = lazyregexp.New(`(^|[?&;,\s]) *([\w.-]*` + sensitiveName + `(?: *=|: )) *`)
-	quotedValue     = lazyregexp.New(`^(?:'(?:\\.|''|[^'])*'|"(?:\\.|""|[^"])*"|\{(?:\}\}|[^}])*\})`)
+	passwordSetting = regexp.MustCompile(`(^|[?&;,\s]) *([\w.-]*` + sensitiveName + `(?: *=|: )) *`)
+	quotedValue     = regexp.MustCompile(`^(?:'(?:\\.|''|[^'])*'|"(?:\\.|""|[^"])*"|\{(?:\}\}|[^}])*\})`)
 	// longToken matches a word that has a long run of letters and digits.
-	longToken   = lazyregexp.New(`[\w.+-]*[A-Za-z0-9]{24}[\w.+-]*`)
-	credentials = lazyregexp.New(`^(?i:bearer|basic|token) +(\S+)$`)
+	longToken   = regexp.MustCompile(`[\w.+-]*[A-Za-z0-9]{24}[\w.+-]*`)
+	credentials = regexp.MustCompile(`^(?i:bearer|basic|token) +(\S+)$`)
 	// ordinaryKey matches the names of settings that end with "key", but name a column or a file.
-	ordinaryKey = lazyregexp.New(`(?i)(?:partition|primary|foreign|unique|sort|shard|replication|project|public|ssl)[_.-]?key\W*$`)
+	ordinaryKey = regexp.MustCompile(`(?i)(?:partition|primary|foreign|unique|sort|shard|replication|project|public|ssl)[_.-]?key\W*$`)
 	// ordinaryWord matches what a setting such as "auth" may have in place of a password.
-	ordinaryWord = lazyregexp.New(`^(?i:postgres|true|false|none|null|default|basic|bearer|token|plain|custom|ldap|kerberos|nosasl|oauth2?)$`)
+	ordinaryWord = regexp.MustCompile(`^(?i:postgres|true|false|none|null|default|basic|bearer|token|plain|custom|ldap|kerberos|nosasl|oauth2?)$`)
 	// placedPassword has a group for the password in each of: Oracle's user/password@host, .netrc, .pgpass, and user:password.
-	placedPassword = lazyregexp.New(`^(?:jdbc:oracle:\w+:)?\w+/(\S+)@|(?:^| )password +([^\s=]\S*)|` +
+	placedPassword = regexp.MustCompile(`^(?:jdbc:oracle:\w+:)?\w+/(\S+)@|(?:^| )password +([^\s=]\S*)|` +
 		`^[^:]+:[\d*]+:[^:]+:[^:]+:(.+)|^[\w.+@-]+:([^\s/]\S{7,})$`)
 	// lineOfKey matches a line that is one word, as those of a key or a list of tokens are.
-	lineOfKey = lazyregexp.New(`^[\w+/.~-]+=*$`)
+	lineOfKey = regexp.MustCompile(`^[\w+/.~-]+=*$`)
 	// valueOfLine has a group for the value in a line of YAML or of variables.
-	valueOfLine  = lazyregexp.New(`^(?:- |(?:- |export )?[\w.-]+(?:: | ?= ?))["']?(\S+?)["']?$`)
-	sectionTitle = lazyregexp.New(`^\[[\w .-]+\]$`)
+	valueOfLine  = regexp.MustCompile(`^(?:- |(?:- |export )?[\w.-]+(?:: | ?= ?))["']?(\S+?)["']?$`)
+	sectionTitle = regexp.MustCompile(`^\[[\w .-]+\]$`)
 )
 
 // parts has the texts to mask. Those that are true also refuse a result. The others may be there by chance, or may be no secret.
@@ -206,7 +205,7 @@ func (p parts) addPasswordsIn(value string) {
 		line = strings.TrimSpace(line)
 		p.addPasswordsOfLine(line)
 		p.maskQuery(line)
-		tokens := longToken.Compiled().FindAllString(line, -1)
+		tokens := longToken.FindAllString(line, -1)
 		refuses := len(tokens) > 0 && !hasPassword(line)
 		for _, token := range tokens {
 			p[token] = p[token] || refuses
@@ -222,7 +221,7 @@ func (p parts) addPasswordsOfLine(line string) {
 	if len(addresses) == 1 && strings.Contains(line, "@") { // as in user:password@tcp(host)/database
 		p.addUser(line, line)
 	}
-	for _, at := range passwordSetting.Compiled().FindAllStringSubmatchIndex(line, -1) {
+	for _, at := range passwordSetting.FindAllStringSubmatchIndex(line, -1) {
 		for _, password := range settingValues(line[at[2]:at[3]], line[at[1]:]) {
 			p.addPassword(line[at[4]:at[5]], password, "", line)
 		}

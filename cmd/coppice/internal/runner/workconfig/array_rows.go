@@ -2,9 +2,8 @@ package workconfig
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
-
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // A step that prints an array for each row works until the day on which it finds one row. Its output is then a single JSON array, and
@@ -14,9 +13,9 @@ import (
 const arrayPerItem = `\s*\.[\w.]*\[\]\??\s*\|(?:[^']*\|)?\s*\[[^|']*\]\s*`
 
 var (
-	arrayFilter = lazyregexp.New(`^` + arrayPerItem + `$`)
+	arrayFilter = regexp.MustCompile(`^` + arrayPerItem + `$`)
 	// endsWithArrayFilter matches a script whose last command is jq with such a filter, and whose output goes nowhere else.
-	endsWithArrayFilter = lazyregexp.New(`\bjq [^'|\n]*'` + arrayPerItem + `'[^|>;&)\n]*\s*$`)
+	endsWithArrayFilter = regexp.MustCompile(`\bjq [^'|\n]*'` + arrayPerItem + `'[^|>;&)\n]*\s*$`)
 )
 
 // warnOfArrayRows warns of the steps that certainly print an array for each of another step's rows.

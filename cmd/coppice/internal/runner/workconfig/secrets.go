@@ -2,26 +2,26 @@ package workconfig
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
-	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	commentOrAnchor = lazyregexp.New(`(?m)(?:^|[ \t])(?:#.*|&[\w-]+)`)
-	secretsField    = lazyregexp.New(`\bsecrets["']?\s*:\s*(\[[\w\s,"'$]*|(?:-\s*["'\w]+\s*)+|["'\w]+)`)
-	plainWord       = lazyregexp.New(`^[A-Za-z][a-z]{3,13}$`)
-	nameInList      = lazyregexp.New(`\w+`)
+	commentOrAnchor = regexp.MustCompile(`(?m)(?:^|[ \t])(?:#.*|&[\w-]+)`)
+	secretsField    = regexp.MustCompile(`\bsecrets["']?\s*:\s*(\[[\w\s,"'$]*|(?:-\s*["'\w]+\s*)+|["'\w]+)`)
+	plainWord       = regexp.MustCompile(`^[A-Za-z][a-z]{3,13}$`)
+	nameInList      = regexp.MustCompile(`\w+`)
 )
 
 // noteSecretsIn records the secrets of an invalid file. It searches the text, because the parser may have stopped before them.
 func (c *Config) noteSecretsIn(text string) {
-	text = commentOrAnchor.Compiled().ReplaceAllString(text, "")
-	for _, field := range secretsField.Compiled().FindAllStringSubmatch(text, -1) {
-		for _, name := range nameInList.Compiled().FindAllString(field[1], -1) {
+	text = commentOrAnchor.ReplaceAllString(text, "")
+	for _, field := range secretsField.FindAllStringSubmatch(text, -1) {
+		for _, name := range nameInList.FindAllString(field[1], -1) {
 			put(&c.secretNames, name, true)
 		}
 	}
