@@ -107,7 +107,7 @@ func TestLazyPatternsCompile(t *testing.T) {
 			}
 		}
 		for n := range ast.Preorder(f.ast) {
-			if once, ok := n.(*ast.CallExpr); !ok || text(once.Fun) != "sync.OnceValue" {
+			if _, ok := n.(*ast.ValueSpec); !ok || !strings.Contains(text(n), "= sync.OnceValue(func() *regexp.Regexp") {
 				continue
 			}
 			for n := range ast.Preorder(n) {
