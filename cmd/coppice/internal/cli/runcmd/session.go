@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/worker"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -49,7 +50,11 @@ func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bo
 	for _, step := range s.run.Steps { // so that no variable that a step is passed is reported as withheld
 		config.Kinds = append(config.Kinds, &step.Kind)
 	}
-	programs, err := workcmd.Connect(ctx, s.App, &config, s.logger(slog.LevelWarn), showStderr)
+	db, err := workcmd.Connect(ctx, s.App)
+	if err != nil {
+		return err
+	}
+	programs, err := worker.NewPrograms(db, &config, s.Err, s.logger(slog.LevelWarn), showStderr)
 	if err != nil {
 		return err
 	}
@@ -169,12 +174,12 @@ func (s *session) work(ctx context.Context, programs *program.Runner) error {
 			return err
 		}
 	}
-	if err := workcmd.LearnSecrets(ctx, pgdb.Of(svc.Client().Store()), r.File(), r.Masker()); err != nil {
+	if err := worker.LearnSecrets(ctx, pgdb.Of(svc.Client().Store()), r.File(), r.Masker()); err != nil {
 		return err
 	}
 	r.Attach(svc.Client())
 	svc.Client().AddHooks(engine.Hooks{OnOutcome: s.progress.observe})
-	return workcmd.Serve(ctx, svc, s.Err, func() time.Duration { return *r.Grace }, func(serving context.Context) error {
+	return worker.Serve(ctx, svc, s.Err, func() time.Duration { return *r.Grace }, func(serving context.Context) error {
 		err := s.waitForRun(serving, svc.Client())
 		if ctx.Err() != nil && *r.Grace != workconfig.UnlimitedGrace {
 			s.Hint("stopping; running programs have %s to finish", human.Duration(*r.Grace))

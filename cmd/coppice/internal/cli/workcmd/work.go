@@ -1,10 +1,9 @@
-// Package workcmd implements the work command.
+// Package workcmd has the flags and the output of the work command. The package [worker] does its work.
 package workcmd
 
 import (
 	"cmp"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -14,29 +13,19 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/worker"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // workFlags are the flags of "coppice work".
 type workFlags struct {
-	app     *app.App
-	cmd     *cobra.Command
-	hangups chan os.Signal // nil without --reload
-	program []string       // with its arguments; nil with --config
+	worker.Options
+	app       *app.App
+	nodeLists []string // parsed into Nodes
 
-	configs                               []string
-	timeout, grace, health                string
-	kinds, queues, env, fatalCodes        []string
-	nodeLists                             []string
-	nodes                                 []int // parsed from nodeLists
-	appVersion                            string
-	concurrency, totalConcurrency         int
-	killAfter, lease, dueWithin           time.Duration
-	untilIdle, showStderr, dryRun, reload bool
-	strict, showNeeds                     bool
+	strict, showNeeds bool
 }
 
 // Command returns "coppice work".
@@ -74,40 +63,36 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
   coppice work --kind row --kind total --until-idle -- python3 import.py`,
 		Args: cobra.ArbitraryArgs, // checked together with the flags
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmp.Or(f.parse(cmd), f.parseOperands(cmd, args), f.enableReloads()); err != nil {
+			if err := cmp.Or(f.parse(cmd), f.parseOperands(cmd, args)); err != nil {
 				return err
 			}
-			config, err := f.loadFirst()
-			if err != nil || f.dryRun {
-				return err
-			}
-			return work(cmd.Context(), a, config, &f)
+			return f.run(cmd)
 		},
 	}
-	f.cmd = cmd
+	f.Given = cmd.Flags().Changed
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // flags after the program are its own
-	app.Repeatable(cmd, &f.configs, "config", "string", "file of kinds, pipeline file, or folder of them (repeatable)")
-	app.Repeatable(cmd, &f.kinds, "kind", "string", "kind to run; with --config, only this one (repeatable)")
-	app.Repeatable(cmd, &f.queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
+	app.Repeatable(cmd, &f.Configs, "config", "string", "file of kinds, pipeline file, or folder of them (repeatable)")
+	app.Repeatable(cmd, &f.Kinds, "kind", "string", "kind to run; with --config, only this one (repeatable)")
+	app.Repeatable(cmd, &f.Queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
 	app.Repeatable(cmd, &f.nodeLists, "nodes", "ints", "nodes of a cluster to serve, such as 1,3 (default: all)")
-	app.BoundedInt(cmd, &f.concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
-	app.BoundedInt(cmd, &f.totalConcurrency, "total-concurrency", 0, 1, workconfig.MaxConcurrency,
+	app.BoundedInt(cmd, &f.Concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
+	app.BoundedInt(cmd, &f.TotalConcurrency, "total-concurrency", 0, 1, workconfig.MaxConcurrency,
 		"jobs at once in all queues, which take turns (default: no limit)")
-	flags.StringVar(&f.timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
-	flags.StringVar(&f.grace, "grace", engine.DefaultGrace.String(), `time limit for jobs at shutdown; "none" drains`)
-	flags.DurationVar(&f.killAfter, "kill-after", program.DefaultKillAfter, "time between SIGTERM and SIGKILL")
-	flags.DurationVar(&f.lease, "lease", engine.DefaultLease, "time after a crash until the worker's jobs are rescued")
-	AddVersionFlag(cmd, &f.appVersion)
-	app.Repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
-	app.Repeatable(cmd, &f.fatalCodes, "fatal-code", "int", "exit code that makes a dead letter (repeatable; default 65)")
-	flags.StringVar(&f.health, "health", "", "serve /healthz and /readyz at HOST:PORT, or a port on loopback")
+	flags.StringVar(&f.Timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
+	flags.StringVar(&f.Grace, "grace", engine.DefaultGrace.String(), `time limit for jobs at shutdown; "none" drains`)
+	flags.DurationVar(&f.KillAfter, "kill-after", program.DefaultKillAfter, "time between SIGTERM and SIGKILL")
+	flags.DurationVar(&f.Lease, "lease", engine.DefaultLease, "time after a crash until the worker's jobs are rescued")
+	AddVersionFlag(cmd, &f.AppVersion)
+	app.Repeatable(cmd, &f.Env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
+	app.Repeatable(cmd, &f.FatalCodes, "fatal-code", "int", "exit code that makes a dead letter (repeatable; default 65)")
+	flags.StringVar(&f.Health, "health", "", "serve /healthz and /readyz at HOST:PORT, or a port on loopback")
 	a.AddArchiveFlag(cmd)
-	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
-	flags.BoolVar(&f.untilIdle, "until-idle", false, "exit when no job is left that this worker could run")
-	flags.DurationVar(&f.dueWithin, "due-within", time.Minute, "how far ahead --until-idle looks for delayed jobs")
-	flags.BoolVar(&f.reload, "reload", false, "load the files again at SIGHUP; running jobs continue")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "check the files and flags without a database, and run nothing")
+	flags.BoolVar(&f.ShowStderr, "show-stderr", false, "print the programs' standard error")
+	flags.BoolVar(&f.UntilIdle, "until-idle", false, "exit when no job is left that this worker could run")
+	flags.DurationVar(&f.DueWithin, "due-within", time.Minute, "how far ahead --until-idle looks for delayed jobs")
+	flags.BoolVar(&f.Reload, "reload", false, "load the files again at SIGHUP; running jobs continue")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "check the files and flags without a database, and run nothing")
 	flags.BoolVar(&f.strict, "strict", false, "with --dry-run, exit with 1 if there is a warning")
 	flags.BoolVar(&f.showNeeds, "show-needs", false, "with --dry-run, print what the next runs wait for")
 	a.AddJSONFlag(cmd)
@@ -118,15 +103,15 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 // parse checks the flags whose meaning does not depend on the files.
 func (f *workFlags) parse(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
-	if changed("json") && !f.untilIdle && !f.dryRun {
+	if changed("json") && !f.UntilIdle && !f.DryRun {
 		return app.Usage(cmd, "--json requires --until-idle or --dry-run")
 	}
 	for _, name := range []string{"strict", "show-needs"} {
-		if changed(name) && !f.dryRun {
+		if changed(name) && !f.DryRun {
 			return app.Usage(cmd, "--%s requires --dry-run", name)
 		}
 	}
-	if changed("due-within") && !f.untilIdle {
+	if changed("due-within") && !f.UntilIdle {
 		return app.Usage(cmd, "--due-within requires --until-idle")
 	}
 	lists, err := input.Each(f.nodeLists, input.IDList)
@@ -137,10 +122,10 @@ func (f *workFlags) parse(cmd *cobra.Command) error {
 		if number < 1 || number > cluster.MaxNumber {
 			return app.Usage(cmd, "invalid --nodes %d: expected 1 to %d", number, cluster.MaxNumber)
 		}
-		f.nodes = append(f.nodes, int(number))
+		f.Nodes = append(f.Nodes, int(number))
 	}
 	if changed("health") {
-		if f.health, err = input.ListenAddress(f.health); err != nil {
+		if f.Health, err = input.ListenAddress(f.Health); err != nil {
 			return app.Usage(cmd, "invalid --health %v", err)
 		}
 	}
@@ -151,16 +136,16 @@ func (f *workFlags) parse(cmd *cobra.Command) error {
 func (f *workFlags) parseOperands(cmd *cobra.Command, args []string) error {
 	changed := cmd.Flags().Changed
 	switch {
-	case changed("config") && slices.ContainsFunc(args, func(arg string) bool { return !isYAML(arg) }):
+	case changed("config") && slices.ContainsFunc(args, func(arg string) bool { return !worker.IsYAML(arg) }):
 		return app.Usage(cmd, "give --config or a program, not both; for several files, list them last, as in --config a.yaml b.yaml")
-	case changed("config") && slices.Contains(f.configs, ""):
+	case changed("config") && slices.Contains(f.Configs, ""):
 		return app.Usage(cmd, "--config is empty (is a shell variable unset?)")
 	case changed("config"):
-		f.configs = configNames(f.app, f.configs, args)
+		f.Configs = configNames(f.app, f.Configs, args)
 		return nil
 	case len(args) == 0:
 		return app.Usage(cmd, "missing program; use --kind KIND -- PROGRAM [ARG...], or --config FILE")
-	case len(f.kinds) == 0:
+	case len(f.Kinds) == 0:
 		return app.Usage(cmd, "missing --kind, which must come before the program")
 	}
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--") }); i >= 0 && cmd.ArgsLenAtDash() < 0 {
@@ -168,67 +153,21 @@ func (f *workFlags) parseOperands(cmd *cobra.Command, args []string) error {
 		return app.Usage(cmd, `%q follows the program %q; put the worker's flags first, then "--" and the program`,
 			strings.Split(args[i], "=")[0], args[0])
 	}
-	f.program = args
+	f.Program = args
 	return nil
 }
 
-// apply overrides the settings of the whole worker with the flags that were given, and fills in the defaults.
-func (f *workFlags) apply(cmd *cobra.Command, config *setup) (err error) {
-	changed := cmd.Flags().Changed
-	for _, d := range []struct {
-		name             string
-		value, low, high time.Duration
-	}{
-		{"kill-after", f.killAfter, 0, workconfig.MaxGrace},
-		{"lease", f.lease, time.Second, time.Hour},
-		{"due-within", f.dueWithin, 0, tree.MaxDuration},
-	} {
-		if d.value < d.low || d.value > d.high {
-			return app.Usage(cmd, "invalid --%s %v: expected %v to %v", d.name, d.value, d.low, d.high)
-		}
+// configNames returns the files and folders to read, given the values of --config and the operands, as from --config *.yaml.
+// If the flag names only files of kinds, the last one applies, so that a caller can replace the file that a wrapper script passes.
+func configNames(a *app.App, flags, operands []string) []string {
+	combines := func(name string) bool {
+		info, err := os.Stat(name)
+		return err == nil && info.IsDir() || workconfig.IsPipeline(name)
 	}
-	if changed("grace") || config.Grace == nil {
-		grace, err := workconfig.Grace(f.grace, input.Duration)
-		if err != nil {
-			return app.Usage(cmd, "invalid --grace: %v", err)
-		}
-		config.Grace = &grace
+	if len(flags) < 2 || len(operands) > 0 || slices.ContainsFunc(flags, combines) {
+		return slices.Concat(flags, operands)
 	}
-	if changed("kill-after") || config.KillAfter == nil {
-		config.KillAfter = &f.killAfter
-	}
-	if changed("lease") {
-		config.Lease = f.lease
-	}
-	if changed("timeout") {
-		if config.Timeout, err = workconfig.Timeout(f.timeout); err != nil {
-			return app.Usage(cmd, "--timeout: %v", err)
-		}
-		for _, file := range config.pipelines {
-			file.Timeout = config.Timeout
-		}
-	}
-	if len(f.queues) > 0 {
-		inFile := config.Queues
-		config.Queues = map[string]int{}
-		for _, name := range f.queues {
-			if err := tree.CheckQueue(name); err != nil {
-				return app.Usage(cmd, "--queue: %v", err)
-			}
-			config.Queues[name] = inFile[name]
-		}
-	}
-	switch {
-	case changed("concurrency"):
-		config.Concurrency = f.concurrency
-		for name := range config.Queues {
-			config.Queues[name] = 0
-		}
-	case config.Concurrency > 0:
-	case config.hasCommands():
-		config.Concurrency = runtime.GOMAXPROCS(0) // which respects a container's limit
-	default:
-		config.Concurrency = engine.DefaultMaxRunning
-	}
-	return nil
+	last := flags[len(flags)-1]
+	a.Hint("note: only the last --config applies, %s; to combine files of kinds, list them last, as in --config a.yaml b.yaml", last)
+	return []string{last}
 }

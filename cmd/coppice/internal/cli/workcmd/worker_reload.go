@@ -4,23 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/worker"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
-	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// outcomeTimeout is how long "worker reload" waits for one worker. It allows for a try that runs into [reloadTimeout].
-const outcomeTimeout = 2 * reloadTimeout
 
 // ReloadCommand returns "coppice worker reload".
 func ReloadCommand(a *app.App) *cobra.Command {
@@ -56,15 +50,15 @@ the remaining workers alone, and exits with 1. Running jobs continue in any case
 }
 
 func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.WorkerID) error {
-	all, err := localWorkers(ctx, db)
+	all, err := worker.Local(ctx, db)
 	if err != nil {
 		return err
 	}
 	var workers []lease.FileWorker
 	for _, w := range all {
-		if takesHangups(w) {
+		if worker.TakesHangups(w) {
 			workers = append(workers, w)
-		} else if len(ids) == 0 && w.ReadAt == nil && !hasExited(w) {
+		} else if len(ids) == 0 && w.ReadAt == nil && !worker.HasExited(w) {
 			a.Hint("warning: worker %d (pid %d) keeps its files, because it lacks --reload or is older than this command", w.ID, w.PID)
 		}
 	}
@@ -80,7 +74,7 @@ func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.Work
 		if len(ids) > 0 && !slices.Contains(ids, w.ID) {
 			continue
 		}
-		refusal, err := reloadWorker(ctx, db, w.PID)
+		refusal, err := worker.SignalReload(ctx, db, w.PID)
 		if err != nil {
 			return fmt.Errorf("worker %d (pid %d): %w", w.ID, w.PID, err)
 		}
@@ -93,37 +87,4 @@ func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.Work
 		fmt.Fprintf(a.Out, "worker %d reloaded\n", w.ID)
 	}
 	return nil
-}
-
-// reloadWorker signals a worker, and returns the errors for which it has refused its files. The outcome of an earlier reload may
-// still be on its way, so only a reading that began after the signal counts. Both times are from this machine's clock.
-func reloadWorker(ctx context.Context, db *pgdb.DB, pid int) (refusal []string, _ error) {
-	sentAt := time.Now().Truncate(time.Microsecond) // the database's precision
-	process, err := os.FindProcess(pid)
-	if err == nil {
-		err = process.Signal(syscall.SIGHUP)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("send SIGHUP: %w; run the command as the worker's user, or with sudo", err)
-	}
-	for deadline := time.Now().Add(outcomeTimeout); time.Now().Before(deadline); {
-		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return nil, err
-		}
-		workers, err := localWorkers(ctx, db)
-		if isTemporary(err) { // the worker waits for the database too
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("it has got the signal, but the outcome is unknown: %w", err)
-		}
-		i := slices.IndexFunc(workers, func(w lease.FileWorker) bool { return w.PID == pid }) // its id changes if it loses its lease
-		if i < 0 {
-			return nil, errors.New("it stopped, or lost its lease, before it reported an outcome")
-		}
-		if at := workers[i].ReadAt; at != nil && !at.Before(sentAt) {
-			return workers[i].Errors, nil
-		}
-	}
-	return nil, fmt.Errorf("it has reported no outcome after %s; see its log", human.Duration(outcomeTimeout))
 }

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
@@ -20,7 +20,7 @@ import (
 
 // merger combines the files of --config, and refuses those that contradict each other.
 type merger struct {
-	*loading
+	*Loading
 	path  string                // of the file that is being added
 	file  *workconfig.Config    // its contents
 	first map[string]definition // by the description of what is defined
@@ -33,9 +33,9 @@ type definition struct {
 }
 
 // addFiles reads the files and folders of --config.
-func (l *loading) addFiles() {
+func (l *Loading) addFiles() {
 	l.listFiles()
-	m := &merger{loading: l, first: map[string]definition{}}
+	m := &merger{Loading: l, first: map[string]definition{}}
 	for _, m.path = range l.paths {
 		c, p, err := l.machine.Load(m.path)
 		if p != nil {
@@ -72,7 +72,7 @@ func (l *loading) addFiles() {
 }
 
 // skip records why a file or folder cannot be used. pipeline is its name, if that is known.
-func (l *loading) skip(path, pipeline string, err error) {
+func (l *Loading) skip(path, pipeline string, err error) {
 	l.fail(path, err)
 	l.broken = append(l.broken, pipeline)
 }
@@ -82,7 +82,7 @@ func (m *merger) failf(field, format string, args ...any) {
 	m.errs = append(m.errs, &workconfig.FileError{File: m.path, Line: m.file.LineOf(field), Problem: fmt.Sprintf(format, args...)})
 }
 
-func (m *merger) overridden(flag string) bool { return m.flags.cmd.Flags().Changed(flag) }
+func (m *merger) overridden(flag string) bool { return m.flags.Given(flag) }
 
 func (m *merger) addConfig(c *workconfig.Config) {
 	m.file = c
@@ -133,8 +133,7 @@ func (m *merger) addPipeline(p *workconfig.Pipeline) {
 	}
 	m.addSettings(&p.Config)
 	if p.Schedule != nil { // without one, a pipeline that no schedule can hold is started by inserts
-		codec, _ := m.flags.app.Codec() // loadFirst reports its error
-		if _, err := schedules.Prepare(file.Definition(), payload.NewCipher(codec), true); err != nil {
+		if _, err := schedules.Prepare(file.Definition(), payload.NewCipher(m.flags.Codec), true); err != nil {
 			m.failf("schedule", "schedule: %v", err)
 		}
 	}
@@ -145,7 +144,7 @@ func (m *merger) defineKinds() {
 	for _, kind := range m.file.Kinds {
 		field := "kinds." + kind.Name
 		m.define(field, "kind", kind.Name)
-		isSelected := len(m.flags.kinds) == 0 || slices.Contains(m.flags.kinds, kind.Name)
+		isSelected := len(m.flags.Kinds) == 0 || slices.Contains(m.flags.Kinds, kind.Name)
 		if err := checkRegistration(kind); err != nil && isSelected {
 			m.failf(field, "%s: %v", field, err)
 		}
@@ -159,7 +158,7 @@ func checkRegistration(kind *workconfig.Kind) error {
 	case errors.Is(err, engine.ErrRegistered):
 		return fmt.Errorf("every worker already has a handler for %q; choose another name", kind.Name)
 	case err != nil:
-		return errors.New(app.Unprefixed(err))
+		return errors.New(strings.TrimPrefix(err.Error(), "coppice: "))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
@@ -24,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/reload"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -39,8 +39,9 @@ import (
 
 // workRun is one run of "coppice work".
 type workRun struct {
-	*app.App
-	flags   *workFlags
+	Host
+	db      *Database
+	flags   *Options
 	nodes   []int // of a cluster; empty: all
 	logger  *slog.Logger
 	service *service.Service
@@ -66,23 +67,25 @@ type workRun struct {
 	removedKinds     []string          // that it has warned of
 }
 
-func work(ctx context.Context, a *app.App, config *setup, f *workFlags) error {
-	a.Err = &lockedWriter{w: a.Err}
-	r := &workRun{App: a, flags: f, logger: workLogger(a.Err), nodes: f.nodes}
-	r.record.untilIdle = f.untilIdle
-	if f.reload {
+// Run runs a worker until ctx ends or, with [Options.UntilIdle], until it is idle. Only then does it return a summary, also with an error.
+// It answers probes while it connects.
+func Run(ctx context.Context, l *Loading, connect func(context.Context) (*Database, error)) (_ *view.WorkSummary, err error) {
+	f, config := l.flags, l.setup
+	r := &workRun{Host: f.Host, flags: f, logger: workLogger(f.Err), nodes: f.Nodes}
+	r.record.untilIdle = f.UntilIdle
+	if f.Reload {
 		r.systemd = takeSystemdSocket()
 		r.record.reading = newReading()
 	}
-	if f.health != "" {
-		stop, err := r.probes.serve(ctx, f.health, a.Err)
+	if f.Health != "" {
+		stop, err := r.probes.serve(ctx, f.Health, f.Err)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		defer stop()
 	}
-	if err := r.connectForJobs(ctx); err != nil {
-		return err
+	if r.db, err = connect(ctx); err != nil {
+		return nil, err
 	}
 	defer func() {
 		if r.programs != nil {
@@ -90,21 +93,21 @@ func work(ctx context.Context, a *app.App, config *setup, f *workFlags) error {
 		}
 	}()
 	if err := r.newService(ctx, config); err != nil {
-		return err
+		return nil, err
 	}
 	r.service.Client().AddHooks(engine.Hooks{BeforeInsert: passOnTrace}, engine.Hooks{BeforeInsert: pipelinefile.BeforeInsert})
 	r.addConditionHook(config)
 	r.probes.worker.Store(r.service.Worker())
-	if f.untilIdle {
-		return r.runUntilIdle(ctx, f.dueWithin)
+	if f.UntilIdle {
+		return r.runUntilIdle(ctx, f.DueWithin)
 	}
-	return r.run(ctx, "; press Ctrl-C to stop", func(ctx context.Context) error { <-ctx.Done(); return nil })
+	return nil, r.run(ctx, "; press Ctrl-C to stop", func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
 
 // register returns the handlers of a setup's kinds and pipelines.
 func (r *workRun) register(config *setup) (*engine.Registry, error) {
 	if config.hasCommands() {
-		programs, err := r.newPrograms(config, r.flags.showStderr)
+		programs, err := r.newPrograms(config, r.flags.ShowStderr)
 		if err != nil {
 			return nil, err
 		}
@@ -147,28 +150,15 @@ func workLogger(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// connectForJobs connects with the keys of the environment, and with a pool that is large enough for a service.
-func (r *workRun) connectForJobs(ctx context.Context) error {
-	codec, err := r.Codec()
-	if err != nil {
-		return err
-	}
-	db, err := r.Connect(ctx, true)
-	if err != nil {
-		return err
-	}
-	db.Codec = codec
-	return r.SizePoolForWorker(ctx)
+// NewPrograms returns a runner whose programs inherit what those of a worker do.
+func NewPrograms(db *Database, config *workconfig.Config, log io.Writer, logger *slog.Logger, showStderr bool) (*program.Runner, error) {
+	r := &workRun{Host: Host{Err: log}, db: db, logger: logger}
+	return r.newPrograms(&setup{Config: config}, showStderr)
 }
 
 // newPrograms returns the runner of programs, and says which of the user's variables they do not inherit.
 func (r *workRun) newPrograms(config *setup, showStderr bool) (*program.Runner, error) {
-	secrets := append([]string{r.DatabaseURL(), r.DB.Pool.Config().ConnConfig.Password}, config.Secrets...)
-	for key := range strings.FieldsSeq(strings.ReplaceAll(r.Env(app.KeysEnv), ",", " ")) {
-		_, secret, _ := strings.Cut(key, ":")
-		secrets = append(secrets, secret)
-	}
-	env, withheld := program.Inherited(os.Environ(), secrets)
+	env, withheld := program.Inherited(os.Environ(), slices.Concat(r.db.Secrets, config.Secrets))
 	withheld = slices.DeleteFunc(withheld, func(name string) bool {
 		return strings.HasPrefix(name, "COPPICE_") || config.passes(name)
 	})
@@ -177,8 +167,7 @@ func (r *workRun) newPrograms(config *setup, showStderr bool) (*program.Runner, 
 		fmt.Fprintf(r.Err, "programs do not inherit %s; to pass a variable, use --env NAME, or \"secrets\" in a file to mask it too\n",
 			strings.Join(withheld, ", "))
 	}
-	env = append(env, app.SchemaEnv+"="+r.DB.Schema) // which may have come from a flag
-	settings := program.Config{Env: env, KillAfter: *config.KillAfter, Logger: r.logger}
+	settings := program.Config{Env: append(env, r.db.ProgramEnv...), KillAfter: *config.KillAfter, Logger: r.logger}
 	if showStderr {
 		settings.Stderr = r.Err
 	}
@@ -189,12 +178,11 @@ func (r *workRun) newPrograms(config *setup, showStderr bool) (*program.Runner, 
 }
 
 func (r *workRun) newService(ctx context.Context, config *setup) error {
-	st, err := r.DB.StoreOfAll(ctx)
+	st, err := r.db.StoreOfAll(ctx)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close(pgdb.Of(st)) // the service has its own connections to the nodes
-	r.worker.PollOnly = !app.IsDirect(ctx, r.DB.Pool)
 	parts, err := r.configure(ctx, st, config)
 	if err != nil {
 		return err
@@ -231,17 +219,17 @@ func (r *workRun) configure(ctx context.Context, st *store.Store, config *setup)
 		return service.Config{}, err
 	}
 	worker := engine.WorkerConfig{
-		Queues: config.queueConfigs(queues), Timeout: config.Timeout, Lease: config.Lease, Nodes: r.nodes, Version: r.flags.appVersion,
-		Grace: cmp.Or(*config.Grace, -1), PollOnly: r.worker.PollOnly,
+		Queues: config.queueConfigs(queues), Timeout: config.Timeout, Lease: config.Lease, Nodes: r.nodes, Version: r.flags.AppVersion,
+		Grace: cmp.Or(*config.Grace, -1), PollOnly: r.db.PollOnly,
 	}
 	if len(config.pipelines) > 0 {
 		worker.MaxResultBytes = pipelinefile.MaxResultBytes
 	}
 	return service.Config{
-		Pool: r.DB.Pool, Handlers: handlers, Worker: worker,
+		Pool: r.db.Pool, Handlers: handlers, Worker: worker,
 		Reaper:   reaper.Config{Archiver: r.Archiver, Rescue: pipelinefile.RescueSchedule(config.pipelines...)},
 		Schedule: schedule.Config{Schedules: declared, Owner: actor},
-		Client:   engine.ClientConfig{Schema: r.DB.Schema, Codec: r.DB.Codec, Logger: r.logger, MaxRunning: r.flags.totalConcurrency},
+		Client:   engine.ClientConfig{Schema: r.db.Schema, Codec: r.Codec, Logger: r.logger, MaxRunning: r.flags.TotalConcurrency},
 	}, nil
 }
 
@@ -296,9 +284,9 @@ func (r *workRun) run(ctx context.Context, note string, task func(context.Contex
 			where = "queue " + strings.Join(scope.Queues, ", ")
 		}
 		fmt.Fprintf(r.Err, "running %s from %s of %s%s\n",
-			cmp.Or(human.OneLine(strings.Join(scope.Kinds, ", "), 200), "nothing yet"), where, r.DB.Describe(), note)
+			cmp.Or(human.OneLine(strings.Join(scope.Kinds, ", "), 200), "nothing yet"), where, r.db.Description, note)
 		if len(scope.Kinds) == 0 {
-			r.Hint("note: %s has no .yaml or .yml file; add one, and reload the worker with SIGHUP", strings.Join(r.flags.configs, ", "))
+			r.Hint("note: %s has no .yaml or .yml file; add one, and reload the worker with SIGHUP", strings.Join(r.flags.Configs, ", "))
 		}
 		others.Go(func() { r.serveNewQueues(serving) })
 		others.Go(func() { r.record.keep(serving, pgdb.Of(r.service.Client().Store()), r.service.Worker().ID, r.logger) })
@@ -359,16 +347,4 @@ func (r *workRun) serveQueues(ctx context.Context, config *setup, queues []strin
 		r.worker = worker
 	}
 	return err
-}
-
-// lockedWriter lets several goroutines write.
-type lockedWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (l *lockedWriter) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(p)
 }

@@ -1,8 +1,7 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,9 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
@@ -25,11 +21,11 @@ import (
 // maxReadings is how often the files are read if they keep changing.
 const maxReadings = 10
 
-// loading is one reading of a worker's files and flags.
-type loading struct {
+// Loading is one reading of a worker's files and flags.
+type Loading struct {
 	*setup // incomplete if there are errors
 
-	flags    *workFlags
+	flags    *Options
 	machine  workconfig.Machine
 	paths    []string
 	broken   []string // for each file that could not be read, the name of its pipeline, or "" if that is unknown
@@ -41,7 +37,7 @@ type loading struct {
 
 // read reads the files, applies the flags and defaults, checks all that needs no database, and prints the warnings. A start,
 // --dry-run and a reload share it, so that they cannot disagree.
-func (f *workFlags) read(secrets *secret.Masker) *loading {
+func (f *Options) read(secrets *secret.Masker) *Loading {
 	l := f.readOnce()
 	// If a deployment replaces the folder meanwhile, some files may be old and some new.
 	for tries := 1; !maps.Equal(l.hashes, f.hashFiles()); tries++ {
@@ -53,13 +49,15 @@ func (f *workFlags) read(secrets *secret.Masker) *loading {
 	}
 	l.mask(secrets)
 	// A worker asks no question, because it may restart unattended in a container that has a terminal.
-	f.app.WarnOfFile(l.warnings)
+	for _, warning := range l.warnings {
+		f.Hint("warning: %s", warning)
+	}
 	return l
 }
 
 // mask adds the files' secrets to those of the process, and masks the errors and warnings, which may quote a file. After a failed
 // reload, programs that were copied over the old ones run all the same, so their secrets stay masked. They fail no job yet.
-func (l *loading) mask(secrets *secret.Masker) {
+func (l *Loading) mask(secrets *secret.Masker) {
 	secrets.AddForMasking(slices.Concat(l.declared, l.secretVariables)...)
 	for _, e := range l.errs {
 		e.Problem = secrets.Mask(e.Problem)
@@ -69,21 +67,21 @@ func (l *loading) mask(secrets *secret.Masker) {
 	}
 }
 
-func (f *workFlags) newLoading() *loading {
-	return &loading{
+func (f *Options) newLoading() *Loading {
+	return &Loading{
 		setup: &setup{Config: &workconfig.Config{}, slots: map[string]int{}, versions: map[string]fileVersion{}, emptyFolders: map[string]bool{}},
-		flags: f, machine: workconfig.Machine{Env: f.app.Env, ResolvesLinks: f.reload}, missing: map[string][]string{},
+		flags: f, machine: workconfig.Machine{Env: f.Getenv, ResolvesLinks: f.Reload}, missing: map[string][]string{},
 	}
 }
 
-func (f *workFlags) readOnce() *loading {
+func (f *Options) readOnce() *Loading {
 	l := f.newLoading()
 	l.hashes = f.hashFiles()
-	if f.dryRun {
+	if f.DryRun {
 		l.machine.Lacks = func(noun, name string) { l.missing[noun] = append(l.missing[noun], name) }
 	}
 	shared := l.sharedCommand()
-	if len(f.program) > 0 {
+	if len(f.Program) > 0 {
 		l.addProgram(shared)
 	} else {
 		l.addFiles()
@@ -92,79 +90,54 @@ func (f *workFlags) readOnce() *loading {
 		l.warnOfSubfolders()
 		l.warnOfRootQueues()
 	}
-	l.fail("", f.apply(f.cmd, l.setup))
+	l.fail("", f.apply(l.setup))
 	slices.SortStableFunc(l.errs, func(a, b *workconfig.FileError) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
 	return l
 }
 
 // load returns a setup that can replace old, from the files as they are now. The text of its error has a line for each mistake.
 // It describes the reading in last, also after an error.
-func (f *workFlags) load(old *setup, secrets *secret.Masker, last *reading) (*setup, error) {
+func (f *Options) load(old *setup, secrets *secret.Masker, last *reading) (*setup, error) {
 	*last = newReading()
 	l := f.read(secrets)
 	last.secrets = namesOf(l.declared)
 	l.checkReplaces(old)
 	if len(l.errs) > 0 {
-		return nil, errors.New(strings.Join(l.errorLines(), "\n"))
+		return nil, errors.New(strings.Join(l.ErrorLines(), "\n"))
 	}
 	return l.setup, nil
 }
 
-// loadFirst is [workFlags.load] for a start or --dry-run. It also checks the settings of the connection, and prints the errors.
-func (f *workFlags) loadFirst() (*setup, error) {
+// Read reads the files for a start or --dry-run, and prints the warnings. It adds the given errors to those that it finds.
+func (f *Options) Read(others ...error) *Loading {
 	l := f.read(new(secret.Masker))
-	ofFiles := len(l.errs)
-	ofConnection := f.app.CheckConnectionSettings()
-	l.fail("", ofConnection...)
-	if f.dryRun {
-		if err := l.reportDryRun(); err != nil {
-			return nil, err
-		}
-	}
-	lines := l.errorLines()
-	switch {
-	case len(lines) == 0 && f.strict && len(l.warnings) > 0:
-		return nil, errors.New("--strict: the check has warnings")
-	case len(lines) == 0:
-		return l.setup, nil
-	case ofFiles == 0: // the first decides the exit code
-		for _, line := range lines[1:] {
-			fmt.Fprintln(f.app.Err, line)
-		}
-		return nil, ofConnection[0]
-	case len(lines) == 1:
-		return nil, app.Usage(f.cmd, "%s", lines[0])
-	}
-	f.app.Hint("%s", strings.Join(lines, "\n")) // a command's error would be cut short
-	return nil, app.Usage(f.cmd, "found %s", human.Plural(len(l.errs), "error"))
+	l.fail("", others...)
+	return l
 }
 
 // fail records the errors that are not nil. path is empty unless they are about a file.
-func (l *loading) fail(path string, errs ...error) {
+func (l *Loading) fail(path string, errs ...error) {
 	for _, err := range errs {
-		if usage, ok := errors.AsType[*app.UsageError](err); ok {
-			err = errors.New(usage.Problem)
-		}
 		l.errs = append(l.errs, workconfig.FileErrors(path, err)...)
 	}
 }
 
-func (l *loading) failFlagf(format string, args ...any) { l.fail("", fmt.Errorf(format, args...)) }
+func (l *Loading) failFlagf(format string, args ...any) { l.fail("", fmt.Errorf(format, args...)) }
 
 // sharedCommand returns the settings that flags give every command.
-func (l *loading) sharedCommand() *program.Command {
+func (l *Loading) sharedCommand() *program.Command {
 	c := &program.Command{}
-	for _, text := range l.flags.env {
+	for _, text := range l.flags.Env {
 		if variable, err := program.Variable(text, l.machine.Getenv); err != nil {
 			l.failFlagf("--env: %v", err)
 		} else {
 			c.Env = append(c.Env, variable)
 		}
 	}
-	for text := range strings.SplitSeq(strings.Join(l.flags.fatalCodes, ","), ",") {
+	for text := range strings.SplitSeq(strings.Join(l.flags.FatalCodes, ","), ",") {
 		if code, err := input.Int(text); err == nil && code >= 1 && code <= 255 {
 			c.FatalCodes = append(c.FatalCodes, int(code))
-		} else if len(l.flags.fatalCodes) > 0 {
+		} else if len(l.flags.FatalCodes) > 0 {
 			l.failFlagf("invalid --fatal-code %s: expected 1 to 255", strconv.Quote(text))
 		}
 	}
@@ -172,13 +145,13 @@ func (l *loading) sharedCommand() *program.Command {
 }
 
 // addProgram adds the kinds that the program of the command line runs.
-func (l *loading) addProgram(command *program.Command) {
+func (l *Loading) addProgram(command *program.Command) {
 	dir, err := os.Getwd()
 	if err == nil {
-		command.Work, err = program.Find(l.flags.program, dir, command.Env)
+		command.Work, err = program.Find(l.flags.Program, dir, command.Env)
 	}
 	l.fail("", err)
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(l.flags.kinds))) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(l.flags.Kinds))) {
 		kind := &workconfig.Kind{Name: name, Command: command}
 		if invalid := cmp.Or(tree.CheckKind(name), checkRegistration(kind)); invalid != nil {
 			l.failFlagf("--kind: %v", invalid)
@@ -191,24 +164,23 @@ func (l *loading) addProgram(command *program.Command) {
 }
 
 // selectKinds applies --kind to the files.
-func (l *loading) selectKinds() {
-	if len(l.flags.kinds) == 0 {
+func (l *Loading) selectKinds() {
+	if len(l.flags.Kinds) == 0 {
 		return
 	}
 	known := l.kindNames()
-	for _, name := range l.flags.kinds {
+	for _, name := range l.flags.Kinds {
 		if !slices.Contains(known, name) && len(l.broken) == 0 { // otherwise a broken file may have it
 			l.failFlagf("--kind: %s has no kind %q; it has %s",
-				strings.Join(l.flags.configs, ", "), name, human.OneLine(strings.Join(known, ", "), 1000))
+				strings.Join(l.flags.Configs, ", "), name, human.OneLine(strings.Join(known, ", "), 1000))
 		}
 	}
-	l.only = l.flags.kinds
+	l.only = l.flags.Kinds
 	l.Kinds = slices.DeleteFunc(l.Kinds, func(k *workconfig.Kind) bool { return !l.selects(k.Name) })
 }
 
 // share gives the commands of the files the settings of the flags, on which their warnings depend.
-func (l *loading) share(shared *program.Command) {
-	a := l.flags.app
+func (l *Loading) share(shared *program.Command) {
 	for _, file := range l.configs {
 		l.warnings = append(l.warnings, file.WarningsWith(shared.Env)...)
 		l.secretVariables = append(l.secretVariables, file.SecretVariables(shared.Env)...)
@@ -216,7 +188,7 @@ func (l *loading) share(shared *program.Command) {
 	for _, file := range l.pipelines {
 		l.warnings = append(l.warnings, file.WarningsWith(shared.Env)...)
 		for _, mistake := range file.Mistakes {
-			if l.flags.dryRun {
+			if l.flags.DryRun {
 				l.fail(file.Path, mistake)
 			} else {
 				l.warnings = append(l.warnings, fmt.Sprintf("%s: %v", file.Path, mistake))
@@ -225,9 +197,7 @@ func (l *loading) share(shared *program.Command) {
 		l.secretVariables = append(l.secretVariables, file.SecretVariables(shared.Env)...)
 		file.Env = shared.Env
 		file.FatalCodes = shared.FatalCodes
-		file.ReadFile = func(ctx context.Context, e *workconfig.Each) ([]tabular.Row, error) {
-			return jobcmd.ReadEach(ctx, a, e, true)
-		}
+		file.ReadFile = l.flags.ReadFile
 	}
 	for _, kind := range l.Kinds {
 		if c := kind.Command; c != nil {

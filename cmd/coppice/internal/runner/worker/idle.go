@@ -1,10 +1,9 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/startgate"
@@ -66,8 +64,8 @@ func (c *workCounts) hooks(kinds *sync.Map) engine.Hooks {
 	}
 }
 
-// runUntilIdle runs the service until nothing is left for it, and prints a summary.
-func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error {
+// runUntilIdle runs the service until nothing is left for it, and returns a summary.
+func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) (*view.WorkSummary, error) {
 	var counts workCounts
 	client, began := r.service.Client(), time.Now()
 	client.AddHooks(counts.hooks(&r.kinds))
@@ -92,7 +90,7 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 		ElapsedSeconds: time.Since(began).Seconds(), Interrupted: ctx.Err() != nil, Left: []view.WorkLeft{},
 	}
 	if err != nil && !summary.Interrupted {
-		return err
+		return nil, err
 	}
 	if err == nil {
 		var left []backlog.Left
@@ -101,10 +99,7 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 			summary.Left = append(summary.Left, view.WorkLeft(group))
 		}
 	}
-	if err = errors.Join(err, fault, r.writeWorkSummary(&summary)); err == nil && summary.Dead > 0 {
-		return app.ErrReported
-	}
-	return err
+	return &summary, errors.Join(err, fault)
 }
 
 // scopeOf returns the jobs that a worker waits for, given its first queues. It leaves out those that only share their name with a
@@ -234,27 +229,4 @@ func (r *workRun) explainWait(job *backlog.Awaited) {
 		state = "delayed or waiting for a retry"
 	}
 	r.Hint("waiting for job %d (%s), which is %s; see coppice job explain %d", job.ID, human.OneLine(job.Kind, 60), state, job.ID)
-}
-
-func (r *workRun) writeWorkSummary(s *view.WorkSummary) error {
-	if r.Flags.JSON {
-		return r.WriteJSON(s)
-	}
-	text := fmt.Sprintf("%s after %s: %s completed, %s dead%s%s\n", map[bool]string{false: "idle", true: "interrupted"}[s.Interrupted],
-		human.Duration(time.Duration(s.ElapsedSeconds*float64(time.Second))), human.Plural(s.Completed, "job"), human.Count(s.Dead),
-		app.TextIf(s.Cancelled > 0, ", "+human.Count(s.Cancelled)+" cancelled"),
-		app.TextIf(s.Retries > 0, ", "+human.Inflect(s.Retries, "retry", "retries")))
-	for _, left := range s.Left {
-		why := map[string]string{
-			backlog.Stalled: "stalled by a dead child", backlog.NoWorker: "no worker runs that kind in that queue", backlog.Held: "held",
-			backlog.Paused: "the queue is paused", backlog.Scheduled: "due later", backlog.Waiting: "waiting for other jobs",
-		}[left.Reason]
-		text += fmt.Sprintf("left: %s of kind %s in queue %s (%s%d): %s\n", human.Plural(left.Jobs, "job"), human.OneLine(left.Kind, 60),
-			human.OneLine(left.Queue, 60), app.TextIf(left.Jobs > 1, "first ")+"ID ", left.First, why)
-	}
-	_, err := fmt.Fprint(r.Out, text)
-	if s.Dead > 0 || len(s.Left) > 0 && s.Left[0].Reason == backlog.Stalled {
-		r.Hint(`see the errors with "coppice dlq list", and run the jobs again with "coppice dlq retry"`)
-	}
-	return err
 }

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"context"
@@ -40,7 +40,7 @@ func (r *workRun) noticeRenames(ctx context.Context, db *pgdb.DB, config, previo
 		for _, file := range successorsOf(old, config.pipelines) {
 			if i := slices.IndexFunc(declared, func(d schedule.Definition) bool { return d.Name == file.Name }); i >= 0 && err == nil {
 				sameFile := strconv.QuoteToASCII(file.Path) == old.Path || slices.Contains(old.Digests, file.Digest)
-				err = r.succeed(ctx, db, declared[i], old, r.flags.reload && (sameFile || leaving))
+				err = r.succeed(ctx, db, declared[i], old, r.flags.Reload && (sameFile || leaving))
 			}
 		}
 	}
@@ -121,10 +121,10 @@ func (r *workRun) succeed(ctx context.Context, db *pgdb.DB, def schedule.Definit
 		case err != nil, !paused:
 		case keepPause:
 			r.Hint("warning: %s seems to replace %s, whose %s is paused, so it is paused too; to start it, run %s",
-				def.Name, old.Name, noun, r.Invocation.Command(noun, "resume", def.Name))
+				def.Name, old.Name, noun, r.Command(noun, "resume", def.Name))
 		default:
 			r.Hint("warning: %s seems to replace %s, whose %s is paused, but a new name does not keep a pause; to stop it, run %s",
-				def.Name, old.Name, noun, r.Invocation.Command(noun, "pause", def.Name))
+				def.Name, old.Name, noun, r.Command(noun, "pause", def.Name))
 		}
 	}
 	return err

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
@@ -131,8 +131,8 @@ func (r *workRun) setRefusedSecrets(listed []string) {
 func (r *workRun) secretLearner(config *setup) *secretLearner {
 	learner := &secretLearner{nodes: r.nodes}
 	learner.kinds, _ = config.fileKinds()
-	for _, text := range r.flags.env {
-		variable, _ := program.Variable(text, r.Env) // the load has checked it
+	for _, text := range r.flags.Env {
+		variable, _ := program.Variable(text, r.Getenv) // the load has checked it
 		learner.passed = append(learner.passed, variable)
 	}
 	for _, file := range config.configs {

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/reload"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
@@ -26,23 +25,23 @@ import (
 // reloadTimeout limits one try to store new files, in case the network drops packets.
 const reloadTimeout = time.Minute
 
-// enableReloads checks --reload, and catches SIGHUP for the rest of the process's life. One that arrives during the start or during a
+// EnableReloads checks --reload, and catches SIGHUP for the rest of the process's life. One that arrives during the start or during a
 // reload leads to one more reload, since the files may have changed after they were read.
-func (f *workFlags) enableReloads() error {
-	if !f.reload || f.dryRun { // which may check the command line of another machine
+func (f *Options) EnableReloads() error {
+	if !f.Reload || f.DryRun { // which may check the command line of another machine
 		return nil
 	}
 	if runtime.GOOS == "windows" {
-		return app.Usage(f.cmd, "--reload needs the signal SIGHUP, which Windows lacks; restart the worker instead")
+		return errors.New("--reload needs the signal SIGHUP, which Windows lacks; restart the worker instead")
 	}
 	f.hangups = make(chan os.Signal, 1)
 	signal.Notify(f.hangups, syscall.SIGHUP)
-	for i, name := range f.configs {
+	for i, name := range f.Configs {
 		if info, err := os.Stat(name); err == nil && !info.IsDir() && !info.Mode().IsRegular() {
-			return app.Usage(f.cmd, "--reload cannot read %s again, because it is not a regular file", name)
+			return fmt.Errorf("--reload cannot read %s again, because it is not a regular file", name)
 		}
 		if full, err := filepath.Abs(name); err == nil && filepath.IsLocal(name) { // a deployment may replace the working directory
-			f.configs[i] = full
+			f.Configs[i] = full
 		}
 	}
 	return nil
@@ -158,8 +157,8 @@ func (r *workRun) switchTo(ctx context.Context, next *setup) error {
 }
 
 // checkReplaces refuses files that a running worker cannot change to.
-func (l *loading) checkReplaces(old *setup) {
-	for _, folder := range l.flags.configs {
+func (l *Loading) checkReplaces(old *setup) {
+	for _, folder := range l.flags.Configs {
 		marker := filepath.Join(folder, ".empty")
 		if _, err := os.Stat(marker); err == nil {
 			continue

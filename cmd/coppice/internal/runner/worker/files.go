@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"errors"
@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 )
@@ -59,29 +58,15 @@ func (s *setup) passes(name string) bool {
 		slices.ContainsFunc(s.pipelines, func(f *pipelinefile.File) bool { return sets(f.Env) || sets(f.Passed) })
 }
 
-func isYAML(name string) bool {
+// IsYAML reports whether a file is YAML, by its name.
+func IsYAML(name string) bool {
 	return slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(name)))
 }
 
-// configNames returns the files and folders to read, given the values of --config and the operands, as from --config *.yaml.
-// If the flag names only files of kinds, the last one applies, so that a caller can replace the file that a wrapper script passes.
-func configNames(a *app.App, flags, operands []string) []string {
-	combines := func(name string) bool {
-		info, err := os.Stat(name)
-		return err == nil && info.IsDir() || workconfig.IsPipeline(name)
-	}
-	if len(flags) < 2 || len(operands) > 0 || slices.ContainsFunc(flags, combines) {
-		return slices.Concat(flags, operands)
-	}
-	last := flags[len(flags)-1]
-	a.Hint("note: only the last --config applies, %s; to combine files of kinds, list them last, as in --config a.yaml b.yaml", last)
-	return []string{last}
-}
-
 // listFiles sets the paths to read. It lists a file once, however often it is named.
-func (l *loading) listFiles() {
+func (l *Loading) listFiles() {
 	seen := map[string]bool{}
-	for _, name := range l.flags.configs {
+	for _, name := range l.flags.Configs {
 		found := []string{name}
 		if info, err := os.Stat(name); err == nil && info.IsDir() {
 			found = l.filesIn(name)
@@ -99,7 +84,7 @@ func (l *loading) listFiles() {
 
 // filesIn returns a folder's YAML files and its pipelines in JSON, since other JSON there is probably data. It follows links, of which
 // the folder of a Kubernetes ConfigMap consists. It lists a YAML file that cannot be read, so that no pipeline vanishes unnoticed.
-func (l *loading) filesIn(folder string) (paths []string) {
+func (l *Loading) filesIn(folder string) (paths []string) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {
 		l.skip(folder, "", err)
@@ -111,22 +96,22 @@ func (l *loading) filesIn(folder string) (paths []string) {
 		switch {
 		case strings.HasPrefix(entry.Name(), "."), info != nil && info.IsDir():
 		case info != nil && !info.Mode().IsRegular(): // reading a pipe may never end
-			if isYAML(path) {
+			if IsYAML(path) {
 				l.skip(path, "", errors.New("is not a regular file"))
 			}
-		case isYAML(path), l.isJSONPipeline(path):
+		case IsYAML(path), l.isJSONPipeline(path):
 			paths = append(paths, path)
 		}
 	}
 	l.emptyFolders[folder] = len(paths) == 0
-	if len(paths) == 0 && !l.flags.reload { // with it, a worker can wait for its first file
+	if len(paths) == 0 && !l.flags.Reload { // with it, a worker can wait for its first file
 		l.skip("", "", fmt.Errorf("the folder %s has no .yaml or .yml file", folder))
 	}
 	return paths
 }
 
 // isJSONPipeline warns of a file that it cannot read, which may also be another user's data.
-func (l *loading) isJSONPipeline(path string) bool {
+func (l *Loading) isJSONPipeline(path string) bool {
 	if !strings.EqualFold(filepath.Ext(path), ".json") {
 		return false
 	}
@@ -137,7 +122,7 @@ func (l *loading) isJSONPipeline(path string) bool {
 	}
 	_ = file.Close()
 	is, invalid := workconfig.Recognize(path)
-	if invalid != nil && !l.flags.dryRun && !l.flags.reload { // released workers start with such a file in their folder
+	if invalid != nil && !l.flags.DryRun && !l.flags.Reload { // released workers start with such a file in their folder
 		l.warnings = append(l.warnings, fmt.Sprintf("%v; if it is a pipeline, it does not run", workconfig.FileErrors(path, invalid)[0]))
 		return false
 	}

@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"context"

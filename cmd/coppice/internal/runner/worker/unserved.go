@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"fmt"
@@ -17,8 +17,8 @@ import (
 const maxSubfolderEntries = 200
 
 // warnOfSubfolders names a pipeline in each subfolder that --config does not read.
-func (l *loading) warnOfSubfolders() {
-	for _, folder := range l.flags.configs {
+func (l *Loading) warnOfSubfolders() {
+	for _, folder := range l.flags.Configs {
 		for _, sub := range firstEntries(folder) {
 			if path := l.unreadPipelineIn(sub); path != "" {
 				l.warnings = append(l.warnings, fmt.Sprintf("%s is a pipeline, but does not run, because subfolders are not read; "+
@@ -29,9 +29,9 @@ func (l *loading) warnOfSubfolders() {
 }
 
 // unreadPipelineIn returns a pipeline in a folder, unless the worker reads a file there. A link to one counts.
-func (l *loading) unreadPipelineIn(folder string) (found string) {
+func (l *Loading) unreadPipelineIn(folder string) (found string) {
 	for _, path := range firstEntries(folder) {
-		if !isYAML(path) {
+		if !IsYAML(path) {
 			continue
 		}
 		info, _ := os.Stat(path) // without it, no file is the same
@@ -70,7 +70,7 @@ func firstEntries(folder string) (paths []string) {
 
 // warnOfRootQueues warns if --queue takes the steps of a pipeline, and leaves its root. The root stays in the pipeline's own queue even if
 // every step names another, so nothing else suggests that this queue needs a worker.
-func (l *loading) warnOfRootQueues() {
+func (l *Loading) warnOfRootQueues() {
 	for _, file := range l.pipelines {
 		var isServed, usesOwnQueue bool
 		for _, s := range file.Steps {
@@ -78,11 +78,11 @@ func (l *loading) warnOfRootQueues() {
 			case s.Job.WaitFor != nil:
 			case s.Job.Queue == nil, *s.Job.Queue == file.Name:
 				usesOwnQueue = true
-			case slices.Contains(l.flags.queues, *s.Job.Queue):
+			case slices.Contains(l.flags.Queues, *s.Job.Queue):
 				isServed = true
 			}
 		}
-		if isServed && !usesOwnQueue && !slices.Contains(l.flags.queues, file.Name) {
+		if isServed && !usesOwnQueue && !slices.Contains(l.flags.Queues, file.Name) {
 			l.warnings = append(l.warnings, fmt.Sprintf("%s: line %d: name: a run ends with a job in the queue %s, which --queue leaves out, "+
 				"so no run completes unless another worker serves it; add --queue %[3]s", file.Path, file.LineOf("name"), file.Name))
 		}

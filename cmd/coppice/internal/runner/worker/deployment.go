@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"context"
@@ -45,13 +45,13 @@ func takeOverDefinitions(ctx context.Context, db *pgdb.DB, config *setup, declar
 	for _, file := range config.pipelines {
 		digests[file.Name] = file.Digest
 	}
-	local, err := localWorkers(ctx, db)
+	local, err := Local(ctx, db)
 	if err != nil {
 		return err
 	}
 	var crashed []int64 // a release that crashes is a usual reason to roll back
 	for _, w := range local {
-		if hasExited(w) {
+		if HasExited(w) {
 			crashed = append(crashed, int64(w.ID))
 		}
 	}

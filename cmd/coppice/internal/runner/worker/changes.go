@@ -1,4 +1,4 @@
-package workcmd
+package worker
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ type fileVersion struct {
 }
 
 // hashFiles returns the version of each file by its path. It omits those that it cannot read, or not twice.
-func (f *workFlags) hashFiles() map[string]fileVersion {
-	if f.dryRun || len(f.program) > 0 {
+func (f *Options) hashFiles() map[string]fileVersion {
+	if f.DryRun || len(f.Program) > 0 {
 		return nil
 	}
 	l := f.newLoading()
