@@ -7,7 +7,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Letters provides access to a store's dead-letter queue. It is safe for concurrent use.
@@ -15,8 +14,13 @@ type Letters struct {
 	db *pgdb.DB
 }
 
+// Store is a *store.Store. It is an interface because package store imports this one, to return a [Bulk].
+type Store interface{ sealed }
+
+type sealed = pgdb.Store
+
 // New returns a Letters for st, which must not be nil. It does not need to be closed.
-func New(st *store.Store) *Letters { return &Letters{db: pgdb.Of(st)} }
+func New(st Store) *Letters { return &Letters{db: pgdb.Of(st)} }
 
 // By identifies the actor of a change and the reason for it, for the audit log. Its Check method validates it. Fields:
 //

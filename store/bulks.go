@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 )
 
@@ -13,7 +14,7 @@ func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
 
 // Bulks lists the bulk operations with ids below before, newest first; zero starts at the newest. limit is 1 to
 // [MaxPage], or zero for [DefaultPage].
-func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
+func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]dlq.Bulk, error) {
 	return bulk.List(ctx, s.db, before, limit)
 }
 

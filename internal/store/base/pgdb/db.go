@@ -151,5 +151,8 @@ func (h Handle) rewrap(db *DB) any { return (*h.wrap)(db) }
 // With returns a *store.Store for db, given any other.
 func With[S interface{ rewrap(db *DB) any }](store S, db *DB) S { return store.rewrap(db).(S) }
 
+// Store is a *store.Store, for the packages below it.
+type Store interface{ unwrap() *DB }
+
 // Of returns the DB of a *store.Store.
-func Of(store interface{ unwrap() *DB }) *DB { return store.unwrap() }
+func Of(store Store) *DB { return store.unwrap() }
