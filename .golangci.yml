@@ -154,18 +154,10 @@ linters:
       # The linter allows regexp.MustCompile, and these variables are no more mutable.
       - source: = sync\.OnceValue\(func\(\) \*regexp\.Regexp
         linters: [gochecknoglobals]
-      # Tests drive the protocols through their released forwarders, and so test those too.
-      - path: _test\.go|^internal/testutil/storetest/
-        linters: [staticcheck]
-        text: '(?s)SA1019.* is deprecated: .*(themselves|engine[.,]|dlq\.|\[Store\.)'
       # Kinds of args are one-line methods of unexported types.
       - path: ^internal/demo/incident/
         linters: [revive]
         text: exported method \w+\.Kind should
-      # Deprecated aliases share one comment.
-      - path: ^store/deprecated\.go
-        linters: [revive]
-        text: comment on exported type
       # These are statements about rate tokens and reaper passes, not credentials.
       - path: ^internal/store/
         linters: [gosec]

@@ -14,6 +14,9 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -71,10 +74,10 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 		_, err = client.Cancel(ctx, dead[i+1], store.ScopeTree, by)
 		require.NoError(t, err)
 	}
-	folded, err := st.FoldTallies(ctx)
+	folded, err := deadletter.FoldTallies(ctx, pgdb.Of(st))
 	require.NoError(t, err)
 	require.Positive(t, folded)
-	purged, err := st.PurgeHistory(ctx, store.HistoryPages)
+	purged, err := retention.PurgeHistory(ctx, pgdb.Of(st), retention.DefaultPurgePages)
 	require.NoError(t, err)
 	require.Positive(t, purged.Rows)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -140,7 +142,7 @@ func TestStoredFiltersWorkAcrossReleases(t *testing.T) {
 	b, err = f.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Queue: "q1", Kinds: []string{"k1", "k3"}}})
 	require.NoError(t, err)
 	f.exec(`UPDATE coppice.bulks SET filter = replace(filter::text, 'kinds', 'unknown')::json WHERE id = $1`, b.ID)
-	_, err = f.store.StepBulk(ctx, b.ID)
+	_, err = bulk.Step(ctx, pgdb.Of(f.store), b.ID)
 	require.ErrorContains(t, err, "needs a newer version")
 	_, err = f.store.CancelBulk(ctx, b.ID, by)
 	require.NoError(t, err)

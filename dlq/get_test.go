@@ -7,7 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,19 +25,19 @@ func (odd) Kind() string { return "odd" }
 func (odd) MarshalJSON() ([]byte, error) { return []byte(oddBytes), nil }
 
 // fail claims the only due job and settles it with the given outcome.
-func (f *fixture) fail(end store.Ending) tree.ID {
+func (f *fixture) fail(end settle.Outcome) tree.ID {
 	f.t.Helper()
-	w, _, err := f.store.Register(f.t.Context(), store.WorkerInfo{
+	w, _, err := lease.Register(f.t.Context(), pgdb.Of(f.store), lease.WorkerInfo{
 		Name: "w", Queues: []string{"default"}, Kinds: []string{"odd"}, Lease: time.Hour,
 	})
 	require.NoError(f.t, err)
-	claimed, err := f.store.Claim(f.t.Context(), store.ClaimRequest{
+	claimed, err := storetest.Claim(f.t.Context(), f.store, storetest.Request{Request: claim.Request{
 		WorkerID: w, Queue: "default", Limit: 1, WorkKinds: []string{"odd"},
-	})
+	}})
 	require.NoError(f.t, err)
 	require.Len(f.t, claimed.Jobs, 1)
 	end.Fence = claimed.Jobs[0].Fence
-	settled, err := f.store.Settle(f.t.Context(), w, []store.Ending{end})
+	settled, err := settle.Settle(f.t.Context(), pgdb.Of(f.store), w, []settle.Outcome{end})
 	require.NoError(f.t, err)
 	require.Empty(f.t, settled.Lost)
 	return end.ID
@@ -46,9 +50,9 @@ func TestGetReturnsTheJobAndItsFailedAttempts(t *testing.T) {
 	require.NoError(t, err)
 	_, err = f.store.Insert(t.Context(), plan)
 	require.NoError(t, err)
-	f.fail(store.Ending{End: store.EndRetry, Outcome: tree.OutcomeTimeout, Error: "too slow"})
-	id := f.fail(store.Ending{
-		End: store.EndDead, Reason: tree.ReasonFatal, Outcome: tree.OutcomePanic, Error: "no hope", Stack: "main.go:1",
+	f.fail(settle.Outcome{End: settle.Retry, Outcome: tree.OutcomeTimeout, Error: "too slow"})
+	id := f.fail(settle.Outcome{
+		End: settle.Dead, Reason: tree.ReasonFatal, Outcome: tree.OutcomePanic, Error: "no hope", Stack: "main.go:1",
 	})
 	f.exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '5 hours', failed_at = failed_at - interval '2 hours'`)
 

@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -86,7 +88,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 
 func (f *fixture) fold(want int) {
 	f.t.Helper()
-	n, err := f.store.FoldTallies(f.t.Context())
+	n, err := deadletter.FoldTallies(f.t.Context(), pgdb.Of(f.store))
 	require.NoError(f.t, err)
 	require.Equal(f.t, want, n)
 }
@@ -118,7 +120,7 @@ func TestTalliesStayExactUnderConcurrentChanges(t *testing.T) {
 	for range 2 { // so that folds sometimes overlap
 		folds.Go(func() error {
 			for ctx.Err() == nil {
-				if _, err := f.store.FoldTallies(t.Context()); err != nil {
+				if _, err := deadletter.FoldTallies(t.Context(), pgdb.Of(f.store)); err != nil {
 					return err
 				}
 			}

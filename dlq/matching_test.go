@@ -9,8 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -67,8 +71,8 @@ func TestRetryMatchingExcludesJobsThatDieLater(t *testing.T) {
 	f := newFixture(t)
 	const n = 5_003
 	f.putRoots(n)
-	w, _, err := f.store.Register(t.Context(),
-		store.WorkerInfo{Name: "w", Host: "h", Queues: []string{"q"}, Kinds: []string{"k"}, Lease: time.Hour})
+	w, _, err := lease.Register(t.Context(), pgdb.Of(f.store),
+		lease.WorkerInfo{Name: "w", Host: "h", Queues: []string{"q"}, Kinds: []string{"k"}, Lease: time.Hour})
 	require.NoError(t, err)
 	calls := 0
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{}, dlq.Filter{Queue: "q"}, func(sum dlq.Retried) {
@@ -77,16 +81,18 @@ func TestRetryMatchingExcludesJobsThatDieLater(t *testing.T) {
 		}
 		require.Equal(t, 5_000, sum.Entries)
 		require.Equal(t, 3, f.queryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE id <= 3`), "the youngest come last")
-		claimed, err := f.store.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: "q", Limit: 10, WorkKinds: []string{"k"}})
+		claimed, err := storetest.Claim(t.Context(), f.store, storetest.Request{Request: claim.Request{
+			WorkerID: w, Queue: "q", Limit: 10, WorkKinds: []string{"k"},
+		}})
 		require.NoError(t, err)
 		require.Len(t, claimed.Jobs, 10)
-		var ends []store.Ending
+		var ends []settle.Outcome
 		for _, c := range claimed.Jobs {
-			ends = append(ends, store.Ending{
-				Fence: c.Fence, Queue: "q", End: store.EndDead, Reason: tree.ReasonFatal, Outcome: tree.OutcomeError,
+			ends = append(ends, settle.Outcome{
+				Fence: c.Fence, Queue: "q", End: settle.Dead, Reason: tree.ReasonFatal, Outcome: tree.OutcomeError,
 			})
 		}
-		_, err = f.store.Settle(t.Context(), w, ends)
+		_, err = settle.Settle(t.Context(), pgdb.Of(f.store), w, ends)
 		require.NoError(t, err)
 		f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 			VALUES (900000, 900000, 'dead', 'k', 'q', 'fatal', '1')`)

@@ -15,6 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -193,7 +195,7 @@ func (m *model) populate(t *rapid.T) {
 	}
 	require.NoError(t, m.db.Pool.SendBatch(m.t.Context(), batch).Close())
 	if rapid.Bool().Draw(t, "fold") {
-		_, err := m.store.FoldTallies(m.t.Context())
+		_, err := deadletter.FoldTallies(m.t.Context(), pgdb.Of(m.store))
 		require.NoError(t, err)
 	}
 }

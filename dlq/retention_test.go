@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,7 +51,7 @@ func TestWakeNotifiesWorkersAfterACommittedRetry(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ready, woken, ended := make(chan struct{}), make(chan string, 1), make(chan error, 1)
 	go func() {
-		ended <- f.store.Listen(ctx, store.Hints{
+		ended <- notify.Listen(ctx, pgdb.Of(f.store), notify.Handlers{
 			Ready: func() { close(ready) }, Wake: func(queue string) { woken <- queue },
 			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})

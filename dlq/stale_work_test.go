@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -66,7 +68,7 @@ func TestPlanNamesTheRoundsThatItDoesNotRepeat(t *testing.T) {
 	require.Empty(t, planned(dlq.Options{}), "the child is of the current round")
 	for range 2 {
 		c := k.MustClaim(w, "parents", 1)[0]
-		_, err := k.FanOut(ctx, w, c.Fence, k.MustFanOut(storetest.Tasks(1)...))
+		_, err := enqueue.FanOut(ctx, pgdb.Of(k), w, c.Fence, k.MustFanOut(storetest.Tasks(1)...))
 		require.NoError(t, err)
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
@@ -54,7 +56,7 @@ func TestWorkersTolerateClockSkew(t *testing.T) {
 			k.eventually(func() bool {
 				w.HeartbeatSoon()
 				renewed := one[time.Time](k, `SELECT expires_at FROM coppice.workers`).After(end)
-				got, err := k.Store().Rescue(t.Context(), 10)
+				got, err := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 				require.NoError(t, err)
 				require.Zero(t, got.Workers+got.Retried)
 				return renewed

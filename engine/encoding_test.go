@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
@@ -76,7 +78,7 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 	require.Len(t, k.failures(failed), 2)
 	// The database's encoding lacks the upper case of some.
 	for text, found := range map[string]int64{`Panic: \U00E9`: 1, "task": 0, "µÿ": 0} {
-		n, err := k.Store().CountDead(t.Context(), store.DeadFilter{Text: text})
+		n, err := deadletter.CountDead(t.Context(), pgdb.Of(k.Store()), store.DeadFilter{Text: text})
 		require.NoError(t, err, text)
 		require.Equal(t, found, n, text)
 	}

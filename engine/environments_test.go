@@ -16,6 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -215,7 +218,7 @@ func requireFanOutRestore(t *testing.T, k *fixture) {
 		dead, _ = k.Store().DeadChildren(t.Context(), root, root, 0, 10)
 		return len(dead) == 1
 	}, "the child does not die")
-	_, err := k.Store().Restore(t.Context(), []tree.ID{dead[0].ID}, store.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{dead[0].ID}, store.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
 	require.NoError(t, err)
 	require.JSONEq(t, jsonOf(t, []string{awkward, "second"}), string(k.await(root, tree.Completed).Result))
 }
@@ -330,15 +333,15 @@ func readsOfEveryKind(t *testing.T, k *fixture) {
 	require.NoError(t, err)
 	require.Len(t, workers, 1)
 	require.Equal(t, [][]string{{"invoice", "leaf", "mood"}, {"invoice", "sum"}}, [][]string{workers[0].Kinds, workers[0].Finalizes})
-	_, err = s.Rescue(ctx, 10)
+	_, err = lease.Rescue(ctx, pgdb.Of(s), 10)
 	require.NoError(t, err)
 	_, err = s.EnsureHistory(ctx)
 	require.NoError(t, err)
 	fatal := []tree.ID{stalled[0].RootID + 2}
-	dead, _, err := s.DeadLetters(ctx, store.DeadFilter{IDs: fatal}, store.DeadPage{})
+	dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), store.DeadFilter{IDs: fatal}, deadletter.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, dead, 1)
-	deleted, err := s.DeleteStillMatching(ctx, store.DeadFilter{Kind: "mood"}, fatal, engine.By{Actor: "ann"}, &store.PassedBy{})
+	deleted, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(s), store.DeadFilter{Kind: "mood"}, fatal, engine.By{Actor: "ann"}, &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Equal(t, 1, deleted.Entries)
 }

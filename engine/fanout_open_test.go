@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -95,7 +97,7 @@ func TestOpenFanOutDiesIfNeverSealedOrInvalid(t *testing.T) {
 	require.False(t, open.Sealed)
 	require.NotNil(t, open.SealBy)
 	k.eventually(func() bool {
-		_, err := k.Store().CloseOverdue(t.Context(), 10)
+		_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k.Store()), 10)
 		require.NoError(t, err)
 		row, err = k.Store().Job(t.Context(), open.ID)
 		return err == nil && row.State == tree.Dead

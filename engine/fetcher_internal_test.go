@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/slotpool"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,12 +22,12 @@ func claimOf(id tree.ID, seq int64) claim.Claim {
 func TestPrefetchingIsLimitedByMemory(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 100)}
-	c.pool = slotpool.New(c.slotCount(), func(*store.Claim) {}, &c.set.slots)
+	c.pool = slotpool.New(c.slotCount(), func(*claim.Claim) {}, &c.set.slots)
 	defer c.pool.Close()
 	updateMean(&c.prefetch.meanRun, int64(10*time.Microsecond))
 	require.Equal(t, maxPrefetch, c.prefetchLimit())
 	for i, size := range []int{1 << 20, 1 << 10} {
-		claims := []store.Claim{claimOf(1, int64(i)), claimOf(2, int64(i))}
+		claims := []claim.Claim{claimOf(1, int64(i)), claimOf(2, int64(i))}
 		for n := range claims {
 			claims[n].Args = make([]byte, size)
 		}
@@ -108,13 +107,13 @@ func TestNothingIsPrefetchedAfterARelease(t *testing.T) {
 func TestLongJobDoesNotRetainTheRestOfItsBatch(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1)}
-	started := make(chan *store.Claim)
-	c.pool = slotpool.New(c.slotCount(), func(job *store.Claim) { started <- job }, &c.set.slots)
+	started := make(chan *claim.Claim)
+	c.pool = slotpool.New(c.slotCount(), func(job *claim.Claim) { started <- job }, &c.set.slots)
 	defer c.pool.Close()
 	short, long := claimOf(1, 1), claimOf(2, 1)
 	short.Args = make([]byte, 1<<20)
 	args := weak.Make(&short.Args[0])
-	c.dispatch([]store.Claim{short, long})
+	c.dispatch([]claim.Claim{short, long})
 	short.Args = nil
 	<-started
 	running := <-started
@@ -145,7 +144,7 @@ func TestUnstartedJobsDoNotCountAsShortJobs(t *testing.T) {
 	f := newFetcher(w, "default", 1)
 	for _, paused := range []bool{true, false} { // released, then lost
 		f.settings.paused.Store(paused)
-		f.runOne(&store.Claim{Backoff: &tree.Backoff{}})
+		f.runOne(&claim.Claim{Backoff: &tree.Backoff{}})
 		require.Zero(t, f.prefetch.meanRun.Load(), "paused: %v", paused)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -163,7 +165,7 @@ func TestLimitOfOneHasOneValidHolderWhenWorkersFreeze(t *testing.T) {
 		highest[old.ID] = old.FencingToken()
 		k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id IN (SELECT worker_id FROM coppice.jobs)`)
 		k.eventually(func() bool { // a rescue skips the row while a heartbeat has it locked
-			rescued, _ := k.Store().Rescue(t.Context(), 10)
+			rescued, _ := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 			return rescued.Retried == 1
 		}, "nothing was rescued")
 		next := receive(t, holders)

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -101,7 +102,7 @@ func TestFailedStartLeavesNoWorkerRow(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
-	_, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: "web-0", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
+	_, _, err := lease.Register(t.Context(), pgdb.Of(k.Store()), lease.WorkerInfo{Name: "web-0", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	require.NoError(t, err)
 	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$`)
 	k.exec(`CREATE TRIGGER reject BEFORE UPDATE ON coppice.workers FOR EACH ROW EXECUTE FUNCTION reject()`)

@@ -15,9 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -248,8 +249,8 @@ func TestReleaseOfALostCancelledClaimWaitsForNoLock(t *testing.T) {
 func (k *fixture) claimLost(w *engine.Worker, n int) {
 	k.t.Helper()
 	defer w.RequestReconcile()
-	got, err := k.Store().Claim(k.t.Context(),
-		store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}})
+	got, err := storetest.Claim(k.t.Context(), k.Store(),
+		storetest.Request{Request: claim.Request{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}}})
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, n)
 }

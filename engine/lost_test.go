@@ -12,9 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -95,7 +99,7 @@ func TestWorkerWhoseLeaseIsLostCancelsItsHandlersAndRegistersAgain(t *testing.T)
 	first := w.ID()
 	k.eventually(func() bool { // a heartbeat that lands in between saves the worker
 		k.exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`) // as if it had been silent for long
-		rescued, err := k.Store().Rescue(t.Context(), 10)
+		rescued, err := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 		return err == nil && rescued.Retried == 1
 	}, "nothing was rescued")
 	w.HeartbeatSoon()
@@ -239,7 +243,7 @@ func TestJobMayRunForLongerThanTheLease(t *testing.T) {
 	firstEnd := one[time.Time](k, `SELECT expires_at FROM coppice.workers`)
 	k.eventually(func() bool {
 		w.HeartbeatSoon() // on a busy machine a heartbeat may be late
-		rescued, err := k.Store().Rescue(t.Context(), 10)
+		rescued, err := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 		require.NoError(t, err)
 		require.Zero(t, rescued.Workers)
 		return one[bool](k, `SELECT now() > $1`, firstEnd)
@@ -278,12 +282,12 @@ func TestWorkerWithAUniqueNameRescuesItsPredecessorsJobsAtOnce(t *testing.T) {
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Attempt, nil })
 	for _, name := range []string{"web-0", "web-1"} { // killed a moment ago
-		id, _, err := k.Store().Register(t.Context(),
-			store.WorkerInfo{Name: name, Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
+		id, _, err := lease.Register(t.Context(), pgdb.Of(k.Store()),
+			lease.WorkerInfo{Name: name, Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
 		require.NoError(t, err)
 		k.insert(tree.New(task{}))
-		_, err = k.Store().Claim(t.Context(),
-			store.ClaimRequest{WorkerID: id, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}})
+		_, err = storetest.Claim(t.Context(), k.Store(),
+			storetest.Request{Request: claim.Request{WorkerID: id, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}}})
 		require.NoError(t, err)
 	}
 	k.work(engine.WorkerConfig{Name: "web-0", Sole: true})
@@ -297,7 +301,7 @@ func TestWorkerWithAUniqueNameRescuesItsPredecessorsJobsAtOnce(t *testing.T) {
 	_, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Sole: true})
 	require.ErrorContains(t, err, "Sole: needs a Name")
 	k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE name = 'web-1'`)
-	_, err = k.Store().Rescue(t.Context(), 10)
+	_, err = lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 	require.NoError(t, err)
 }
 
@@ -318,19 +322,19 @@ func TestRunOnceJobDiesWithItsWorkerOnlyIfItHadStarted(t *testing.T) {
 				}
 				return nil, context.Cause(ctx)
 			})
-			dead, _, err := k.Store().Register(t.Context(),
-				store.WorkerInfo{Name: "dead", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
+			dead, _, err := lease.Register(t.Context(), pgdb.Of(k.Store()),
+				lease.WorkerInfo{Name: "dead", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
 			require.NoError(t, err)
 			ids := []tree.ID{k.insert(tree.New(task{}, option)).ID, k.insert(tree.New(task{}, option)).ID}
-			got, err := k.Store().Claim(t.Context(),
-				store.ClaimRequest{WorkerID: dead, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
+			got, err := storetest.Claim(t.Context(), k.Store(),
+				storetest.Request{Request: claim.Request{WorkerID: dead, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}}})
 			require.NoError(t, err)
 			require.True(t, got.Jobs[0].MustBegin && got.Jobs[1].MustBegin)
-			holds, err := k.Store().Begin(t.Context(), dead, []store.Fence{got.Jobs[1].Fence, {ID: ids[0], Seq: 99}})
+			holds, err := claim.Begin(t.Context(), pgdb.Of(k.Store()), dead, []jobsql.Fence{got.Jobs[1].Fence, {ID: ids[0], Seq: 99}})
 			require.NoError(t, err)
-			require.Equal(t, map[store.Fence]bool{got.Jobs[1].Fence: true}, holds)
+			require.Equal(t, map[jobsql.Fence]bool{got.Jobs[1].Fence: true}, holds)
 			k.exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
-			rescued, err := k.Store().Rescue(t.Context(), 10)
+			rescued, err := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 			require.NoError(t, err)
 			require.Equal(t, []int{1, 1}, []int{rescued.Retried, rescued.DeadLettered})
 			require.Equal(t, tree.ReasonLost, k.await(ids[1], tree.Dead).Reason)
@@ -372,7 +376,7 @@ func TestWorkerWarnsIfDeadWorkersAreNotRescued(t *testing.T) {
 	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (1000, now() - interval '6 minutes', 1, 'dead', '', '{}', '{}', '{}')`)
 	k.eventually(func() bool { return log.count("no reaper is rescuing") == 1 }, "the missing reaper is not logged")
-	_, err := k.Store().Rescue(t.Context(), 1)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(k.Store()), 1)
 	require.NoError(t, err)
 	k.eventually(func() bool { return log.count("are being rescued again") == 1 }, "the recovery is not logged")
 }

@@ -10,6 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -148,7 +154,7 @@ func TestEveryChildOutcomeUnderEveryPolicyAndParentState(t *testing.T) {
 				}
 				// A parent blocked by a dead child continues when that is deleted; one that died with it stays dead.
 				r, want := trees["fatal"], parent.otherwise
-				_, err := k.Store().DeleteDead(t.Context(), r.IDs[2:3], me())
+				_, err := deadletter.DeleteDead(t.Context(), pgdb.Of(k.Store()), r.IDs[2:3], me())
 				require.NoError(t, err)
 				if stops == tree.Dead {
 					want = tree.Dead
@@ -177,13 +183,15 @@ func (k *fixture) endTheRest(trees map[string]engine.Receipt) {
 	require.NoError(k.t, err)
 	_, err = st.DeadLetter(ctx, trees["dead-lettered manually"].IDs[2], engine.ScopeJob, me(), nil)
 	require.NoError(k.t, err)
-	dying, _, err := st.Register(ctx,
-		store.WorkerInfo{Name: "dying", Host: "h", PID: 1, Queues: []string{"gone"}, Kinds: []string{"task"}, Lease: time.Hour})
+	dying, _, err := lease.Register(ctx, pgdb.Of(st),
+		lease.WorkerInfo{Name: "dying", Host: "h", PID: 1, Queues: []string{"gone"}, Kinds: []string{"task"}, Lease: time.Hour})
 	require.NoError(k.t, err)
-	got, err := st.Claim(ctx, store.ClaimRequest{WorkerID: dying, Queue: "gone", Limit: 1, WorkKinds: []string{"task"}})
+	got, err := storetest.Claim(ctx, st, storetest.Request{Request: claim.Request{
+		WorkerID: dying, Queue: "gone", Limit: 1, WorkKinds: []string{"task"},
+	}})
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, 1)
-	_, err = st.Begin(ctx, dying, []store.Fence{got.Jobs[0].Fence})
+	_, err = claim.Begin(ctx, pgdb.Of(st), dying, []jobsql.Fence{got.Jobs[0].Fence})
 	require.NoError(k.t, err)
 	k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id = $1`, int64(dying))
 	r, err := reaper.New(st, reaper.Config{})

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -30,7 +32,7 @@ func listen(t *testing.T, s *store.Store) *wakeUps {
 	ready, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = s.Listen(ctx, store.Hints{
+		_ = notify.Listen(ctx, pgdb.Of(s), notify.Handlers{
 			Ready: func() { close(ready) }, Wake: func(queue string) { e.received <- queue },
 			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})

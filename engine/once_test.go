@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -75,7 +77,7 @@ func TestOnceOnlyJobThatMayHaveHappenedIsNotRepeated(t *testing.T) {
 		require.Contains(t, first.Error, w.text)
 		require.Equal(t, tree.Fingerprint(first.Error), first.Fingerprint)
 
-		_, err := k.Store().DeleteDead(t.Context(), []tree.ID{first.ID}, engine.By{Actor: "ann"})
+		_, err := deadletter.DeleteDead(t.Context(), pgdb.Of(k.Store()), []tree.ID{first.ID}, engine.By{Actor: "ann"})
 		require.NoError(t, err)
 		second := k.await(k.insert(payment(i)).ID, tree.Dead)
 		require.Equal(t, tree.ReasonEffectInFlight, second.Reason, w.text)

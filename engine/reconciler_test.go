@@ -9,8 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -64,8 +65,8 @@ func TestFailureShortensThePauseAfterASlowScanForUnknownClaims(t *testing.T) {
 			require.NoError(t, w.Start(t.Context()))
 			defer func() { require.NoError(t, w.Stop(context.Background())) }()
 			k.eventually(func() bool { // a claim finds nothing while the short lease is expired
-				got, err := k.Store().Claim(t.Context(),
-					store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+				got, err := storetest.Claim(t.Context(), k.Store(),
+					storetest.Request{Request: claim.Request{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}}})
 				return err == nil && len(got.Jobs) == 1
 			}, "the job is not claimed")
 			k.exec(`CREATE SEQUENCE tries;

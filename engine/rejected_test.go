@@ -11,6 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -55,7 +59,7 @@ func TestRejectedOutcomeBlocksNoOther(t *testing.T) {
 	require.ErrorIs(t, w.Stop(t.Context()), engine.ErrUnrecorded)
 	k.exec(`DELETE FROM coppice.results WHERE child_id = $1`, int64(damaged))
 	k.exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
-	_, err = k.Store().Rescue(t.Context(), 10)
+	_, err = lease.Rescue(t.Context(), pgdb.Of(k.Store()), 10)
 	require.NoError(t, err)
 	k.work(engine.WorkerConfig{})
 	require.Equal(t, "50", string(k.await(r.ID, tree.Completed).Result))
@@ -201,8 +205,8 @@ func TestLostClaimIsReleasedWhileOtherQueuesAreBusy(t *testing.T) {
 	lost := k.insert(tree.New(roll{})).ID // which the worker has no handler for
 	w := k.work(engine.WorkerConfig{Lease: time.Second, Queues: queues})
 	k.eventually(func() bool { // a claim finds nothing while the short lease is expired
-		got, err := k.Store().Claim(t.Context(),
-			store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+		got, err := storetest.Claim(t.Context(), k.Store(),
+			storetest.Request{Request: claim.Request{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}}})
 		return err == nil && len(got.Jobs) == 1 && got.Jobs[0].Attempt == 1
 	}, "the job is not claimed")
 	require.Zero(t, k.await(lost, tree.Ready).Attempt, "no attempt is used")

@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -173,17 +175,17 @@ func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 			require.InDelta(t, 0.375, *k.await(child, tree.Dead).Progress, 0)
 
 			for _, filter := range []store.DeadFilter{{Text: "GRÖ", FailedAfter: time.Now().Add(-time.Hour)}, {ParentID: root}} {
-				dead, _, err := st.DeadLetters(ctx, filter, store.DeadPage{})
+				dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(st), filter, deadletter.DeadPage{})
 				require.NoError(t, err)
 				require.NotEmpty(t, dead)
 				require.Contains(t, dead[0].Error, addressee)
 				require.WithinDuration(t, time.Now(), dead[0].FailedAt, 10*time.Minute)
 			}
-			_, err = st.PlanRestore(ctx, []tree.ID{child}, store.RestoreOptions{})
+			_, err = deadletter.PlanRestore(ctx, pgdb.Of(st), []tree.ID{child}, store.RestoreOptions{})
 			require.NoError(t, err)
 			restored.Store(true)
 			k.inTx(s.driver, params, func(_ engine.Inserter, tx store.Tx) {
-				_, err := st.RestoreTx(ctx, tx, []tree.ID{child}, store.RestoreOptions{}, by)
+				_, err := deadletter.RestoreTx(ctx, pgdb.Of(st), tx, []tree.ID{child}, store.RestoreOptions{}, by)
 				require.NoError(t, err)
 			})
 			k.await(root, tree.Completed)
@@ -191,11 +193,11 @@ func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "k"+addressee+addressee, all)
 
-			_, err = st.SetDeadRetention(ctx, tree.DefaultQueue, new(time.Hour), by)
+			_, err = deadletter.SetDeadRetention(ctx, pgdb.Of(st), tree.DefaultQueue, new(time.Hour), by)
 			require.NoError(t, err)
 			_, err = k.db.Pool.Exec(ctx, `UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '61 minutes'`)
 			require.NoError(t, err)
-			purged, err := st.PurgeDead(ctx, tree.DefaultQueue, 10)
+			purged, err := deadletter.PurgeDead(ctx, pgdb.Of(st), tree.DefaultQueue, 10)
 			require.NoError(t, err)
 			require.Equal(t, 1, purged.Entries)
 			require.NoError(t, w.Health().Err())

@@ -13,8 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -229,7 +230,7 @@ func TestLockedJobDelaysNoWaitForOthers(t *testing.T) {
 	require.NoError(t, err)
 	soon, stop := context.WithTimeout(t.Context(), testTimeout)
 	defer stop()
-	_, err = k.Store().Await(soon, []store.Awaited{{ID: locked}})
+	_, err = notify.Await(soon, pgdb.Of(k.Store()), []notify.Awaited{{ID: locked}})
 	require.NoError(t, err, "it waits for the lock")
 	require.False(t, one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(locked)))
 	c := k.remote()
@@ -279,9 +280,9 @@ func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 		}()
 	}
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE awaited`) == 3 }, "they do not wait")
-	ends, err := k.Store().Await(t.Context(), []store.Awaited{{ID: r.IDs[0]}, {ID: r.IDs[1]}, {ID: r.IDs[2], Parent: r.IDs[0]}})
+	ends, err := notify.Await(t.Context(), pgdb.Of(k.Store()), []notify.Awaited{{ID: r.IDs[0]}, {ID: r.IDs[1]}, {ID: r.IDs[2], Parent: r.IDs[0]}})
 	require.NoError(t, err)
-	require.Equal(t, []store.Awaited{{ID: r.IDs[0], Parent: store.NoParent}, {ID: r.IDs[1], Parent: r.IDs[0]}}, ends.Live)
+	require.Equal(t, []notify.Awaited{{ID: r.IDs[0], Parent: notify.NoParent}, {ID: r.IDs[1], Parent: r.IDs[0]}}, ends.Live)
 	close(resume)
 	require.Equal(t, got{7, nil}, receive(t, waits[r.IDs[1]]))
 	require.Equal(t, got{9, nil}, receive(t, waits[r.IDs[3]]))

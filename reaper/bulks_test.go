@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -20,7 +22,7 @@ func startBulk(t *testing.T, s *store.Store, db *testdb.DB, n int, pace float64)
 	_, err := db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'q', 'fatal', '1' FROM generate_series(1, $1::integer) i`, n)
 	require.NoError(t, err)
-	b, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Pace: pace}, testActor())
+	b, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Pace: pace}, testActor())
 	require.NoError(t, err)
 	return b.ID
 }
@@ -122,7 +124,7 @@ func TestCancelledRateLimitedBulkOperationDoesNotBlockOthers(t *testing.T) {
 	for range 3 { // seconds, in which it finds that there is nothing to do
 		<-passes
 	}
-	next, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}}, by)
+	next, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}}, by)
 	require.NoError(t, err)
 	for n, b := 0, next; b.State != store.BulkDone; n++ {
 		require.Less(t, n, 10, "passes, one a second")
@@ -159,7 +161,7 @@ func TestBulkOperationWaitingForALockDoesNotBlockOthers(t *testing.T) {
 	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'other', 'fatal', '1' FROM generate_series(1001, 9000) i`)
 	require.NoError(t, err)
-	other, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "other"}}, testActor())
+	other, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "other"}}, testActor())
 	require.NoError(t, err)
 	until(other.ID, func(b *store.Bulk) bool { return b.State == store.BulkDone })
 	require.NoError(t, tx.Rollback(t.Context()))

@@ -10,6 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -45,31 +53,33 @@ func insertAndFail(t *testing.T, s *store.Store, queue string, nodes ...*tree.No
 	require.NoError(t, err)
 	_, err = s.Insert(t.Context(), plan)
 	require.NoError(t, err)
-	w, _, err := s.Register(t.Context(), store.WorkerInfo{
+	w, _, err := lease.Register(t.Context(), pgdb.Of(s), lease.WorkerInfo{
 		Name: "w", Queues: []string{queue}, Kinds: []string{"job"}, Lease: time.Hour,
 	})
 	require.NoError(t, err)
 	for {
-		got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: []string{"job"}})
+		got, err := storetest.Claim(t.Context(), s, storetest.Request{Request: claim.Request{
+			WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: []string{"job"},
+		}})
 		require.NoError(t, err)
 		if len(got.Jobs) == 0 {
 			return
 		}
-		ends := make([]store.Ending, len(got.Jobs))
+		ends := make([]settle.Outcome, len(got.Jobs))
 		for i, c := range got.Jobs {
-			ends[i] = store.Ending{
-				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: store.EndDead,
+			ends[i] = settle.Outcome{
+				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: settle.Dead,
 				Reason: tree.ReasonFatal, Outcome: tree.OutcomeError, Error: "no such file",
 			}
 		}
-		_, err = s.Settle(t.Context(), w, ends)
+		_, err = settle.Settle(t.Context(), pgdb.Of(s), w, ends)
 		require.NoError(t, err)
 	}
 }
 
 func retain(t *testing.T, s *store.Store, queue string, d time.Duration) {
 	t.Helper()
-	_, err := s.SetDeadRetention(t.Context(), queue, &d, testActor())
+	_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(s), queue, &d, testActor())
 	require.NoError(t, err)
 }
 
@@ -165,7 +175,7 @@ func TestDrainLeavesNoExpiredRows(t *testing.T) {
 	retain(t, s, "a", time.Hour)
 	retain(t, s, "b", time.Hour)
 	r := newReaper(t, s, reaper.Config{})
-	_, err := s.PurgeHistory(t.Context(), store.HistoryPages)
+	_, err := retention.PurgeHistory(t.Context(), pgdb.Of(s), retention.DefaultPurgePages)
 	require.NoError(t, err)
 	exec(t, db, `INSERT INTO coppice.history (id, root_id, state, queue, kind, args, finished_at)
 		VALUES (9, 9, 'completed', 'a', 'k', '1', now() - interval '90 days')`)
@@ -202,7 +212,7 @@ func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
 	ready, woken, ended := make(chan struct{}), make(chan string, 10), make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = s.Listen(ctx, store.Hints{
+		_ = notify.Listen(ctx, pgdb.Of(s), notify.Handlers{
 			Ready: func() { close(ready) }, Wake: func(q string) { woken <- q },
 			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})

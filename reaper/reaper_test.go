@@ -8,6 +8,11 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -38,16 +43,18 @@ func claimAll(t *testing.T, s *store.Store, db *testdb.DB, nodes ...*tree.Node) 
 	require.NoError(t, err)
 	_, err = s.Insert(t.Context(), plan)
 	require.NoError(t, err)
-	w, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{"default"}, Kinds: []string{"job"}, Lease: time.Hour})
+	w, _, err := lease.Register(t.Context(), pgdb.Of(s), lease.WorkerInfo{Name: "w", Queues: []string{"default"}, Kinds: []string{"job"}, Lease: time.Hour})
 	require.NoError(t, err)
-	got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: "default", Limit: 100, WorkKinds: []string{"job"}})
+	got, err := storetest.Claim(t.Context(), s, storetest.Request{Request: claim.Request{
+		WorkerID: w, Queue: "default", Limit: 100, WorkKinds: []string{"job"},
+	}})
 	require.NoError(t, err)
 	require.NotEmpty(t, got.Jobs)
-	begun := make([]store.Fence, len(got.Jobs))
+	begun := make([]jobsql.Fence, len(got.Jobs))
 	for i := range got.Jobs {
 		begun[i] = got.Jobs[i].Fence
 	}
-	holds, err := s.Begin(t.Context(), w, begun)
+	holds, err := claim.Begin(t.Context(), pgdb.Of(s), w, begun)
 	require.NoError(t, err)
 	require.Len(t, holds, len(begun))
 	return w
@@ -58,7 +65,7 @@ func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping
 	t.Helper()
 	startedAt := queryInt(t, db, `SELECT coalesce(max((extract(epoch FROM started_at) * 1000000)::bigint), 0) FROM coppice.workers
 		WHERE id = $1`, int64(w))
-	held, err := s.Beat(t.Context(), w, int64(startedAt), time.Hour, stopping)
+	held, err := lease.Heartbeat(t.Context(), pgdb.Of(s), w, int64(startedAt), time.Hour, stopping)
 	require.NoError(t, err)
 	return held
 }
@@ -139,7 +146,7 @@ func TestReaperStartedDuringAnOutageExtendsLeasesInFull(t *testing.T) {
 	defer pool.Close()
 	s, err = store.New(pool, db.Schema)
 	require.NoError(t, err)
-	expired, err := s.CountUnrescued(t.Context())
+	expired, err := lease.CountUnrescued(t.Context(), pgdb.Of(s))
 	require.NoError(t, err)
 	require.Equal(t, 1, expired)
 	r := newReaper(t, s, reaper.Config{})
@@ -171,7 +178,7 @@ func TestCapacityFreedInAnUnservedQueueUnparksJobsOfOtherQueues(t *testing.T) {
 	first, err := s.Insert(t.Context(), plan)
 	require.NoError(t, err)
 	claimAll(t, s, db, tree.New(job{}), tree.New(job{}, tree.Group("g")))
-	stopping, _, err := s.Register(t.Context(), store.WorkerInfo{Queues: []string{"unserved"}, Lease: time.Hour})
+	stopping, _, err := lease.Register(t.Context(), pgdb.Of(s), lease.WorkerInfo{Queues: []string{"unserved"}, Lease: time.Hour})
 	require.NoError(t, err)
 	require.True(t, beat(t, s, db, stopping, true)) // its handlers may still run, but it claims no more jobs
 	_, err = s.Cancel(t.Context(), first[0].ID, store.ScopeJob, store.By{Actor: "ann"})
@@ -207,7 +214,7 @@ func TestHeartbeatBeforeTheRescueKeepsTheLease(t *testing.T) {
 	w := claimAll(t, s, db, tree.New(job{}))
 	expire(t, db, w)
 	require.True(t, beat(t, s, db, w, false))
-	got, err := s.Rescue(t.Context(), 10)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	require.Zero(t, got.Retried)
 	require.Equal(t, map[string]int{"running": 1}, countByState(t, db))
@@ -217,10 +224,10 @@ func TestJobsOfAWorkerWithoutARowAreRescued(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}), tree.New(job{}))
-	require.NoError(t, s.Unregister(t.Context(), w), "the row of a worker that holds jobs remains")
+	require.NoError(t, lease.Unregister(t.Context(), pgdb.Of(s), w), "the row of a worker that holds jobs remains")
 	_, err := db.Pool.Exec(t.Context(), `DELETE FROM coppice.workers`)
 	require.NoError(t, err)
-	got, err := s.Rescue(t.Context(), 10)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Retried)
 	require.Equal(t, []string{"default"}, got.Woken)

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -105,7 +108,7 @@ func TestIdleQueuesAreRemoved(t *testing.T) {
 	exec(t, db, `INSERT INTO coppice.queues (name, max_running, dead_floor)
 		VALUES ('gone', NULL, NULL), ('limited', 3, NULL), ('floored', NULL, '1 day'),
 		('served', NULL, NULL), ('dead', NULL, NULL), ('live', NULL, NULL), ('past', NULL, NULL)`)
-	_, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{"served"}, Kinds: []string{"job"}, Lease: time.Hour})
+	_, _, err := lease.Register(t.Context(), pgdb.Of(s), lease.WorkerInfo{Name: "w", Queues: []string{"served"}, Kinds: []string{"job"}, Lease: time.Hour})
 	require.NoError(t, err)
 	insertAndFail(t, s, "dead", tree.New(job{}, tree.Queue("dead")))
 	plan, err := tree.NewPlan(tree.New(job{}, tree.Queue("live")))
@@ -124,7 +127,7 @@ func TestIdleQueuesAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	soon, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	forgotten, err := s.ForgetIdleQueues(soon, reaper.DefaultKeepIdle)
+	forgotten, err := queues.RemoveIdle(soon, pgdb.Of(s), reaper.DefaultKeepIdle)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.NoError(t, err, "it does not read the history")
 	require.Equal(t, 2, forgotten)

@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -43,7 +45,7 @@ func TestStopReturnsWhileTheNetworkDropsPackets(t *testing.T) {
 			t.Parallel()
 			s, db := newStore(t)
 			insertAndFail(t, s, "default", tree.New(job{}))
-			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}},
+			_, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}},
 				testActor())
 			require.NoError(t, err)
 

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -55,11 +58,11 @@ func TestOlderReapersCannotShortenAStoredRetention(t *testing.T) {
 	exec(t, db, addOldRecords)
 	forever := new(time.Duration)
 	require.NoError(t, newReaper(t, s, reaper.Config{KeepAudit: forever, KeepErrors: forever, KeepIdle: forever}).Pass(t.Context()))
-	_, err := s.PurgeAudit(t.Context(), reaper.DefaultKeepAudit)
+	_, err := retention.PurgeAudit(t.Context(), pgdb.Of(s), reaper.DefaultKeepAudit)
 	require.NoError(t, err)
-	_, err = s.PurgeBulks(t.Context(), reaper.DefaultKeepAudit)
+	_, err = bulk.Purge(t.Context(), pgdb.Of(s), reaper.DefaultKeepAudit)
 	require.NoError(t, err)
-	_, _, err = s.PurgeErrors(t.Context(), reaper.DefaultKeepErrors, 0)
+	_, _, err = retention.PurgeErrors(t.Context(), pgdb.Of(s), reaper.DefaultKeepErrors, 0)
 	require.NoError(t, err)
 	require.Equal(t, 4, queryInt(t, db, countOldRecords))
 	exec(t, db, `DELETE FROM coppice.audit; DELETE FROM coppice.job_errors; DELETE FROM coppice.bulks`)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -41,7 +43,7 @@ func TestQueueAuditListsActionsOnItsJobs(t *testing.T) {
 	}
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
-	_, err := k.KeepDead(t.Context(), ids, true, storetest.Actor())
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids, true, storetest.Actor())
 	require.NoError(t, err)
 	k.MustDeleteDead(ids...)
 	require.Equal(t, []string{`delete {"jobs" : [1]}`, `keep {"jobs" : [1]}`}, of("parents")[:2])
@@ -118,9 +120,9 @@ func TestAuditRecordsQueueSettings(t *testing.T) {
 	k := storetest.New(t)
 	k.MustSetDeadRetention("mail", time.Hour)
 	k.MustSetDeadRetention("mail", 90*time.Minute)
-	_, err := k.SetDeadRetention(t.Context(), "mail", nil, storetest.Actor())
+	_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), "mail", nil, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.SetDeadFloor(t.Context(), "mail", new(24*time.Hour), storetest.Actor())
+	_, err = deadletter.SetDeadFloor(t.Context(), pgdb.Of(k), "mail", new(24*time.Hour), storetest.Actor())
 	require.NoError(t, err)
 	k.MustSetHistoryRetention("mail", new(time.Duration(0)))
 	_, err = k.LimitQueue(t.Context(), "mail", 3, storetest.Actor())
@@ -169,7 +171,7 @@ func TestJobAuditIncludesActionsBeforeDetach(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "over", 1)
-	_, err := k.KeepDead(t.Context(), ids[1:], true, storetest.Actor())
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids[1:], true, storetest.Actor())
 	require.NoError(t, err)
 	k.MustRestore(store.RestoreOptions{Detach: true}, ids[1])
 	actions := func(f store.AuditFilter) (out []string) {

@@ -80,9 +80,4 @@
 //   - [MaxPage]: 1,000 rows in a page at most
 //   - [MaxActorBytes]: 256 bytes in an actor
 //   - [MaxReasonBytes]: 2,048 bytes in a reason
-//
-// # Deprecated names
-//
-// The deprecated names are the protocol of workers and reapers, and operations that package dlq provides. They keep
-// working, but new programs do not need them. The comment of each names its replacement.
 package store

@@ -7,6 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -22,7 +28,7 @@ type scenario struct {
 
 func (s *scenario) act(what string) {
 	ctx := s.T.Context()
-	claim := func() *store.Claim { return &s.MustClaim(s.w, tree.DefaultQueue, 1)[0] }
+	claim := func() *claim.Claim { return &s.MustClaim(s.w, tree.DefaultQueue, 1)[0] }
 	var err error
 	switch what {
 	case "fail":
@@ -30,7 +36,7 @@ func (s *scenario) act(what string) {
 	case "die":
 		s.MustSettle(s.w, storetest.Dead(claim()))
 	case "snooze":
-		s.MustSettle(s.w, storetest.Outcome(claim(), store.EndSnoozed))
+		s.MustSettle(s.w, storetest.Outcome(claim(), settle.Snoozed))
 	case "complete":
 		s.MustSettle(s.w, storetest.Completed(claim()))
 	case "lose":
@@ -40,19 +46,19 @@ func (s *scenario) act(what string) {
 		s.Exec(`UPDATE coppice.jobs SET attempt = attempt - 1 WHERE id = $1`, int64(s.job))
 		s.Exec(`UPDATE coppice.job_errors SET attempt = attempt - 1, outcome = 'lost' WHERE at = (SELECT max(at) FROM coppice.job_errors)`)
 	case "fan-out":
-		_, err = s.FanOut(ctx, s.w, claim().Fence, storetest.FanOutOf(s.T, tree.New(storetest.Task{}, tree.Queue("child"))))
+		_, err = enqueue.FanOut(ctx, pgdb.Of(s), s.w, claim().Fence, storetest.FanOutOf(s.T, tree.New(storetest.Task{}, tree.Queue("child"))))
 		s.CompleteNext(s.w, "child", 1)
 	case "dead-letter":
 		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Actor(), nil)
 	case "edit":
-		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
+		err = deadletter.EditDead(ctx, pgdb.Of(s), s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
 	case "replace":
 		s.MustInsert(tree.New(storetest.Task{}, tree.Dedup("key"), tree.OnDuplicate(tree.Replace)))
 	case "retry":
 		s.MustRestore(store.RestoreOptions{Only: true}, s.job)
 	case "sibling-dies":
 		s.Kill(s.w, "sibling", 1)
-		_, err = s.Sweep(ctx, s.Fixture.MustJob(s.job).RootID)
+		_, err = control.Cascade(ctx, pgdb.Of(s), s.Fixture.MustJob(s.job).RootID)
 	case "retry-sibling":
 		s.MustRestore(store.RestoreOptions{Only: true}, s.sibling)
 	case "retry-tree":

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -66,7 +68,7 @@ func TestStallByFailFastParentNamesLeaf(t *testing.T) {
 	ids := k.MustInsert(nested(2, nil, nested(3, []tree.Option{tree.OnDead(tree.Fail)}, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("failing")))))
 	failed, leaf := ids[2], ids[6]
 	k.Kill(w, "failing", 1)
-	_, err := k.Sweep(t.Context(), ids[0])
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	for _, id := range ids[:2] {
 		o := k.Obstacle(id, store.BecauseStalled)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -116,7 +118,7 @@ func TestExplainNamesQueueLimitAndMissingHandler(t *testing.T) {
 func TestExplainDistinguishesMissingWorkAndFinalizeHandlers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	_, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "half", Queues: []string{"half"}, Kinds: []string{"task"}, Finalizes: []string{"rare"}, Lease: time.Hour})
+	_, _, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{Name: "half", Queues: []string{"half"}, Kinds: []string{"task"}, Finalizes: []string{"rare"}, Lease: time.Hour})
 	require.NoError(t, err)
 	half := tree.Queue("half")
 	ids := k.MustInsert(tree.New(storetest.Task{}, half), tree.New(storetest.Rare{}, half).Add(), tree.New(storetest.Task{}, half).Add(), tree.New(storetest.Rare{}, half))

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -47,7 +49,7 @@ func TestExplainTreeGroupsJobsByReason(t *testing.T) {
 	_, err := k.PauseQueue(t.Context(), "mail", storetest.Actor())
 	require.NoError(t, err)
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
-	_, _, err = k.Register(t.Context(), store.WorkerInfo{Name: "m", Host: "h", PID: 1, Queues: []string{"mail"}, Kinds: []string{"task"}, Finalizes: []string{"task"}, Lease: time.Hour})
+	_, _, err = lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{Name: "m", Host: "h", PID: 1, Queues: []string{"mail"}, Kinds: []string{"task"}, Finalizes: []string{"task"}, Lease: time.Hour})
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Equal(t, ids[25], claims[0].ID)

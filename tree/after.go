@@ -16,11 +16,6 @@ import (
 // [MaxMetaBytes].
 const MaxAfter = 10_000
 
-// MaxDependencies is how many siblings one job can wait for if release 0.3.0 inserts it.
-//
-// Deprecated: The limit is [MaxAfter].
-const MaxDependencies = 100
-
 // Each dependent of a signal step gets a copy of that step's dependencies, so a small tree could take gigabytes. One insert may
 // therefore copy at most maxPassedOnBytes of keys to the jobs that end up with more than fewDependencies.
 const (

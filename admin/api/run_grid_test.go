@@ -47,7 +47,7 @@ func (f *fixture) finishRuns(name string) {
 	request := storetest.ClaimRequest(w, name, 100)
 	request.FinalizeKinds = append(request.FinalizeKinds, "pipeline:"+name)
 	for {
-		got, err := f.Claim(f.t.Context(), request)
+		got, err := storetest.Claim(f.t.Context(), f, request)
 		require.NoError(f.t, err)
 		if len(got.Jobs) == 0 {
 			return

@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -152,13 +154,13 @@ func TestKeptKeysStandForWorkThatIsDone(t *testing.T) {
 	require.True(t, isKept("y"))
 
 	// The purge of a dead letter neither keeps its key nor frees that of a later job.
-	r.must(r.store.SetDeadRetention(ctx, "brief", new(time.Minute), r.by))
+	r.must(deadletter.SetDeadRetention(ctx, pgdb.Of(r.store), "brief", new(time.Minute), r.by))
 	dead := r.start(tree.New(weeklyDigest{"bad"}, tree.Queue("brief")))
 	r.start(tree.New(weeklyDigest{"bad"}, tree.Queue("brief"), tree.DedupBy(weeklyDigest{"later"})))
 	r.start(tree.New(weeklyDigest{"later"}))
 	sends("later")
 	env.Advance(t, 10*time.Minute)
-	r.must(r.store.PurgeDead(ctx, "brief", 10))
+	r.must(deadletter.PurgeDead(ctx, pgdb.Of(r.store), "brief", 10))
 	_, err := r.store.Job(ctx, dead)
 	require.ErrorIs(t, err, store.ErrNotFound)
 	require.False(t, isKept("bad"))

@@ -50,7 +50,7 @@ func (b *backfills) settleNext(failing ...string) bool {
 	request := storetest.ClaimRequest(b.worker, "default", 1)
 	request.WorkKinds = []string{"load", "mail", "send"}
 	request.FinalizeKinds = []string{"night"}
-	claimed, err := b.jobs.Claim(b.t.Context(), request)
+	claimed, err := storetest.Claim(b.t.Context(), b.jobs, request)
 	require.NoError(b.t, err)
 	if len(claimed.Jobs) == 0 {
 		return false

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -25,7 +26,7 @@ type repairs struct {
 	done    []string
 	failing string // the step that dies
 	slow    string // the step that stays running
-	running *store.Claim
+	running *claim.Claim
 	results []string // the steps that have one, without their days
 }
 
@@ -84,7 +85,7 @@ func (r *repairs) work() {
 	for idle := 0; idle < 2; idle++ {
 		r.exec(`UPDATE coppice.schedules SET due_at = now() WHERE watching`)
 		r.runDue(r.Scheduler)
-		claimed, err := r.jobs.Claim(r.t.Context(), request)
+		claimed, err := storetest.Claim(r.t.Context(), r.jobs, request)
 		require.NoError(r.t, err)
 		for _, c := range slices.Backward(claimed.Jobs) {
 			idle = -1
@@ -93,7 +94,7 @@ func (r *repairs) work() {
 	}
 }
 
-func (r *repairs) settle(c *store.Claim) {
+func (r *repairs) settle(c *claim.Claim) {
 	name := r.jobs.QueryText(`SELECT coalesce(j.child_key, '') || coalesce(right(root.args ->> 'day', 1), '0')
 		FROM coppice.jobs j JOIN coppice.jobs root ON root.id = j.root_id WHERE j.id = $1`, int64(c.ID))
 	ending := storetest.Completed(c)

@@ -182,7 +182,7 @@ func TestFindingsOfAnEncryptedSchedule(t *testing.T) {
 		r.at(march(1, 4))
 		request := storetest.ClaimRequest(r.worker, "default", 1)
 		request.WorkKinds = []string{"step"}
-		claimed, err := r.jobs.Claim(ctx, request)
+		claimed, err := storetest.Claim(ctx, r.jobs, request)
 		require.NoError(r.t, err)
 		require.Len(r.t, claimed.Jobs, 1)
 		dead := &claimed.Jobs[0]

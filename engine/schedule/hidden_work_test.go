@@ -6,18 +6,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (b *backfills) claimKind(kind string) *store.Claim {
+func (b *backfills) claimKind(kind string) *claim.Claim {
 	b.t.Helper()
 	request := storetest.ClaimRequest(b.worker, "default", 1)
 	request.WorkKinds = []string{kind}
 	request.FinalizeKinds = []string{kind}
-	claimed, err := b.jobs.Claim(b.t.Context(), request)
+	claimed, err := storetest.Claim(b.t.Context(), b.jobs, request)
 	require.NoError(b.t, err)
 	require.Len(b.t, claimed.Jobs, 1)
 	return &claimed.Jobs[0]
@@ -37,7 +39,7 @@ func TestABackfillSeesWorkThatNoStepShows(t *testing.T) {
 			b.redefine(func(def *schedule.Definition) { def.Document = []byte(`{"kind": "night"}`) })
 			b.at(march(1, 4))
 			children := b.jobs.MustFanOut(tree.New(note{}), tree.New(note{}))
-			b.succeeds(b.jobs.FanOut(b.t.Context(), b.worker, b.claimKind("night").Fence, children))
+			b.succeeds(enqueue.FanOut(b.t.Context(), pgdb.Of(b.jobs), b.worker, b.claimKind("night").Fence, children))
 			b.completeKinds("note")
 			b.endLast()
 			b.at(march(2, 4))

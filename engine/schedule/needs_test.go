@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -65,12 +66,12 @@ func (f *feeds) firstNight(steps string) {
 	f.at(march(1, 4))
 }
 
-func (f *feeds) claim(kind string) *store.Claim {
+func (f *feeds) claim(kind string) *claim.Claim {
 	f.t.Helper()
 	request := storetest.ClaimRequest(f.worker, "default", 1)
 	request.WorkKinds = []string{kind}
 	request.FinalizeKinds = []string{kind}
-	claimed, err := f.jobs.Claim(f.t.Context(), request)
+	claimed, err := storetest.Claim(f.t.Context(), f.jobs, request)
 	require.NoError(f.t, err)
 	require.Len(f.t, claimed.Jobs, 1, "no %s is ready", kind)
 	return &claimed.Jobs[0]

@@ -89,7 +89,7 @@ func (n *neighbors) runOne(failing ...string) bool {
 	request := storetest.ClaimRequest(n.worker, "default", 1)
 	request.WorkKinds = []string{"step"}
 	request.FinalizeKinds = []string{"night"}
-	claimed, err := n.jobs.Claim(n.t.Context(), request)
+	claimed, err := storetest.Claim(n.t.Context(), n.jobs, request)
 	require.NoError(n.t, err)
 	if len(claimed.Jobs) == 0 {
 		return false

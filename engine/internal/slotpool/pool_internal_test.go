@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +23,7 @@ func newGatedPool(t *testing.T, limit int) gatedPool {
 	t.Helper()
 	var group sync.WaitGroup
 	gate := make(chan func())
-	p := New(limit, func(*store.Claim) { (<-gate)() }, &group)
+	p := New(limit, func(*claim.Claim) { (<-gate)() }, &group)
 	t.Cleanup(func() {
 		p.Close()
 		group.Wait()
@@ -32,9 +32,9 @@ func newGatedPool(t *testing.T, limit int) gatedPool {
 }
 
 func (p gatedPool) start(n int) {
-	jobs := make([]*store.Claim, n)
+	jobs := make([]*claim.Claim, n)
 	for i := range jobs {
-		jobs[i] = new(store.Claim)
+		jobs[i] = new(claim.Claim)
 		jobs[i].ID = tree.ID(i + 1)
 	}
 	p.Add(jobs)
@@ -108,12 +108,12 @@ func TestFairSlotsGiveUpOnlyJobsWithoutASlot(t *testing.T) {
 	t.Parallel()
 	var group sync.WaitGroup
 	ran, end := make(chan int64), make(chan struct{})
-	p := New(1, func(job *store.Claim) { ran <- job.Share; <-end }, &group)
+	p := New(1, func(job *claim.Claim) { ran <- job.Share; <-end }, &group)
 	p.Fair.Store(true)
-	p.Add([]*store.Claim{{Share: 1}, {Share: 1}, {Share: 2, TakenAt: time.Now()}})
+	p.Add([]*claim.Claim{{Share: 1}, {Share: 1}, {Share: 2, TakenAt: time.Now()}})
 	require.EqualValues(t, 1, <-ran)
 	p.Fair.Store(false)
-	p.Add([]*store.Claim{{Share: 3}})
+	p.Add([]*claim.Claim{{Share: 3}})
 	overtaken := p.TakeOvertaken(time.Hour)
 	require.Len(t, overtaken, 1)
 	require.EqualValues(t, 1, overtaken[0].Share)

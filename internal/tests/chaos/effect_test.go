@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -74,17 +76,17 @@ func TestStepInterruptedByACrashIsNotRepeatedAutomatically(t *testing.T) {
 	workers.fill(2)
 	require.True(t, waitFor(time.Minute, func() bool { return liveJobs(t, db.Pool) == 0 }), "jobs are left")
 
-	dead, _, err := client.Store().DeadLetters(t.Context(), store.DeadFilter{Reason: tree.ReasonEffectInFlight},
-		store.DeadPage{Limit: store.MaxPage})
+	dead, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(client.Store()), store.DeadFilter{Reason: tree.ReasonEffectInFlight},
+		deadletter.DeadPage{Limit: store.MaxPage})
 	require.NoError(t, err)
 	require.NotEmpty(t, dead, "workers died in the middle of steps")
 	require.Len(t, dead, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.dead_jobs`), "no job died of anything else")
 	times, by := done(), store.By{Actor: "test"}
 	for _, d := range dead {
 		if times[strconv.FormatInt(int64(d.ID), 10)] > 0 {
-			_, err = client.Store().EditAndRestore(t.Context(), d.ID, store.DeadEdit{StepDone: "charge"}, store.RestoreOptions{}, by)
+			_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(client.Store()), d.ID, store.DeadEdit{StepDone: "charge"}, store.RestoreOptions{}, by)
 		} else {
-			_, err = client.Store().Restore(t.Context(), []tree.ID{d.ID}, store.RestoreOptions{}, by)
+			_, err = deadletter.Restore(t.Context(), pgdb.Of(client.Store()), []tree.ID{d.ID}, store.RestoreOptions{}, by)
 		}
 		require.NoError(t, err)
 	}

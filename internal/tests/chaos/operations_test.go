@@ -8,6 +8,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -29,25 +39,27 @@ func operations() []operation {
 	restore := func(o store.RestoreOptions, dead func(*fixture) []tree.ID) func(*fixture) storeCall {
 		return func(s *fixture) storeCall {
 			ids := dead(s)[:1]
-			return func(st *store.Store) error { return errorOf(st.Restore(s.t.Context(), ids, o, by)) }
+			return func(st *store.Store) error {
+				return errorOf(deadletter.Restore(s.t.Context(), pgdb.Of(st), ids, o, by))
+			}
 		}
 	}
 	return []operation{
 		{name: "settle", prepare: func(s *fixture) storeCall {
 			w, claims := s.running(flatTree(1), flatTree(3, tree.Limit("l")), tree.New(leaf{}))
-			ends := outcomes(claims, store.EndCompleted, store.EndDead, store.EndRetry, store.EndCancelled, store.EndCompleted)
-			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
+			ends := outcomes(claims, settle.Completed, settle.Dead, settle.Retry, settle.Cancelled, settle.Completed)
+			return func(st *store.Store) error { return errorOf(settle.Settle(s.t.Context(), pgdb.Of(st), w, ends)) }
 		}},
 		{name: "settle outside trees", prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2)...)
-			ends := outcomes(claims, store.EndCompleted, store.EndCompleted)
-			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
+			ends := outcomes(claims, settle.Completed, settle.Completed)
+			return func(st *store.Store) error { return errorOf(settle.Settle(s.t.Context(), pgdb.Of(st), w, ends)) }
 		}},
 		{name: "settle in a cancelled tree", parts: true, long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(flatTree(2))
 			require.NoError(s.t, errorOf(s.Cancel(s.t.Context(), claims[0].ID, store.ScopeTree, by)))
-			ends := outcomes(claims, store.EndCompleted, store.EndRetry)
-			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
+			ends := outcomes(claims, settle.Completed, settle.Retry)
+			return func(st *store.Store) error { return errorOf(settle.Settle(s.t.Context(), pgdb.Of(st), w, ends)) }
 		}},
 		{name: "fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Key("k")))},
 		{name: "fan-out that starts over without a duplicate", long: true, prepare: func(s *fixture) storeCall {
@@ -63,20 +75,26 @@ func operations() []operation {
 			s.stalled()
 			s.exec(`UPDATE coppice.queues SET dead_retention = '1 hour';
 				UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '1 day'`)
-			return func(st *store.Store) error { return errorOf(st.PurgeDead(s.t.Context(), tree.DefaultQueue, 10)) }
+			return func(st *store.Store) error {
+				return errorOf(deadletter.PurgeDead(s.t.Context(), pgdb.Of(st), tree.DefaultQueue, 10))
+			}
 		}},
 		{name: "purge of the history", parts: true, long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2)...)
-			s.settle(w, claims, store.EndCompleted, store.EndCompleted)
+			s.settle(w, claims, settle.Completed, settle.Completed)
 			s.exec(`CREATE TABLE coppice.history_20200101 PARTITION OF coppice.history
 					FOR VALUES FROM ('2020-01-01 UTC') TO ('2020-01-02 UTC');
 				UPDATE coppice.history SET finished_at = '2020-01-01 12:00 UTC'::timestamptz
 					+ id % 2 * interval '1 day'`) // one is dropped, one deleted
-			return func(st *store.Store) error { return errorOf(st.PurgeHistory(s.t.Context(), store.HistoryPages)) }
+			return func(st *store.Store) error {
+				return errorOf(retention.PurgeHistory(s.t.Context(), pgdb.Of(st), retention.DefaultPurgePages))
+			}
 		}},
 		{name: "delete", long: true, prepare: func(s *fixture) storeCall {
 			ids := s.stalled()
-			return func(st *store.Store) error { return errorOf(st.DeleteDead(s.t.Context(), ids, by)) }
+			return func(st *store.Store) error {
+				return errorOf(deadletter.DeleteDead(s.t.Context(), pgdb.Of(st), ids, by))
+			}
 		}},
 		{name: "register", adds: true, prepare: func(s *fixture) storeCall {
 			return func(st *store.Store) error { return errorOf(s.register(st)) }
@@ -85,25 +103,27 @@ func operations() []operation {
 		{name: "claim with keys", long: true, prepare: claimOf(flatTree(2, tree.Group("g")), flatTree(1, tree.Limit("l")))},
 		{name: "begin", prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2, tree.MaxAttempts(1))...)
-			fences := []store.Fence{claims[0].Fence, claims[1].Fence}
-			return func(st *store.Store) error { return errorOf(st.Begin(s.t.Context(), w, fences)) }
+			fences := []jobsql.Fence{claims[0].Fence, claims[1].Fence}
+			return func(st *store.Store) error { return errorOf(claim.Begin(s.t.Context(), pgdb.Of(st), w, fences)) }
 		}},
 		{name: "begin of a step", long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(1)...)
-			return func(st *store.Store) error { return errorOf(st.BeginStep(s.t.Context(), w, claims[0].Fence, "a", "a")) }
+			return func(st *store.Store) error {
+				return errorOf(attempt.BeginStep(s.t.Context(), pgdb.Of(st), w, claims[0].Fence, "a", "a"))
+			}
 		}},
 		{name: "end of a step", long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(1)...)
-			require.NoError(s.t, errorOf(s.BeginStep(s.t.Context(), w, claims[0].Fence, "a", "a")))
+			require.NoError(s.t, errorOf(attempt.BeginStep(s.t.Context(), pgdb.Of(s), w, claims[0].Fence, "a", "a")))
 			return func(st *store.Store) error {
-				return errorOf(st.EndStep(s.t.Context(), w, claims[0].Fence, "a", "", true, []byte("1")))
+				return errorOf(attempt.EndStep(s.t.Context(), pgdb.Of(st), w, claims[0].Fence, "a", "", true, []byte("1")))
 			}
 		}},
 		{name: "rescue", long: true, prepare: func(s *fixture) storeCall {
 			s.running(flatTree(1).Add(leaves(1, tree.MaxAttempts(1))...))
 			s.exec(`UPDATE coppice.jobs SET started_at = now() WHERE state = 'running';
 				UPDATE coppice.workers SET expires_at = '-infinity'`)
-			return func(st *store.Store) error { return errorOf(st.Rescue(s.t.Context(), 10)) }
+			return func(st *store.Store) error { return errorOf(lease.Rescue(s.t.Context(), pgdb.Of(st), 10)) }
 		}},
 		{name: "cancel", parts: true, long: true, prepare: func(s *fixture) storeCall {
 			_, claims := s.running(flatTree(1).Add(flatTree(1, tree.Delay(time.Hour))))
@@ -119,14 +139,16 @@ func fanOutTo(children ...*tree.Node) func(*fixture) storeCall {
 		w, claims := s.running(flatTree(1))
 		plan, err := tree.NewFanOut(children...)
 		require.NoError(s.t, err)
-		return func(st *store.Store) error { return errorOf(st.FanOut(s.t.Context(), w, claims[0].Fence, plan)) }
+		return func(st *store.Store) error {
+			return errorOf(enqueue.FanOut(s.t.Context(), pgdb.Of(st), w, claims[0].Fence, plan))
+		}
 	}
 }
 
 func claimOf(nodes ...*tree.Node) func(*fixture) storeCall {
 	return func(s *fixture) storeCall {
 		w := s.ready(nodes...)
-		return func(st *store.Store) error { return errorOf(st.Claim(s.t.Context(), claimAll(w))) }
+		return func(st *store.Store) error { return errorOf(storetest.Claim(s.t.Context(), st, claimAll(w))) }
 	}
 }
 
@@ -145,18 +167,18 @@ func flatTree(n int, options ...tree.Option) *tree.Node {
 	return tree.New(sum{}).Add(leaves(n, options...)...)
 }
 
-func claimAll(w tree.WorkerID) store.ClaimRequest {
-	return store.ClaimRequest{
+func claimAll(w tree.WorkerID) storetest.Request {
+	return storetest.Request{Request: claim.Request{
 		WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"leaf"}, FinalizeKinds: []string{"sum"}, Promote: true,
-	}
+	}}
 }
 
 // outcomes returns one outcome per claim, of the given kinds.
-func outcomes(claims []store.Claim, ends ...store.End) (all []store.Ending) {
+func outcomes(claims []claim.Claim, ends ...settle.Kind) (all []settle.Outcome) {
 	for i, end := range ends {
 		c := claims[i]
-		e := store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
-		if end == store.EndCompleted {
+		e := settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
+		if end == settle.Completed {
 			e.Result = []byte("1")
 		} else {
 			e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "no such file"
@@ -167,7 +189,7 @@ func outcomes(claims []store.Claim, ends ...store.End) (all []store.Ending) {
 }
 
 func (s *fixture) register(st *store.Store) (tree.WorkerID, error) {
-	w, _, err := st.Register(s.t.Context(), store.WorkerInfo{Name: "test", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
+	w, _, err := lease.Register(s.t.Context(), pgdb.Of(st), lease.WorkerInfo{Name: "test", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	return w, err
 }
 
@@ -182,33 +204,33 @@ func (s *fixture) ready(nodes ...*tree.Node) tree.WorkerID {
 }
 
 // running inserts jobs and claims those that are ready.
-func (s *fixture) running(nodes ...*tree.Node) (tree.WorkerID, []store.Claim) {
+func (s *fixture) running(nodes ...*tree.Node) (tree.WorkerID, []claim.Claim) {
 	w := s.ready(nodes...)
 	return w, s.claim(w)
 }
 
-func (s *fixture) claim(w tree.WorkerID) []store.Claim {
-	got, err := s.Claim(s.t.Context(), claimAll(w))
+func (s *fixture) claim(w tree.WorkerID) []claim.Claim {
+	got, err := storetest.Claim(s.t.Context(), s, claimAll(w))
 	require.NoError(s.t, err)
 	return got.Jobs
 }
 
-func (s *fixture) settle(w tree.WorkerID, claims []store.Claim, ends ...store.End) {
-	require.NoError(s.t, errorOf(s.Settle(s.t.Context(), w, outcomes(claims, ends...))))
+func (s *fixture) settle(w tree.WorkerID, claims []claim.Claim, ends ...settle.Kind) {
+	require.NoError(s.t, errorOf(settle.Settle(s.t.Context(), pgdb.Of(s), w, outcomes(claims, ends...))))
 }
 
 // stalled makes a root that waits for a dead finalizer, of whose leaves one is dead too. It returns the dead letters.
 func (s *fixture) stalled() []tree.ID {
 	w, claims := s.running(tree.New(sum{}).Add(tree.New(sum{}, tree.OnDead(tree.Proceed)).Add(leaves(2)...)))
-	s.settle(w, claims, store.EndDead, store.EndCompleted)
-	s.settle(w, s.claim(w), store.EndDead)
+	s.settle(w, claims, settle.Dead, settle.Completed)
+	s.settle(w, s.claim(w), settle.Dead)
 	return []tree.ID{claims[0].ID, claims[0].ParentID}
 }
 
 // orphaned makes a dead letter whose parent has completed without it.
 func (s *fixture) orphaned() []tree.ID {
 	w, claims := s.running(tree.New(sum{}, tree.OnDead(tree.Proceed)).Add(leaves(2)...))
-	s.settle(w, claims, store.EndDead, store.EndCompleted)
-	s.settle(w, s.claim(w), store.EndCompleted)
+	s.settle(w, claims, settle.Dead, settle.Completed)
+	s.settle(w, s.claim(w), settle.Completed)
 	return []tree.ID{claims[0].ID}
 }

@@ -23,6 +23,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
@@ -242,10 +244,10 @@ func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
 
 func TestJobsFinishedDuringAnOutageLongerThanALeaseDoNotRunAgain(t *testing.T) {
 	t.Parallel()
-	const lease, jobs = 5 * time.Second, 20
+	const leaseTime, jobs = 5 * time.Second, 20
 	s := newServer(t)
 	watch := open(t, s.up.URL(), 4)
-	r := newDeployment(t, s.up.URL(), engine.WorkerConfig{Lease: lease})
+	r := newDeployment(t, s.up.URL(), engine.WorkerConfig{Lease: leaseTime})
 	nodes := make([]*tree.Node, jobs)
 	for i := range nodes {
 		nodes[i] = tree.New(leaf{Micros: 1_000_000})
@@ -254,12 +256,12 @@ func TestJobsFinishedDuringAnOutageLongerThanALeaseDoNotRunAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, waitFor(2*time.Minute, func() bool { return r.journal.count(t, started) >= jobs }))
 	s.end(syscall.SIGINT)
-	time.Sleep(lease + time.Second) // until the leases have expired
+	time.Sleep(leaseTime + time.Second) // until the leases have expired
 	s.start()
-	got, err := r.client.Store().Rescue(t.Context(), 1_000) // before any worker could renew its lease
+	got, err := lease.Rescue(t.Context(), pgdb.Of(r.client.Store()), 1_000) // before any worker could renew its lease
 	require.NoError(t, err)
 	// A slow machine may need longer than a lease to get here or to renew it. A rescue is correct then.
-	if queryInt(t, watch, `SELECT ceil(extract(epoch FROM now() - pg_postmaster_start_time()))::integer`) <= int(lease.Seconds()) {
+	if queryInt(t, watch, `SELECT ceil(extract(epoch FROM now() - pg_postmaster_start_time()))::integer`) <= int(leaseTime.Seconds()) {
 		require.Zero(t, got)
 	}
 	requireDrained(t, watch, r.client.Store(), jobs, 30*time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/reaper"
@@ -64,5 +65,5 @@ func TestRescuesResumeWhenConnectionsAreBlackholedDuringAPass(t *testing.T) {
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
 	<-ctx.Done()
 	require.ErrorIs(t, ctx.Err(), context.Canceled, "no pass has succeeded")
-	require.True(t, log.has(store.ErrUnanswered.Error()))
+	require.True(t, log.has(pgdb.ErrNoResponse.Error()))
 }

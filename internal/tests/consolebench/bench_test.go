@@ -19,6 +19,8 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/tests/consolebench"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -128,10 +130,10 @@ func (b *bench) findNames(t *testing.T) {
 	t.Helper()
 	if b.queryInt(t, `SELECT count(*) FROM coppice.bulks`) == 0 {
 		filter := store.DeadFilter{Queue: "billing", Text: "index out of range"}
-		bulk, err := b.store.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: filter}, store.By{Actor: "bench"})
+		operation, err := bulk.Start(t.Context(), pgdb.Of(b.store), store.BulkSpec{Kind: store.BulkRetry, Filter: filter}, store.By{Actor: "bench"})
 		require.NoError(t, err)
 		for b.queryInt(t, `SELECT count(*) FROM coppice.bulks WHERE finished_at IS NULL`) > 0 {
-			_, err := b.store.StepBulk(t.Context(), bulk.ID)
+			_, err := bulk.Step(t.Context(), pgdb.Of(b.store), operation.ID)
 			require.NoError(t, err)
 		}
 	}

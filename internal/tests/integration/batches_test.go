@@ -7,6 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -40,7 +45,7 @@ func TestBatchThatTimesOutIsSplit(t *testing.T) {
 		"a deadline": func(k *storetest.Fixture) {
 			k.MustInsert(storetest.Tasks(n, tree.Deadline(time.Hour))...)
 			k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second'`)
-			out, err := withSlowRows(k, "jobs", "UPDATE OR DELETE", "true").CloseOverdue(k.T.Context(), n)
+			out, err := control.TerminateOverdue(k.T.Context(), pgdb.Of(withSlowRows(k, "jobs", "UPDATE OR DELETE", "true")), n)
 			require.NoError(k.T, err)
 			require.Equal(k.T, n, out.Cancelled)
 		},
@@ -56,19 +61,19 @@ func TestBatchThatTimesOutIsSplit(t *testing.T) {
 			w := k.Worker()
 			require.Len(k.T, k.MustClaim(w, tree.DefaultQueue, n), n)
 			k.ExpireLease(w)
-			got, err := withSlowRows(k, "jobs", "UPDATE", "old.lost < new.lost").Rescue(k.T.Context(), 1_000)
+			got, err := lease.Rescue(k.T.Context(), pgdb.Of(withSlowRows(k, "jobs", "UPDATE", "old.lost < new.lost")), 1_000)
 			require.NoError(k.T, err)
 			require.Equal(k.T, [2]int{n, 1}, [2]int{got.Retried, got.Workers})
 		},
 		"errors of deleted jobs": func(k *storetest.Fixture) {
 			k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, round, attempt, at, outcome, error) SELECT i, i, 0, 1, now() - interval '1 day', 'error', '' FROM generate_series(1, 1000) i`)
-			removed, next, err := withSlowRows(k, "job_errors", "DELETE", "old.job_id % 7 = 0").PurgeErrors(k.T.Context(), time.Hour, 0)
+			removed, next, err := retention.PurgeErrors(k.T.Context(), pgdb.Of(withSlowRows(k, "job_errors", "DELETE", "old.job_id % 7 = 0")), time.Hour, 0)
 			require.NoError(k.T, err)
 			require.Equal(k.T, [2]int{1000, 1000}, [2]int{removed, int(next)})
 		},
 		"the audit": func(k *storetest.Fixture) {
 			k.Exec(`INSERT INTO coppice.audit (root_id, action, actor, at) SELECT i, 'hold', 'a', now() - interval '1 day' FROM generate_series(1, 1001) i`)
-			removed, err := withSlowRows(k, "audit", "DELETE", "old.root_id % 7 = 0").PurgeAudit(k.T.Context(), time.Hour)
+			removed, err := retention.PurgeAudit(k.T.Context(), pgdb.Of(withSlowRows(k, "audit", "DELETE", "old.root_id % 7 = 0")), time.Hour)
 			require.NoError(k.T, err)
 			require.Equal(k.T, 1000, removed)
 		},
@@ -77,7 +82,7 @@ func TestBatchThatTimesOutIsSplit(t *testing.T) {
 			k.SeedHistory(9, 1, 3000, "a")
 			k.SeedHistory(9, 3001, 1, "long")
 			k.MustSetHistoryRetention("long", new(60*24*time.Hour))
-			got, err := withSlowRows(k, "history", "DELETE", "old.id % 10 = 0").PurgeHistory(k.T.Context(), store.HistoryPages)
+			got, err := retention.PurgeHistory(k.T.Context(), pgdb.Of(withSlowRows(k, "history", "DELETE", "old.id % 10 = 0")), retention.DefaultPurgePages)
 			require.NoError(k.T, err)
 			require.Equal(k.T, 3000, int(got.Rows))
 		},
@@ -86,14 +91,14 @@ func TestBatchThatTimesOutIsSplit(t *testing.T) {
 			k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 			k.Exec(`INSERT INTO coppice.history_parts (name, dropping) VALUES ($1, true)`, part)
 			k.MustSetHistoryRetention("a", new(60*24*time.Hour))
-			got, err := withSlowRows(k, "history", "INSERT", "true").PurgeHistory(k.T.Context(), store.HistoryPages)
+			got, err := retention.PurgeHistory(k.T.Context(), pgdb.Of(withSlowRows(k, "history", "INSERT", "true")), retention.DefaultPurgePages)
 			require.NoError(k.T, err)
 			require.Equal(k.T, [2]int{1, n}, [2]int{got.Dropped, k.HistoryCount()})
 		},
 		"the tallies of dead letters": func(k *storetest.Fixture) {
 			k.Exec(`INSERT INTO coppice.dead_changes (n, queue, kind, reason, fingerprint)
 				SELECT 1 - 2 * (i % 2), 'q' || i % 140 / 139, 'k', 'fatal', '' FROM generate_series(1, 20001) i`)
-			got, err := withSlowRows(k, "dead_changes", "DELETE", "old.queue = 'q1'").FoldTallies(k.T.Context())
+			got, err := deadletter.FoldTallies(k.T.Context(), pgdb.Of(withSlowRows(k, "dead_changes", "DELETE", "old.queue = 'q1'")))
 			require.NoError(k.T, err)
 			require.Equal(k.T, 20001, got)
 			k.Exec(`TRUNCATE coppice.dead_tallies`)
@@ -115,15 +120,15 @@ func TestJobThatCannotBeCancelledBlocksNoSibling(t *testing.T) {
 	k.Exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.Exec(fmt.Sprintf(`CREATE TRIGGER reject BEFORE DELETE ON coppice.jobs FOR EACH ROW WHEN (old.id = %d) EXECUTE FUNCTION reject()`, ids[3]))
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
-	_, err := k.CloseOverdue(t.Context(), 10)
+	_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	for _, cancelled := range []int{4, 0} {
-		swept, err := k.Sweep(t.Context(), ids[0])
+		swept, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 		require.ErrorContains(t, err, fmt.Sprintf("job %d: ERROR: not this one", ids[3]))
 		require.Equal(t, cancelled, swept.Cancelled)
 	}
 	k.Exec(`DROP TRIGGER reject ON coppice.jobs`)
-	swept, err := k.Sweep(t.Context(), ids[0])
+	swept, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, 2, swept.Cancelled)
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,7 +28,7 @@ type feed struct {
 	groups   int // number of groups, assigned round-robin; 0 for none
 	children int // of each root
 	next     int
-	end      func(*store.Claim) store.Ending
+	end      func(*claim.Claim) settle.Outcome
 }
 
 func newFeed(b *testing.B, groups int) *feed {
@@ -116,9 +118,9 @@ func BenchmarkSettleByLocation(b *testing.B) {
 		b.Run(fmt.Sprint("children=", children), func(b *testing.B) {
 			byID, byLocation := newFeed(b, 0), newFeed(b, 0)
 			byID.children, byLocation.children = children, children
-			byID.end = func(c *store.Claim) store.Ending {
+			byID.end = func(c *claim.Claim) settle.Outcome {
 				e := storetest.Completed(c)
-				e.Location = store.Location{}
+				e.Location = jobsql.Location{}
 				return e
 			}
 			compareFeeds(b, byID, byLocation)

@@ -8,6 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -51,8 +55,8 @@ func forWorkloads(b *testing.B, run func(b *testing.B, k *storetest.Fixture, pla
 // drainer claims and settles as a worker's fetcher does, and sums the time spent on each.
 type drainer struct {
 	*storetest.Fixture
-	request            store.ClaimRequest
-	outcomes           []store.Ending
+	request            storetest.Request
+	outcomes           []settle.Outcome
 	claiming, settling time.Duration
 }
 
@@ -61,14 +65,14 @@ func newDrainer(k *storetest.Fixture) *drainer {
 }
 
 // drain ends n jobs.
-func (d *drainer) drain(n int, end func(*store.Claim) store.Ending) {
+func (d *drainer) drain(n int, end func(*claim.Claim) settle.Outcome) {
 	for n > 0 {
 		began := time.Now()
-		got, err := d.Claim(d.T.Context(), d.request)
+		got, err := storetest.Claim(d.T.Context(), d, d.request)
 		d.claiming += time.Since(began)
 		require.NoError(d.T, err)
 		require.NotEmpty(d.T, got.Jobs)
-		d.request.Keyed, d.request.Flowing, d.request.Buffer = got.Keyed, got.Flowing, got.Jobs
+		d.request.Keyed, d.request.Saturated, d.request.Buffer = got.Keyed, got.Saturated, got.Jobs
 		d.outcomes = d.outcomes[:0]
 		for i := range got.Jobs {
 			d.outcomes = append(d.outcomes, end(&got.Jobs[i]))
@@ -124,14 +128,14 @@ func BenchmarkBulkRestore(b *testing.B) {
 				k.MustInsert(nodes...)
 				d.drain(jobs, storetest.Dead)
 				b.StartTimer()
-				bulk, err := k.StartBulk(b.Context(), spec, store.By{Actor: "bench"})
+				op, err := bulk.Start(b.Context(), pgdb.Of(k), spec, store.By{Actor: "bench"})
 				require.NoError(b, err)
-				for !bulk.State.Ended() {
-					step, err := k.StepBulk(b.Context(), bulk.ID)
+				for !op.State.Ended() {
+					step, err := bulk.Step(b.Context(), pgdb.Of(k), op.ID)
 					require.NoError(b, err)
-					bulk = &step.Bulk
+					op = &step.Bulk
 				}
-				require.EqualValues(b, jobs, bulk.Jobs)
+				require.EqualValues(b, jobs, op.Jobs)
 			}
 			b.ReportMetric(float64(b.Elapsed())/float64(b.N*jobs), "ns/job")
 		})

@@ -10,6 +10,17 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -25,18 +36,18 @@ func TestFrequentStatementsUseCachedPlans(t *testing.T) {
 	w := k.Worker()
 	s, _ := k.WithRecorder()
 	ctx := t.Context()
-	claim := func() *store.Claim {
+	claimed := func() *claim.Claim {
 		t.Helper()
 		r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 		r.Promote = true
-		got, err := s.Claim(ctx, r)
+		got, err := storetest.Claim(ctx, s, r)
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 1)
 		return &got.Jobs[0]
 	}
-	settle := func(e store.Ending) {
+	settle := func(e settle.Outcome) {
 		t.Helper()
-		got, err := s.Settle(ctx, w, []store.Ending{e})
+		got, err := settle.Settle(ctx, pgdb.Of(s), w, []settle.Outcome{e})
 		require.NoError(t, err)
 		require.Empty(t, got.Lost)
 	}
@@ -50,43 +61,43 @@ func TestFrequentStatementsUseCachedPlans(t *testing.T) {
 	const times = 12
 	for range times {
 		insert(tree.New(storetest.Task{}))
-		c := claim()
-		_, err := s.SaveProgress(ctx, w, c.Fence, 0.5, []byte(`1`))
+		c := claimed()
+		_, err := attempt.SaveProgress(ctx, pgdb.Of(s), w, c.Fence, 0.5, []byte(`1`))
 		require.NoError(t, err)
-		_, err = s.BeginStep(ctx, w, c.Fence, "step", "step")
+		_, err = attempt.BeginStep(ctx, pgdb.Of(s), w, c.Fence, "step", "step")
 		require.NoError(t, err)
-		_, err = s.EndStep(ctx, w, c.Fence, "step", "", true, nil)
+		_, err = attempt.EndStep(ctx, pgdb.Of(s), w, c.Fence, "step", "", true, nil)
 		require.NoError(t, err)
-		_, err = s.Begin(ctx, w, []store.Fence{c.Fence})
+		_, err = claim.Begin(ctx, pgdb.Of(s), w, []jobsql.Fence{c.Fence})
 		require.NoError(t, err)
-		_, _, err = s.Directives(ctx, w, []store.Fence{c.Fence})
+		_, _, err = control.Directives(ctx, pgdb.Of(s), w, []jobsql.Fence{c.Fence})
 		require.NoError(t, err)
-		_, err = s.Beat(ctx, w, k.StartedAt(w), time.Minute, false)
+		_, err = lease.Heartbeat(ctx, pgdb.Of(s), w, k.StartedAt(w), time.Minute, false)
 		require.NoError(t, err)
-		_, err = s.Await(ctx, []store.Awaited{{ID: c.ID}})
+		_, err = notify.Await(ctx, pgdb.Of(s), []notify.Awaited{{ID: c.ID}})
 		require.NoError(t, err)
 		settle(storetest.Failed(c))
-		settle(storetest.Completed(claim()))
+		settle(storetest.Completed(claimed()))
 
 		insert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(2)...))
-		settle(storetest.Completed(claim()))
-		settle(storetest.Dead(claim()))
-		c = claim()
-		page, err := s.ResultsFor(ctx, store.ResultsQuery{Worker: w, Parent: c.Fence, Limit: 10})
+		settle(storetest.Completed(claimed()))
+		settle(storetest.Dead(claimed()))
+		c = claimed()
+		page, err := attempt.ResultsForClaims(ctx, pgdb.Of(s), attempt.ResultsQuery{Worker: w, Parent: c.Fence, Limit: 10})
 		require.NoError(t, err)
 		require.True(t, page[0].Held)
-		_, held, err := s.DeadChildrenFor(ctx, w, c.Fence, c.ID, 0, 0, 10)
+		_, held, err := attempt.DeadChildrenForClaim(ctx, pgdb.Of(s), w, c.Fence, c.ID, 0, 0, 10)
 		require.NoError(t, err)
 		require.True(t, held)
 		plan, err := tree.NewFanOut(storetest.Tasks(1)...)
 		require.NoError(t, err)
-		_, err = s.FanOut(ctx, w, c.Fence, plan)
+		_, err = enqueue.FanOut(ctx, pgdb.Of(s), w, c.Fence, plan)
 		require.NoError(t, err)
-		settle(storetest.Completed(claim()))
-		settle(storetest.Completed(claim()))
+		settle(storetest.Completed(claimed()))
+		settle(storetest.Completed(claimed()))
 
 		insert(tree.New(storetest.Task{}, tree.Group("g"), tree.Limit("l")))
-		settle(storetest.Completed(claim()))
+		settle(storetest.Completed(claimed()))
 
 		require.NoError(t, signalNewJob(k, s))
 	}
@@ -117,23 +128,29 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			return err
 		},
 		"list": func() error {
-			_, _, err := s.DeadLetters(ctx, store.DeadFilter{RootID: dead}, store.DeadPage{})
+			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), store.DeadFilter{RootID: dead}, deadletter.DeadPage{})
 			return err
 		},
 		"plan a retry": func() error {
-			_, _, err := s.PlanMatching(ctx, store.DeadFilter{RootID: dead}, store.RestoreOptions{})
+			_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), store.DeadFilter{RootID: dead}, store.RestoreOptions{})
 			return err
 		},
-		"keep open":      func() error { return s.KeepOpen(ctx, parent, time.Hour) },
-		"progress":       func() error { _, err := s.SaveProgress(ctx, w, c.Fence, 0.5, nil); return err },
-		"begin a step":   func() error { _, err := s.BeginStep(ctx, w, c.Fence, "step", "step"); return err },
-		"end a step":     func() error { _, err := s.EndStep(ctx, w, c.Fence, "step", "", true, nil); return err },
-		"claims":         func() error { _, err := s.ClaimsOf(ctx, w, storetest.Timeout); return err },
-		"still held":     func() error { _, err := s.StillHeld(ctx, w, []store.Holding{{Fence: c.Fence}}); return err },
-		"unregister":     func() error { return s.Unregister(ctx, w) },
-		"rescue":         func() error { _, err := s.Rescue(ctx, 100); return err },
-		"unpark":         func() error { _, err := s.Unpark(ctx, 100); return err },
-		"idle queues":    func() error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err },
+		"keep open":    func() error { return enqueue.KeepOpen(ctx, pgdb.Of(s), parent, time.Hour) },
+		"progress":     func() error { _, err := attempt.SaveProgress(ctx, pgdb.Of(s), w, c.Fence, 0.5, nil); return err },
+		"begin a step": func() error { _, err := attempt.BeginStep(ctx, pgdb.Of(s), w, c.Fence, "step", "step"); return err },
+		"end a step": func() error {
+			_, err := attempt.EndStep(ctx, pgdb.Of(s), w, c.Fence, "step", "", true, nil)
+			return err
+		},
+		"claims": func() error { _, err := lease.ListClaims(ctx, pgdb.Of(s), w, storetest.Timeout); return err },
+		"still held": func() error {
+			_, err := lease.LookUpClaims(ctx, pgdb.Of(s), w, []lease.Claim{{Fence: c.Fence}})
+			return err
+		},
+		"unregister":     func() error { return lease.Unregister(ctx, pgdb.Of(s), w) },
+		"rescue":         func() error { _, err := lease.Rescue(ctx, pgdb.Of(s), 100); return err },
+		"unpark":         func() error { _, err := claim.Unpark(ctx, pgdb.Of(s), 100); return err },
+		"idle queues":    func() error { _, err := queues.RemoveIdle(ctx, pgdb.Of(s), time.Hour); return err },
 		"job":            func() error { _, err := s.Job(ctx, c.ID); return err },
 		"job and errors": func() error { _, _, err := s.JobAndErrors(ctx, c.ID, 10); return err },
 		"errors":         func() error { _, err := s.Errors(ctx, c.ID, 10); return err },
@@ -142,31 +159,45 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 		"tally":          func() error { _, err := s.TreeTally(ctx, parent); return err },
 		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
 		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
-		"edit":           func() error { return s.EditDead(ctx, dead, store.DeadEdit{Priority: new(3)}, storetest.Actor()) },
-		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{dead}, true, storetest.Actor()); return err },
-		"plan a delete":  func() error { _, err := s.PlanDelete(ctx, store.DeadFilter{IDs: []tree.ID{dead}}); return err },
-		"delete":         func() error { _, err := s.DeleteDead(ctx, []tree.ID{1 << 60}, storetest.Actor()); return err },
-		"plan a restore": func() error { _, err := s.PlanRestore(ctx, []tree.ID{dead}, store.RestoreOptions{}); return err },
-		"due":            func() error { _, err := s.DueDead(ctx); return err },
+		"edit": func() error {
+			return deadletter.EditDead(ctx, pgdb.Of(s), dead, store.DeadEdit{Priority: new(3)}, storetest.Actor())
+		},
+		"keep": func() error {
+			_, err := deadletter.KeepDead(ctx, pgdb.Of(s), []tree.ID{dead}, true, storetest.Actor())
+			return err
+		},
+		"plan a delete": func() error {
+			_, err := deadletter.PlanDelete(ctx, pgdb.Of(s), store.DeadFilter{IDs: []tree.ID{dead}})
+			return err
+		},
+		"delete": func() error {
+			_, err := deadletter.DeleteDead(ctx, pgdb.Of(s), []tree.ID{1 << 60}, storetest.Actor())
+			return err
+		},
+		"plan a restore": func() error {
+			_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), []tree.ID{dead}, store.RestoreOptions{})
+			return err
+		},
+		"due": func() error { _, err := s.DueDead(ctx); return err },
 		"still refused": func() error {
-			_, err := s.StillRefused(ctx, store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: dead, Because: store.RefusedOften}})
+			_, err := deadletter.RecheckRefusals(ctx, pgdb.Of(s), store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: dead, Because: store.RefusedOften}})
 			return err
 		},
 	}
 	inserts := map[string]func() error{
 		"replace": func() error { _, err := s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("one"))); return err },
 		"add children": func() error {
-			_, err := s.AddChildren(ctx, parent, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
+			_, err := enqueue.AddChildren(ctx, pgdb.Of(s), parent, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
 			return err
 		},
 		"fan out": func() error {
 			k.MustInsert(tree.New(storetest.Task{}, tree.Queue("fans")))
-			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
+			_, err := enqueue.FanOut(ctx, pgdb.Of(s), w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
 			return err
 		},
 		"batched fan-out": func() error {
 			k.MustInsert(tree.New(storetest.Task{}, tree.Queue("fans")))
-			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Queue("held"))))
+			_, err := enqueue.FanOut(ctx, pgdb.Of(s), w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Queue("held"))))
 			return err
 		},
 		"cancel": func() error {
@@ -174,7 +205,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			return err
 		},
 		"restore": func() error {
-			_, err := s.Restore(ctx, k.InsertDead(w, 1), store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(ctx, pgdb.Of(s), k.InsertDead(w, 1), store.RestoreOptions{}, storetest.Actor())
 			k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 			return err
 		},

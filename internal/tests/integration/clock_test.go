@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -34,10 +37,10 @@ func TestRateLimitRecoversAfterClockGoesBack(t *testing.T) {
 	started := len(k.MustClaim(w, tree.DefaultQueue, n)) // the others are parked, and wait for a token
 	require.Less(t, started, n)
 	clockBack(k)
-	_, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
+	_, err := lease.Heartbeat(t.Context(), pgdb.Of(k), w, k.StartedAt(w), time.Hour, false)
 	require.NoError(t, err)
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, n), "the token is an hour away")
-	_, err = k.Unpark(t.Context(), 100)
+	_, err = claim.Unpark(t.Context(), pgdb.Of(k), 100)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		started += len(k.MustClaim(w, tree.DefaultQueue, n))
@@ -48,7 +51,7 @@ func TestRateLimitRecoversAfterClockGoesBack(t *testing.T) {
 func TestLeaseExpiresAfterClockGoesBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	w, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: 10 * time.Millisecond})
+	w, _, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: 10 * time.Millisecond})
 	require.NoError(t, err)
 	k.MustInsert(storetest.Tasks(1)...)
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() + interval '1 hour'`)

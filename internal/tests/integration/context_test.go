@@ -8,6 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -25,13 +30,15 @@ func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 			_, _ = k.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("k")))))
 		},
 		func(ctx context.Context, _ tree.ID) {
-			got, err := k.Claim(ctx, store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 3, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}, Promote: true})
+			got, err := storetest.Claim(ctx, k, storetest.Request{Request: claim.Request{
+				WorkerID: w, Queue: tree.DefaultQueue, Limit: 3, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}, Promote: true,
+			}})
 			if err != nil {
 				return
 			}
-			var outcomes []store.Ending
+			var outcomes []settle.Outcome
 			for i, c := range got.Jobs {
-				outcomes = append(outcomes, []store.Ending{storetest.Completed(&c), storetest.Dead(&c), storetest.Failed(&c)}[i])
+				outcomes = append(outcomes, []settle.Outcome{storetest.Completed(&c), storetest.Dead(&c), storetest.Failed(&c)}[i])
 			}
 			_, _ = k.Settle(ctx, w, outcomes)
 		},
@@ -39,14 +46,16 @@ func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 		func(ctx context.Context, id tree.ID) { _, _ = k.Hold(ctx, id, store.ScopeBranch, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.Release(ctx, id, store.ScopeBranch, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) {
-			_, _ = k.Restore(ctx, []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+			_, _ = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 		},
-		func(ctx context.Context, id tree.ID) { _, _ = k.DeleteDead(ctx, []tree.ID{id}, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) {
-			_ = k.EditDead(ctx, id, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
+			_, _ = deadletter.DeleteDead(ctx, pgdb.Of(k), []tree.ID{id}, storetest.Actor())
+		},
+		func(ctx context.Context, id tree.ID) {
+			_ = deadletter.EditDead(ctx, pgdb.Of(k), id, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
 		},
 		func(ctx context.Context, _ tree.ID) { _, _ = k.PauseQueue(ctx, "q", storetest.Actor()) },
-		func(ctx context.Context, _ tree.ID) { _, _ = k.Rescue(ctx, 10) },
+		func(ctx context.Context, _ tree.ID) { _, _ = lease.Rescue(ctx, pgdb.Of(k), 10) },
 		func(ctx context.Context, _ tree.ID) { _, _ = k.Repair(ctx, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.ExplainTree(ctx, id, 10) },
 	}
@@ -67,6 +76,6 @@ func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 	}, storetest.Timeout, 5*time.Millisecond, "open transactions")
 	// Rescue the claims whose response was lost.
 	k.Exec(`UPDATE coppice.workers SET expires_at = now()`)
-	_, err := k.Rescue(t.Context(), 1_000)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(k), 1_000)
 	require.NoError(t, err)
 }

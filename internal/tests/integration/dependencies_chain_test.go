@@ -8,8 +8,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -45,7 +45,7 @@ func TestAStepOfAChainStartsAlthoughItsRowMoves(t *testing.T) {
 	k.Exec(`ALTER FUNCTION coppice.unblock_after SET lock_timeout = 0`) // a busy machine may commit late
 	commit := k.Lock(`UPDATE coppice.jobs SET priority = 1 WHERE id = $1`, ids[2])
 	done := make(chan error, 1)
-	go func() { done <- storetest.ErrorOf(k.Settle(t.Context(), w, []store.Ending{outcome})) }()
+	go func() { done <- storetest.ErrorOf(k.Settle(t.Context(), w, []settle.Outcome{outcome})) }()
 	k.WaitBlocked(1)
 	commit()
 	require.NoError(t, <-done)

@@ -39,7 +39,7 @@ func TestABlockedStepKeepsItsPlaceInItsGroup(t *testing.T) { //nolint:tparallel 
 		}
 	}
 	fanOut := func(queue string, child *tree.Node) {
-		require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, k.MustClaim(w, queue, 1)[0].Fence, k.MustFanOut(child))))
+		require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, queue, 1)[0].Fence, k.MustFanOut(child))))
 	}
 	night := func() []tree.ID { return k.MustInsert(storetest.Tree(keyed("fetch"), keyed("publish fetch", g))) }
 
@@ -157,14 +157,14 @@ func TestStepsInGroupsFinishWithoutAReaper(t *testing.T) {
 		for range 3 {
 			k.MustInsert(storetest.Tree(randomSteps(r, 1)...))
 		}
-		var running []store.Claim
+		var running []claim.Claim
 		for {
 			if running = append(running, k.MustClaim(w, tree.DefaultQueue, 10)...); len(running) == 0 {
 				break
 			}
 			r.Shuffle(len(running), func(i, j int) { running[i], running[j] = running[j], running[i] })
 			if c := &running[0]; c.Round == 0 && r.IntN(5) == 0 {
-				require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, c.Fence, k.MustFanOut(randomSteps(r, 0)...))))
+				require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, k.MustFanOut(randomSteps(r, 0)...))))
 			} else {
 				k.MustSettle(w, storetest.Completed(c))
 			}

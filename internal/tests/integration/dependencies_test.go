@@ -218,7 +218,7 @@ func TestTwoLastDependenciesDoNotMissEachOther(t *testing.T) {
 	done := make(chan error, 2)
 	for i := range claims {
 		go func() {
-			done <- storetest.ErrorOf(k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&claims[i])}))
+			done <- storetest.ErrorOf(k.Settle(t.Context(), w, []settle.Outcome{storetest.Completed(&claims[i])}))
 		}()
 		k.WaitBlocked(i + 1)
 	}

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -18,9 +21,9 @@ func TestMaxRetentionPurgesNothing(t *testing.T) {
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'ann');
 		INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES (1, 1, 1, 0, 'error', 'gone')`)
-	audit, err := k.PurgeAudit(t.Context(), math.MaxInt64)
+	audit, err := retention.PurgeAudit(t.Context(), pgdb.Of(k), math.MaxInt64)
 	require.NoError(t, err)
-	failures, _, err := k.PurgeErrors(t.Context(), math.MaxInt64, 0)
+	failures, _, err := retention.PurgeErrors(t.Context(), pgdb.Of(k), math.MaxInt64, 0)
 	require.NoError(t, err)
 	require.Equal(t, []int{0, 0}, []int{audit, failures})
 	k.Exec(`DELETE FROM coppice.job_errors`)
@@ -52,7 +55,7 @@ func TestRetentionFloorOfCenturiesIsReported(t *testing.T) {
 	k := storetest.New(t)
 	k.Worker()
 	k.Exec(`UPDATE coppice.queues SET dead_floor = '500 years'`)
-	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(24*time.Hour), storetest.Actor())
+	_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, new(24*time.Hour), storetest.Actor())
 	require.ErrorAs(t, err, new(*store.FloorError))
 }
 

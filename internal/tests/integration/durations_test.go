@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -22,7 +25,9 @@ func TestFarFutureDueTimeIsReadable(t *testing.T) { //nolint:tparallel // the ca
 	for _, due := range []string{"2400-01-01", "2700-01-01", "9999-12-31 23:59:59+00", "294276-01-01", "infinity"} {
 		k.Exec(`UPDATE coppice.jobs SET run_at = $1::text::timestamptz`, due)
 		t.Run(due, func(t *testing.T) {
-			got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true})
+			got, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
+				WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true,
+			}})
 			require.NoError(t, err)
 			require.Greater(t, got.NextDue, centuries)
 
@@ -69,7 +74,7 @@ func TestRetentionOfCenturiesKeepsHistory(t *testing.T) {
 	k := storetest.New(t)
 	k.Worker()
 	k.Exec(`UPDATE coppice.queues SET history_retention = '500 years'`)
-	settings, err := k.Settings(t.Context(), []string{tree.DefaultQueue})
+	settings, err := queues.ReadSettings(t.Context(), pgdb.Of(k), []string{tree.DefaultQueue})
 	require.NoError(t, err)
 	require.Greater(t, settings[tree.DefaultQueue].KeepHistory, centuries)
 }

@@ -66,7 +66,7 @@ func TestAFailureJobFollowsHowTheRootEnds(t *testing.T) {
 		for _, when := range []tree.FailureReason{tree.FailureDead, tree.FailureCancelled} {
 			for _, c := range []struct {
 				runs, cancelled bool
-				end             store.End
+				end             settle.Kind
 				want            tree.FailureReason
 			}{
 				{true, false, settle.Completed, ""},
@@ -78,7 +78,7 @@ func TestAFailureJobFollowsHowTheRootEnds(t *testing.T) {
 			} {
 				t.Log(keep, when, c)
 				id := k.MustInsert(tree.New(storetest.Task{}, tree.KeepFor(keep), tree.OnFailure(failureJob(), when)))[0]
-				var outcome store.Ending
+				var outcome settle.Outcome
 				if c.runs {
 					outcome = storetest.Dead(&k.MustClaim(w, "default", 1)[0])
 					outcome.End, outcome.Keep = c.end, keep > 0
@@ -140,7 +140,7 @@ func TestAnUndoJobWaitsForTheTreeAndGuardsItsRetry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	settleAndCascade := func(o store.Ending) {
+	settleAndCascade := func(o settle.Outcome) {
 		for _, root := range k.MustSettle(w, o).Closing {
 			require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), pgdb.Of(k.Store), root)))
 		}

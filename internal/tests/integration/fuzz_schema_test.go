@@ -8,6 +8,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -52,13 +56,13 @@ func FuzzSchema(f *testing.F) {
 		for _, c := range k.MustClaim(w, tree.DefaultQueue, 2) {
 			k.MustSettle(w, storetest.Dead(&c))
 		}
-		back, err := s.Restore(ctx, ids[1:], store.RestoreOptions{}, storetest.Actor())
+		back, err := deadletter.Restore(ctx, pgdb.Of(s), ids[1:], store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 2, back.Jobs)
 		require.NoError(t, s.Notify(ctx, []string{"q"}))
-		_, err = s.Rescue(ctx, 10)
+		_, err = lease.Rescue(ctx, pgdb.Of(s), 10)
 		require.NoError(t, err)
-		_, err = s.PurgeHistory(ctx, 10)
+		_, err = retention.PurgeHistory(ctx, pgdb.Of(s), 10)
 		require.NoError(t, err)
 		_, err = s.Repair(ctx, storetest.Actor())
 		require.NoError(t, err)

@@ -9,6 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -66,12 +69,12 @@ func FuzzSettings(f *testing.F) {
 		changed, err = in.PauseQueue(t.Context(), name, by)
 		set(nameValid, changed, err)
 		keepValid := keep >= time.Second && keep <= tree.MaxDuration
-		changed, err = in.SetDeadRetention(t.Context(), name, &keep, by)
+		changed, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(in), name, &keep, by)
 		set(nameValid && keepValid, changed, err)
 		changed, err = in.SetHistoryRetention(t.Context(), name, &keep, by)
 		set(nameValid && (keepValid || keep == 0), changed, err)
 		if nameValid {
-			settings, err := in.Settings(t.Context(), []string{name})
+			settings, err := queues.ReadSettings(t.Context(), pgdb.Of(in), []string{name})
 			require.NoError(t, err)
 			require.True(t, settings[name].Paused)
 			got, err := in.Retention(t.Context(), name)
@@ -119,7 +122,7 @@ func FuzzLookups(f *testing.F) {
 			},
 			"limits":         func() error { _, err := in.Limits(ctx, text, int(n)); return err },
 			"retention":      func() error { _, err := in.Retention(ctx, text); return err },
-			"settings":       func() error { _, err := in.Settings(ctx, []string{text}); return err },
+			"settings":       func() error { _, err := queues.ReadSettings(ctx, pgdb.Of(in), []string{text}); return err },
 			"passes":         func() error { _, err := in.Passes(ctx, text, int(n)); return err },
 			"forget a queue": func() error { return in.ForgetQueue(ctx, text) },
 			"wake-ups":       func() error { return in.Notify(ctx, []string{text}) },
@@ -131,10 +134,13 @@ func FuzzLookups(f *testing.F) {
 			"bulks":          func() error { _, err := in.Bulks(ctx, store.BulkID(n), int(n)); return err },
 			"a bulk":         func() error { _, err := in.Bulk(ctx, store.BulkID(n)); return err },
 			"restore": func() error {
-				_, err := in.Restore(ctx, []tree.ID{id}, store.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Actor())
+				_, err := deadletter.Restore(ctx, pgdb.Of(in), []tree.ID{id}, store.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Actor())
 				return err
 			},
-			"delete": func() error { _, err := in.DeleteDead(ctx, []tree.ID{id}, storetest.Actor()); return err },
+			"delete": func() error {
+				_, err := deadletter.DeleteDead(ctx, pgdb.Of(in), []tree.ID{id}, storetest.Actor())
+				return err
+			},
 			"priority": func() error {
 				_, err := in.SetPriority(ctx, id, store.Scope(text), int(n), storetest.Actor())
 				return err
@@ -144,7 +150,7 @@ func FuzzLookups(f *testing.F) {
 				return err
 			},
 			"edit": func() error {
-				return in.EditDead(ctx, id, store.DeadEdit{StepDone: text, StepResult: []byte(text)}, storetest.Actor())
+				return deadletter.EditDead(ctx, pgdb.Of(in), id, store.DeadEdit{StepDone: text, StepResult: []byte(text)}, storetest.Actor())
 			},
 		} {
 			var pg *pgconn.PgError

@@ -9,6 +9,11 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -94,23 +99,25 @@ func FuzzNames(f *testing.F) {
 			require.Equal(t, names, namesOf(row))
 		}
 		requireUnchanged()
-		got, err := in.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: names[1], Limit: 1, WorkKinds: []string{names[0]}, Keyed: true})
+		got, err := storetest.Claim(t.Context(), in, storetest.Request{Request: claim.Request{
+			WorkerID: w, Queue: names[1], Limit: 1, WorkKinds: []string{names[0]},
+		}, Hints: claim.Hints{Keyed: true}})
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 1)
 		c := got.Jobs[0]
 		require.Equal(t, []string{names[0], names[1], names[4], names[5], names[6]}, []string{c.Kind, c.Queue, c.Keys.Group, c.Keys.Limit, c.Tags[0]})
 		e := storetest.Dead(&c)
 		e.Error = tree.CleanText(text, tree.MaxErrorBytes)
-		settled, err := in.Settle(t.Context(), w, []store.Ending{e})
+		settled, err := in.Settle(t.Context(), w, []settle.Outcome{e})
 		require.NoError(t, err)
 		require.Empty(t, settled.Lost)
 		requireUnchanged()
-		found, _, err := in.DeadLetters(t.Context(), store.DeadFilter{Kind: names[0], Queue: names[1], Tags: names[6:]}, store.DeadPage{Limit: 2})
+		found, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(in), store.DeadFilter{Kind: names[0], Queue: names[1], Tags: names[6:]}, deadletter.DeadPage{Limit: 2})
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		require.Equal(t, id, found[0].ID)
 		require.NoError(t, in.Notify(t.Context(), names[1:2]))
-		_, err = in.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+		_, err = deadletter.Restore(t.Context(), pgdb.Of(in), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		names[2] = "" // a restore drops the dedup key, which another job may hold
 		requireUnchanged()
@@ -144,25 +151,27 @@ func FuzzJSON(f *testing.F) {
 		text = plan.Specs[0].Args // normalized by encoding/json, like all real input
 		out, err := in.Insert(t.Context(), plan)
 		require.NoError(t, err)
-		got, err := in.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"raw"}})
+		got, err := storetest.Claim(t.Context(), in, storetest.Request{Request: claim.Request{
+			WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"raw"},
+		}})
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 1)
 		c := got.Jobs[0]
 		require.Equal(t, string(text), string(c.Args))
-		held, err := in.SaveProgress(t.Context(), w, c.Fence, 0.5, text)
+		held, err := attempt.SaveProgress(t.Context(), pgdb.Of(in), w, c.Fence, 0.5, text)
 		require.NoError(t, err)
 		require.True(t, held)
-		_, err = in.BeginStep(t.Context(), w, c.Fence, "s", "s")
+		_, err = attempt.BeginStep(t.Context(), pgdb.Of(in), w, c.Fence, "s", "s")
 		require.NoError(t, err)
-		_, err = in.EndStep(t.Context(), w, c.Fence, "s", "", true, text)
+		_, err = attempt.EndStep(t.Context(), pgdb.Of(in), w, c.Fence, "s", "", true, text)
 		require.NoError(t, err)
-		step, err := in.BeginStep(t.Context(), w, c.Fence, "s", "s")
+		step, err := attempt.BeginStep(t.Context(), pgdb.Of(in), w, c.Fence, "s", "s")
 		require.NoError(t, err)
 		require.True(t, step.Done)
 		require.Equal(t, string(text), string(step.Result))
-		e := storetest.Outcome(&c, store.EndCompleted)
+		e := storetest.Outcome(&c, settle.Completed)
 		e.Result = text
-		settled, err := in.Settle(t.Context(), w, []store.Ending{e})
+		settled, err := in.Settle(t.Context(), w, []settle.Outcome{e})
 		require.NoError(t, err)
 		require.Empty(t, settled.Lost)
 		row, err := in.Job(t.Context(), out[0].ID)

@@ -13,6 +13,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -30,7 +36,7 @@ type sampleTree struct {
 	*storetest.Fixture
 	ids    []tree.ID
 	worker tree.WorkerID
-	claims map[tree.ID]*store.Claim
+	claims map[tree.ID]*claim.Claim
 }
 
 func newSampleTree(k *storetest.Fixture) *sampleTree {
@@ -40,7 +46,7 @@ func newSampleTree(k *storetest.Fixture) *sampleTree {
 		DELETE FROM coppice.job_errors; DELETE FROM coppice.workers; DELETE FROM coppice.queues; DELETE FROM coppice.audit`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1, false), setval('coppice.worker_ids', 1, false)`) // RESTART would recreate files too
 	running := func() *tree.Node { return tree.New(storetest.Task{}, tree.Priority(-1)) }
-	g := &sampleTree{Fixture: k, worker: k.Worker(), claims: map[tree.ID]*store.Claim{}}
+	g := &sampleTree{Fixture: k, worker: k.Worker(), claims: map[tree.ID]*claim.Claim{}}
 	g.ids = k.MustInsert(storetest.Tree(
 		tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(running(), running(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k"))),
 		storetest.Tree(running(), storetest.Tree()),
@@ -59,13 +65,13 @@ func newSampleTree(k *storetest.Fixture) *sampleTree {
 // An operation changes the sample tree through the given store. It may fail if another operation came first.
 type operation func(ctx context.Context, g *sampleTree, s *store.Store) error
 
-func (g *sampleTree) settle(ctx context.Context, s *store.Store, id tree.ID, f func(*store.Claim) store.Ending) error {
-	got, err := s.Settle(ctx, g.worker, []store.Ending{f(g.claims[id])})
+func (g *sampleTree) settle(ctx context.Context, s *store.Store, id tree.ID, f func(*claim.Claim) settle.Outcome) error {
+	got, err := settle.Settle(ctx, pgdb.Of(s), g.worker, []settle.Outcome{f(g.claims[id])})
 	if err != nil {
 		return err
 	}
 	for _, root := range got.Closing {
-		if _, err := s.Sweep(ctx, root); err != nil {
+		if _, err := control.Cascade(ctx, pgdb.Of(s), root); err != nil {
 			return err
 		}
 	}
@@ -73,53 +79,53 @@ func (g *sampleTree) settle(ctx context.Context, s *store.Store, id tree.ID, f f
 }
 
 func operations() map[string]operation {
-	settle := func(n int, f func(*store.Claim) store.Ending) operation {
+	settleOne := func(n int, f func(*claim.Claim) settle.Outcome) operation {
 		return func(ctx context.Context, g *sampleTree, s *store.Store) error { return g.settle(ctx, s, g.ids[n], f) }
 	}
 	return map[string]operation{
-		"settle complete": settle(2, storetest.Completed),
+		"settle complete": settleOne(2, storetest.Completed),
 		"settle located": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			return g.settle(ctx, storetest.SettlingByLocation(s), g.ids[2], storetest.Completed)
 		},
-		"settle dead": settle(7, storetest.Dead),
-		"fail fast":   settle(3, storetest.Dead),
-		"stop":        settle(9, func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }),
-		"snooze": settle(2, func(c *store.Claim) store.Ending {
-			e := storetest.Outcome(c, store.EndSnoozed)
+		"settle dead": settleOne(7, storetest.Dead),
+		"fail fast":   settleOne(3, storetest.Dead),
+		"stop":        settleOne(9, func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Stopped) }),
+		"snooze": settleOne(2, func(c *claim.Claim) settle.Outcome {
+			e := storetest.Outcome(c, settle.Snoozed)
 			e.Delay = time.Hour
 			return e
 		}),
 		"fan out": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
-				_, err = s.FanOut(ctx, g.worker, g.claims[g.ids[9]].Fence, plan)
+				_, err = enqueue.FanOut(ctx, pgdb.Of(s), g.worker, g.claims[g.ids[9]].Fence, plan)
 			}
 			return err
 		},
-		"settle last": settle(11, storetest.Completed),
-		"die last":    settle(11, storetest.Dead),
+		"settle last": settleOne(11, storetest.Completed),
+		"die last":    settleOne(11, storetest.Dead),
 		"add children": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
-				_, err = s.AddChildren(ctx, g.ids[10], plan)
+				_, err = enqueue.AddChildren(ctx, pgdb.Of(s), g.ids[10], plan)
 			}
 			return err
 		},
 		"add keyed children": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(tree.New(storetest.Task{}, tree.Key("k")))
 			if err == nil {
-				_, err = s.AddChildren(ctx, g.ids[10], plan)
+				_, err = enqueue.AddChildren(ctx, pgdb.Of(s), g.ids[10], plan)
 			}
 			return err
 		},
 		"seal": func(ctx context.Context, g *sampleTree, s *store.Store) error {
-			_, err := s.Seal(ctx, g.ids[10])
+			_, err := enqueue.Seal(ctx, pgdb.Of(s), g.ids[10])
 			return err
 		},
 		"seal timeout": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE NOT sealed AND closing IS NULL`)
 			if err == nil {
-				_, err = s.CloseOverdue(ctx, 10)
+				_, err = control.TerminateOverdue(ctx, pgdb.Of(s), 10)
 			}
 			return err
 		},
@@ -157,7 +163,7 @@ func operations() map[string]operation {
 		"rescue": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
 			if err == nil {
-				_, err = s.Rescue(ctx, 10)
+				_, err = lease.Rescue(ctx, pgdb.Of(s), 10)
 			}
 			return err
 		},
@@ -169,12 +175,12 @@ func operations() map[string]operation {
 func (g *sampleTree) finalState() string {
 	g.T.Helper()
 	ctx := g.T.Context()
-	_, err := g.CloseOverdue(ctx, 10) // a pass skips rows that stay locked for two seconds
+	_, err := control.TerminateOverdue(ctx, pgdb.Of(g), 10) // a pass skips rows that stay locked for two seconds
 	require.NoError(g.T, err)
-	roots, _, err := g.ClosingTrees(ctx, 0, 10)
+	roots, _, err := control.TerminatingTrees(ctx, pgdb.Of(g), 0, 10)
 	require.NoError(g.T, err)
 	for _, root := range roots {
-		_, err := g.Sweep(ctx, root)
+		_, err := control.Cascade(ctx, pgdb.Of(g), root)
 		require.NoError(g.T, err)
 	}
 	report, err := g.Check(ctx, store.CheckOptions{History: true})

@@ -9,6 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -67,19 +71,21 @@ func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
 		{"insert with COPY", table, insert(many...)},
 		{"insert a key", key, insert(tree.New(storetest.Task{}, tree.Dedup("a")))},
 		{"replace", rows, insert(tree.New(storetest.Task{}, tree.Dedup("a"), tree.OnDuplicate(tree.Replace)))},
-		{"add children", rows, func() error { return storetest.ErrorOf(s.AddChildren(ctx, open, child)) }},
-		{"keep open", rows, func() error { return s.KeepOpen(ctx, open, storetest.Timeout) }},
-		{"seal", rows, func() error { return storetest.ErrorOf(s.Seal(ctx, open)) }},
+		{"add children", rows, func() error { return storetest.ErrorOf(enqueue.AddChildren(ctx, pgdb.Of(s), open, child)) }},
+		{"keep open", rows, func() error { return enqueue.KeepOpen(ctx, pgdb.Of(s), open, storetest.Timeout) }},
+		{"seal", rows, func() error { return storetest.ErrorOf(enqueue.Seal(ctx, pgdb.Of(s), open)) }},
 		{"seal as an operator", rows, func() error { return storetest.ErrorOf(s.SealJob(ctx, other, storetest.Actor())) }},
-		{"progress", rows, func() error { return storetest.ErrorOf(s.SaveProgress(ctx, w, running, 0.5, nil)) }},
-		{"begin a step", rows, func() error { return storetest.ErrorOf(s.BeginStep(ctx, w, running, "a", "a")) }},
-		{"end a step", rows, func() error { return storetest.ErrorOf(s.EndStep(ctx, w, running, "a", "", true, nil)) }},
-		{"fan out", rows, func() error { return storetest.ErrorOf(s.FanOut(ctx, w, running, child)) }},
+		{"progress", rows, func() error { return storetest.ErrorOf(attempt.SaveProgress(ctx, pgdb.Of(s), w, running, 0.5, nil)) }},
+		{"begin a step", rows, func() error { return storetest.ErrorOf(attempt.BeginStep(ctx, pgdb.Of(s), w, running, "a", "a")) }},
+		{"end a step", rows, func() error {
+			return storetest.ErrorOf(attempt.EndStep(ctx, pgdb.Of(s), w, running, "a", "", true, nil))
+		}},
+		{"fan out", rows, func() error { return storetest.ErrorOf(enqueue.FanOut(ctx, pgdb.Of(s), w, running, child)) }},
 		{"pause a queue", table, func() error { return storetest.ErrorOf(s.PauseQueue(ctx, "q", storetest.Actor())) }},
 		{"set a limit", table, func() error { return s.SetLimit(ctx, "l", store.Limit{MaxRunning: 1}, storetest.Actor()) }},
 		{"cancel", rows, func() error { return storetest.ErrorOf(s.Cancel(ctx, open, store.ScopeTree, storetest.Actor())) }},
 		{"register", table, func() error {
-			_, _, err := s.Register(ctx, store.WorkerInfo{Queues: []string{"new"}, Lease: storetest.Timeout})
+			_, _, err := lease.Register(ctx, pgdb.Of(s), lease.WorkerInfo{Queues: []string{"new"}, Lease: storetest.Timeout})
 			return err
 		}},
 	} {
@@ -103,8 +109,8 @@ func TestLockTimeoutInCallersTransactionIsNotRetried(t *testing.T) {
 	child, err := tree.NewFanOut(tree.New(storetest.Task{}))
 	require.NoError(t, err)
 	err = pgx.BeginFunc(t.Context(), s.Pool(), func(tx pgx.Tx) error {
-		require.True(t, store.IsLockedOut(storetest.ErrorOf(s.AddChildrenTx(t.Context(), store.PgxTx(tx), open, child))))
-		return storetest.ErrorOf(s.SealTx(t.Context(), store.PgxTx(tx), open))
+		require.True(t, store.IsLockedOut(storetest.ErrorOf(enqueue.AddChildrenTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), open, child))))
+		return storetest.ErrorOf(enqueue.SealTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), open))
 	})
 	require.True(t, store.IsLockedOut(err), "%v", err)
 	require.Equal(t, 2, timeouts)
@@ -118,7 +124,7 @@ func TestLockTimeoutRetriesAreBounded(t *testing.T) {
 	k.Lock(`SELECT FROM coppice.jobs FOR UPDATE`)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	_, err := k.WithoutLockWait().Seal(ctx, open)
+	_, err := enqueue.Seal(ctx, pgdb.Of(k.WithoutLockWait()), open)
 	require.True(t, store.IsLockedOut(err), "%v", err)
 	require.NotErrorIs(t, err, context.DeadlineExceeded)
 }

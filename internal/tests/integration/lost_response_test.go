@@ -13,6 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -102,8 +105,8 @@ func testLostSettleResponses(t *testing.T, wrap func(*store.Store) *store.Store)
 	s = wrap(s)
 	w := k.Worker()
 	k.WatchReadiness()
-	var claims []store.Claim
-	var batch []store.Ending
+	var claims []claim.Claim
+	var batch []settle.Outcome
 	trees := 0
 	prepare := func() {
 		k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed), tree.Queue("parents")).Add(
@@ -111,11 +114,11 @@ func testLostSettleResponses(t *testing.T, wrap func(*store.Store) *store.Store)
 		trees++
 		claims = k.MustClaim(w, tree.DefaultQueue, 10)
 		require.Len(t, claims, 4)
-		batch = []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3])}
+		batch = []settle.Outcome{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Outcome(&claims[2], settle.Cancelled), storetest.Completed(&claims[3])}
 	}
 	prepare()
 	broke := cutEverywhere(t, s, left, func() error {
-		_, err := s.Settle(t.Context(), w, batch)
+		_, err := settle.Settle(t.Context(), pgdb.Of(s), w, batch)
 		return err
 	}, func(broke bool) {
 		if broke {
@@ -123,7 +126,7 @@ func testLostSettleResponses(t *testing.T, wrap func(*store.Store) *store.Store)
 			require.NoError(t, err)
 		}
 		// The interrupted transaction may still be running and hold the parent's lock.
-		var parents []store.Claim
+		var parents []claim.Claim
 		require.Eventually(t, func() bool {
 			parents = k.MustClaim(w, "parents", 10)
 			return len(parents) == 1

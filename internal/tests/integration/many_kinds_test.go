@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -53,11 +54,11 @@ func TestAWorkerWithManyKindsDoesNotSendThemWithItsClaims(t *testing.T) {
 func TestSearchesUseTheIndexedKindsOfAWorker(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	info := store.WorkerInfo{Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour}
+	info := lease.WorkerInfo{Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour}
 	for i := range 1_000 {
 		info.Finalizes = append(info.Finalizes, fmt.Sprint("step", i))
 	}
-	w, _, err := k.Register(t.Context(), info)
+	w, _, err := lease.Register(t.Context(), pgdb.Of(k), info)
 	require.NoError(t, err)
 	k.Exec(`UPDATE coppice.workers SET kinds = '{}'`) // so that only the index has the answer
 	k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add())

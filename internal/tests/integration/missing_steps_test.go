@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -89,7 +91,7 @@ func TestAnApprovalWithoutHistoryPreventsAReopening(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	approve(t, k, ids[0], nil)
-	got, err := k.Restore(t.Context(), ids[3:4], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[3:4], store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[3], Because: store.RefusedResultUsed, Ancestor: ids[1]}}, got.Refused)
 }
@@ -102,7 +104,7 @@ func TestAJobIsNotReopenedWithoutARequiredChild(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.MustDeleteDead(ids[1])
-	got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedResultsGone, Ancestor: ids[0]}}, got.Refused)
 }

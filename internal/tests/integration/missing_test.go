@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -121,7 +122,7 @@ func TestAChainIsCancelledUpToTheFirstJobThatProceeds(t *testing.T) {
 		{ID: ids[0], Kind: "task"}, {ID: ids[1], Kind: "task", Cancelled: true}, {ID: ids[2], Kind: "task", Cancelled: true},
 	}}, counts.Above)
 
-	cancelled := storetest.Outcome(&k.MustClaim(w, "child", 1)[0], store.EndCancelled)
+	cancelled := storetest.Outcome(&k.MustClaim(w, "child", 1)[0], settle.Cancelled)
 	cancelled.Keep = false
 	require.Equal(t, ids[:1], k.MustSettle(w, cancelled).Closing)
 	k.RequireState(tree.Waiting, ids[:3]...)

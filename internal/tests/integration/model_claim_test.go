@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -89,7 +92,7 @@ func (m *model) predictClaim(order []tree.ID, limit, free int) []tree.ID {
 // consumeUnparkRequests lets every queue process its unpark requests without claiming a job.
 func (m *machine) consumeUnparkRequests(t *rapid.T) {
 	for _, queue := range []string{"a", "b"} {
-		got, err := m.Claim(m.T.Context(), store.ClaimRequest{WorkerID: m.workers[0], Queue: queue, Limit: 1})
+		got, err := storetest.Claim(m.T.Context(), m, storetest.Request{Request: claim.Request{WorkerID: m.workers[0], Queue: queue, Limit: 1}})
 		require.NoError(t, err)
 		require.Empty(t, got.Jobs)
 	}
@@ -111,23 +114,23 @@ func (m *machine) queueOrder(t *rapid.T, queue string) (order []tree.ID, parked 
 
 // narrow restricts a claim to the jobs after a random one, and to some of the others, including all that are or were
 // parked, which it may find by themselves. It returns those jobs.
-func (m *machine) narrow(t *rapid.T, r *store.ClaimRequest) (order []tree.ID) {
+func (m *machine) narrow(t *rapid.T, r *storetest.Request) (order []tree.ID) {
 	positions := m.Positions(`state = 'ready' AND queue = $1`, r.Queue)
 	unparked := m.Positions(`parked OR unparked_at IS NOT NULL`)
 	behind := rapid.IntRange(0, len(positions)).Draw(t, "jobs before the cursor")
-	remaining := store.Range{After: store.Position{Priority: tree.MinPriority}, Until: store.Position{Priority: tree.MaxPriority}}
+	remaining := claim.Range{After: jobsql.Position{Priority: tree.MinPriority}, Until: jobsql.Position{Priority: tree.MaxPriority}}
 	for i, p := range positions {
 		if i < behind {
 			remaining.After = p
 			if rapid.Bool().Draw(t, "known") {
-				r.Within = append(r.Within, store.Range{Only: p})
+				r.Ranges = append(r.Ranges, claim.Range{Only: p})
 			} else if !slices.Contains(unparked, p) {
 				continue
 			}
 		}
 		order = append(order, p.ID)
 	}
-	r.Within, r.UnparkedFor = append(r.Within, remaining), time.Hour
+	r.Ranges, r.UnparkedWithin = append(r.Ranges, remaining), time.Hour
 	return order
 }
 
@@ -147,32 +150,32 @@ func (m *machine) claimFrom(t *rapid.T, queue string) {
 	order := all
 	r := storetest.ClaimRequest(w, queue, rapid.IntRange(1, 12).Draw(t, "limit"))
 	r.Promote, r.Keyed = rapid.Bool().Draw(t, "promote"), rapid.Bool().Draw(t, "keyed before")
-	r.Flowing = r.Keyed && rapid.Bool().Draw(t, "saturated before")
+	r.Saturated = r.Keyed && rapid.Bool().Draw(t, "saturated before")
 	if rapid.IntRange(0, 3).Draw(t, "slots") == 0 {
-		r.Free = rapid.IntRange(-1, r.Limit).Draw(t, "free")
+		r.FreeSlots = rapid.IntRange(-1, r.Limit).Draw(t, "free")
 	}
 	if rapid.IntRange(0, 2).Draw(t, "with a cursor") == 0 {
 		order = m.narrow(t, &r)
 	}
-	got, err := m.Claim(m.T.Context(), r)
+	got, err := storetest.Claim(m.T.Context(), m, r)
 	require.NoError(t, err)
-	require.Zero(t, got.Due, "what is due was made ready before")
+	require.Zero(t, got.Promoted, "what is due was made ready before")
 	limit, free := r.Limit, r.Limit
-	if r.Free != 0 {
-		free = max(r.Free, 0)
+	if r.FreeSlots != 0 {
+		free = max(r.FreeSlots, 0)
 	}
 	if m.maxRunning[queue] > 0 {
-		require.True(t, got.Careful && got.Keyed, "a limited queue")
+		require.True(t, got.Contended && got.Keyed, "a limited queue")
 		limit = free
 	}
 	require.Contains(t, []int{limit, free}, got.Asked)
-	require.True(t, got.Careful || got.Asked == r.Limit && (len(got.Jobs) == r.Limit || !got.Keyed), "others may have slots free")
+	require.True(t, got.Contended || got.Asked == r.Limit && (len(got.Jobs) == r.Limit || !got.Keyed), "others may have slots free")
 	want := m.predictClaim(order, limit, free)
 	if !slices.ContainsFunc(want, func(id tree.ID) bool { return parked[id] }) {
 		require.Equal(t, want, storetest.IDsOf(got.Jobs), "queue order %v", order)
 	}
 	for i := range got.Jobs {
-		m.claimed(t, w, &got.Jobs[i], r.Free != 0 && r.Limit > r.Free)
+		m.claimed(t, w, &got.Jobs[i], r.FreeSlots != 0 && r.Limit > r.FreeSlots)
 	}
 	remaining := m.predictClaim(order, 1, 1)
 	switch {
@@ -191,7 +194,7 @@ func (m *machine) claimFrom(t *rapid.T, queue string) {
 }
 
 // claimed notes a job that a claim has taken.
-func (m *machine) claimed(t *rapid.T, w tree.WorkerID, c *store.Claim, prefetched bool) {
+func (m *machine) claimed(t *rapid.T, w tree.WorkerID, c *claim.Claim, prefetched bool) {
 	j := m.jobs[c.ID]
 	require.NotNil(t, j)
 	require.True(t, m.mayStart(j), "job %d may not start", c.ID)
@@ -199,12 +202,12 @@ func (m *machine) claimed(t *rapid.T, w tree.WorkerID, c *store.Claim, prefetche
 	require.Equal(t, j.Seq, c.Seq)
 	require.Equal(t, j.Attempt, c.Attempt)
 	require.Equal(t, [4]int{j.Completed, j.Dead, j.Cancelled, 0}, [4]int{c.Completed, c.Dead, c.Cancelled, c.Removed})
-	require.Equal(t, store.Keys{Group: j.Group, Limit: j.Limit}, c.Keys)
+	require.Equal(t, jobsql.Keys{Group: j.Group, Limit: j.Limit}, c.Keys)
 	require.Zero(t, j.Pending, "it runs before its children have settled")
 	m.specs[j.ID].prefetched = prefetched
 	require.Equal(t, m.mustBegin(j), c.MustBegin)
 	if c.MustBegin && rapid.Bool().Draw(t, "begins") {
-		holds, err := m.Begin(m.T.Context(), w, []store.Fence{c.Fence})
+		holds, err := claim.Begin(m.T.Context(), pgdb.Of(m), w, []jobsql.Fence{c.Fence})
 		require.NoError(t, err)
 		require.Len(t, holds, 1)
 		m.specs[j.ID].begun = j.Seq
@@ -265,11 +268,11 @@ func (m *machine) unparkAll(t *rapid.T) {
 	var err error
 	switch rapid.IntRange(0, 2).Draw(t, "caller") {
 	case 0:
-		_, err = m.Unpark(m.T.Context(), 1_000)
+		_, err = claim.Unpark(m.T.Context(), pgdb.Of(m), 1_000)
 	case 1:
-		_, err = m.PassOnCapacity(m.T.Context(), queueOf(t))
+		_, err = claim.PassOnCapacity(m.T.Context(), pgdb.Of(m), queueOf(t))
 	case 2:
-		_, err = m.PassOnUnservedCapacity(m.T.Context())
+		_, err = claim.PassOnUnservedCapacity(m.T.Context(), pgdb.Of(m))
 	}
 	require.NoError(t, err)
 }

@@ -12,6 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -52,7 +58,7 @@ type deadModel struct {
 	*storetest.Fixture
 	w      tree.WorkerID
 	jobs   map[tree.ID]*deadModelJob
-	claims []store.Claim
+	claims []claim.Claim
 	steps  int
 }
 
@@ -154,10 +160,10 @@ func (c *deadModel) cascade() {
 			}
 		}
 	}
-	roots, _, err := c.ClosingTrees(c.T.Context(), 0, 100)
+	roots, _, err := control.TerminatingTrees(c.T.Context(), pgdb.Of(c), 0, 100)
 	require.NoError(c.T, err)
 	for _, root := range roots {
-		_, err := c.Sweep(c.T.Context(), root)
+		_, err := control.Cascade(c.T.Context(), pgdb.Of(c), root)
 		require.NoError(c.T, err)
 	}
 }
@@ -227,13 +233,13 @@ func (c *deadModel) settleOne(t *rapid.T) {
 	case 0:
 		e.Keep, trace = false, false
 	case 1:
-		e = storetest.Outcome(&claim, store.EndCancelled)
+		e = storetest.Outcome(&claim, settle.Cancelled)
 	case 2:
 		e = storetest.Failed(&claim)
 	case 3, 4:
 		e = storetest.Dead(&claim)
 	}
-	got, err := c.Settle(c.T.Context(), c.w, []store.Ending{e})
+	got, err := c.Settle(c.T.Context(), c.w, []settle.Outcome{e})
 	require.NoError(t, err)
 	s := c.jobs[claim.ID]
 	if s.State != tree.Running || s.seq != claim.Seq {
@@ -242,13 +248,13 @@ func (c *deadModel) settleOne(t *rapid.T) {
 	}
 	require.Empty(t, got.Lost)
 	switch {
-	case e.End == store.EndCompleted:
+	case e.End == settle.Completed:
 		c.end(s, tree.Completed, trace)
 	case s.Closing:
 		c.end(s, s.as, true)
-	case e.End == store.EndCancelled:
+	case e.End == settle.Cancelled:
 		c.end(s, tree.Cancelled, true)
-	case e.End == store.EndDead:
+	case e.End == settle.Dead:
 		c.end(s, tree.Dead, true)
 	default:
 		s.State = tree.Ready
@@ -257,7 +263,7 @@ func (c *deadModel) settleOne(t *rapid.T) {
 }
 
 func (c *deadModel) fanOut(t *rapid.T) {
-	var eligible []store.Claim
+	var eligible []claim.Claim
 	for _, claim := range c.claims {
 		if s := c.jobs[claim.ID]; s.State == tree.Running && s.seq == claim.Seq && !s.Closing {
 			eligible = append(eligible, claim)
@@ -275,7 +281,7 @@ func (c *deadModel) fanOut(t *rapid.T) {
 	}
 	plan, err := tree.NewFanOut(nodes...)
 	require.NoError(t, err)
-	got, err := c.FanOut(c.T.Context(), c.w, claim.Fence, plan)
+	got, err := enqueue.FanOut(c.T.Context(), pgdb.Of(c), c.w, claim.Fence, plan)
 	require.NoError(t, err)
 	require.False(t, got.Lost)
 	s := c.jobs[claim.ID]
@@ -331,7 +337,7 @@ func (c *deadModel) drawDead(t *rapid.T) []tree.ID {
 
 func (c *deadModel) remove(t *rapid.T) {
 	ids := c.drawDead(t)
-	got, err := c.DeleteDead(c.T.Context(), ids, storetest.Actor())
+	got, err := deadletter.DeleteDead(c.T.Context(), pgdb.Of(c), ids, storetest.Actor())
 	require.NoError(t, err)
 	gone := map[tree.ID]bool{}
 	var refused []store.Refusal
@@ -376,7 +382,7 @@ func (c *deadModel) purgeAll(t *rapid.T) {
 			c.Exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '1 day' WHERE id = $1`, int64(s.ID))
 		}
 	}
-	got, err := c.PurgeDead(c.T.Context(), tree.DefaultQueue, store.PurgeLimit)
+	got, err := deadletter.PurgeDead(c.T.Context(), pgdb.Of(c), tree.DefaultQueue, store.PurgeLimit)
 	require.NoError(t, err)
 	gone, children := map[tree.ID]bool{}, map[tree.ID]int{}
 	due := c.filter(func(s *deadModelJob) bool { return s.State == tree.Dead && s.aged && !s.Kept && s.Pending == 0 })
@@ -395,17 +401,17 @@ func (c *deadModel) editOrKeep(t *rapid.T) {
 	ids := c.drawDead(t)
 	if rapid.Bool().Draw(t, "edit") {
 		priority := rapid.IntRange(-1, 1).Draw(t, "priority")
-		err := c.EditDead(c.T.Context(), ids[0], store.DeadEdit{Priority: &priority}, storetest.Actor())
+		err := deadletter.EditDead(c.T.Context(), pgdb.Of(c), ids[0], store.DeadEdit{Priority: &priority}, storetest.Actor())
 		if s := c.jobs[ids[0]]; s.State == tree.Dead {
 			require.NoError(t, err)
 			s.Priority = priority
 		} else {
-			require.ErrorIs(t, err, store.ErrNotDead)
+			require.ErrorIs(t, err, deadletter.ErrNotDead)
 		}
 		return
 	}
 	keep := rapid.IntRange(0, 2).Draw(t, "keep") == 0
-	n, err := c.KeepDead(c.T.Context(), ids, keep, storetest.Actor())
+	n, err := deadletter.KeepDead(c.T.Context(), pgdb.Of(c), ids, keep, storetest.Actor())
 	require.NoError(t, err)
 	for _, id := range ids {
 		if s := c.jobs[id]; s.State == tree.Dead && s.Kept != keep {

@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -52,7 +51,7 @@ func (m *machine) completeInGroups(t *rapid.T) {
 		return
 	}
 	w := rapid.SampledFrom(running).Draw(t, "job").Worker
-	var batch []store.Ending
+	var batch []settle.Outcome
 	for _, c := range m.current(w) {
 		if slices.Contains(running, m.jobs[c.ID]) {
 			batch = append(batch, storetest.Completed(c))
@@ -87,7 +86,7 @@ func (m *machine) insertClaimed(t *rapid.T) {
 
 // drawHandovers asks for the next jobs of most groups and limits of a batch. It removes the locations of their outcomes, since
 // completions by location hand nothing over.
-func drawHandovers(t *rapid.T, batch []store.Ending) (handovers []*claim.Handover) {
+func drawHandovers(t *rapid.T, batch []settle.Outcome) (handovers []*claim.Handover) {
 	for _, queue := range []string{"a", "b"} {
 		h := &claim.Handover{Queue: queue, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}}
 		for i := range batch {
@@ -104,7 +103,7 @@ func drawHandovers(t *rapid.T, batch []store.Ending) (handovers []*claim.Handove
 }
 
 // vacatedGroups returns the groups in which a batch is about to finish a job that has waiters and no limit.
-func (m *machine) vacatedGroups(t *rapid.T, w tree.WorkerID, batch []store.Ending, handovers []*claim.Handover) map[string]bool {
+func (m *machine) vacatedGroups(t *rapid.T, w tree.WorkerID, batch []settle.Outcome, handovers []*claim.Handover) map[string]bool {
 	if len(handovers) == 0 {
 		return nil
 	}
@@ -113,7 +112,7 @@ func (m *machine) vacatedGroups(t *rapid.T, w tree.WorkerID, batch []store.Endin
 	vacated := map[string]bool{}
 	for i := range batch {
 		e, j := &batch[i], m.jobs[batch[i].ID]
-		finishes := e.End == store.EndCompleted || e.End == store.EndCancelled && j.Closing == ""
+		finishes := e.End == settle.Completed || e.End == settle.Cancelled && j.Closing == ""
 		asked := slices.ContainsFunc(handovers, func(h *claim.Handover) bool {
 			return slices.Contains(h.Ended, claim.Ended{Fence: e.Fence, Keys: e.Keys})
 		})

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -100,10 +102,10 @@ func (c *deadModel) restoreSome(t *rapid.T) {
 	var plan *store.RestorePlan
 	var err error
 	if rapid.IntRange(0, 3).Draw(t, "plan") == 0 {
-		plan, err = c.PlanRestore(c.T.Context(), ids, o)
+		plan, err = deadletter.PlanRestore(c.T.Context(), pgdb.Of(c), ids, o)
 		require.NoError(t, err)
 	}
-	got, err := c.Restore(c.T.Context(), ids, o, storetest.Actor())
+	got, err := deadletter.Restore(c.T.Context(), pgdb.Of(c), ids, o, storetest.Actor())
 	require.NoError(t, err)
 	want := c.restore(ids, o)
 	c.cascade()

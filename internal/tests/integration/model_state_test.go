@@ -4,6 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -58,7 +61,7 @@ type modelSpec struct {
 type model struct {
 	jobs       map[tree.ID]*modelJob
 	specs      map[tree.ID]*modelSpec
-	old        []store.Claim // every claim that was ever made
+	old        []claim.Claim // every claim that was ever made
 	paused     map[string]bool
 	limits     map[string]modelLimit // by key
 	maxRunning map[string]int        // the maximum of running jobs, by queue
@@ -84,28 +87,28 @@ func (m *model) inState(s tree.State) []*modelJob {
 }
 
 // settle ends one attempt and returns false when the claim is lost.
-func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
+func (m *model) settle(w tree.WorkerID, e *settle.Outcome) bool {
 	j := m.jobs[e.ID]
 	if j == nil || j.State != tree.Running || j.Worker != w || j.Seq != e.Seq {
 		return false
 	}
-	if j.Closing != "" && e.End != store.EndCompleted {
+	if j.Closing != "" && e.End != settle.Completed {
 		m.end(j, j.Closing)
 		return true
 	}
-	if e.End == store.EndStopped {
+	if e.End == settle.Stopped {
 		return false // no stop was requested
 	}
 	j.Worker = 0
 	switch e.End {
-	case store.EndRetry, store.EndSnoozed, store.EndReleased:
-		if e.End != store.EndRetry {
+	case settle.Retry, settle.Snoozed, settle.Released:
+		if e.End != settle.Retry {
 			j.Attempt--
 		}
-		if e.End == store.EndSnoozed {
+		if e.End == settle.Snoozed {
 			j.Snoozes++
 		}
-		if e.End != store.EndReleased && e.Outcome != tree.OutcomeLost {
+		if e.End != settle.Released && e.Outcome != tree.OutcomeLost {
 			m.specs[j.ID].suspect = false
 		}
 		j.State = tree.Ready
@@ -113,11 +116,11 @@ func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
 			j.State = tree.Scheduled
 		}
 		return true
-	case store.EndCompleted:
+	case settle.Completed:
 		j.State = tree.Completed
-	case store.EndCancelled:
+	case settle.Cancelled:
 		j.State = tree.Cancelled
-	case store.EndDead:
+	case settle.Dead:
 		j.State = tree.Dead
 	}
 	if p := m.jobs[j.Parent]; p != nil && e.Result != nil && j.State == tree.Completed {
@@ -238,15 +241,15 @@ func (m *model) lose(w tree.WorkerID) {
 		if j.Worker != w {
 			continue
 		}
-		e := store.Ending{Fence: store.Fence{ID: j.ID, Seq: j.Seq}, End: store.EndRetry, Outcome: tree.OutcomeLost}
+		e := settle.Outcome{Fence: jobsql.Fence{ID: j.ID, Seq: j.Seq}, End: settle.Retry, Outcome: tree.OutcomeLost}
 		spec, together := m.specs[j.ID], started[j.ID] && len(started) > 1
 		spec.suspect = spec.suspect && j.Lost > 0
 		spared := together && spec.max > 1 && spec.onLost != tree.LostDeadLetter && (!spec.suspect || spec.maxSuspects > 0)
 		switch {
 		case !started[j.ID], !m.mustBegin(j) && spec.prefetched, m.isLast(j) && spared:
-			e.End = store.EndReleased
+			e.End = settle.Released
 		case m.isLast(j):
-			e.End = store.EndDead
+			e.End = settle.Dead
 		}
 		if together && j.Lost > 0 {
 			spec.lowerMaxSuspects(len(started))

@@ -4,6 +4,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -35,7 +38,7 @@ func (m *machine) addSome(t *rapid.T) {
 	if d.refused(t, err) {
 		return
 	}
-	got, err := m.AddChildren(m.T.Context(), j.ID, plan)
+	got, err := enqueue.AddChildren(m.T.Context(), pgdb.Of(m), j.ID, plan)
 	if !j.open() {
 		var refused *store.NotOpenError
 		require.ErrorAs(t, err, &refused)
@@ -62,7 +65,7 @@ func (m *machine) addSome(t *rapid.T) {
 
 func (m *machine) sealSome(t *rapid.T) {
 	j := m.anyJob(t)
-	_, err := m.Seal(m.T.Context(), j.ID)
+	_, err := enqueue.Seal(m.T.Context(), pgdb.Of(m), j.ID)
 	switch {
 	case j.open():
 		j.Sealed = true
@@ -87,7 +90,7 @@ func (m *machine) expireSeal(t *rapid.T) {
 		t.Skip("it is not open")
 	}
 	m.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, int64(j.ID))
-	_, err := m.CloseOverdue(m.T.Context(), 10)
+	_, err := control.TerminateOverdue(m.T.Context(), pgdb.Of(m), 10)
 	require.NoError(t, err)
 	if j.Held {
 		return

@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -153,38 +155,38 @@ type machine struct {
 func queueOf(t *rapid.T) string { return rapid.SampledFrom([]string{"a", "b"}).Draw(t, "queue") }
 
 // drawOutcome draws how a claim ends.
-func drawOutcome(t *rapid.T, c *store.Claim) store.Ending {
-	end := rapid.SampledFrom([]store.End{
-		store.EndCompleted, store.EndCompleted, store.EndCompleted, store.EndCancelled, store.EndRetry, store.EndSnoozed, store.EndReleased, store.EndDead, store.EndDead, store.EndStopped,
+func drawOutcome(t *rapid.T, c *claim.Claim) settle.Outcome {
+	end := rapid.SampledFrom([]settle.Kind{
+		settle.Completed, settle.Completed, settle.Completed, settle.Cancelled, settle.Retry, settle.Snoozed, settle.Released, settle.Dead, settle.Dead, settle.Stopped,
 	}).Draw(t, "end")
 	e := storetest.Outcome(c, end)
 	switch end {
-	case store.EndCompleted:
+	case settle.Completed:
 		if rapid.Bool().Draw(t, "result") {
 			e = storetest.Completed(c)
 		}
-	case store.EndDead:
+	case settle.Dead:
 		e = storetest.Dead(c)
-	case store.EndRetry:
+	case settle.Retry:
 		e.Outcome, e.Error = tree.OutcomeError, "try again"
 	}
-	if (end == store.EndRetry || end == store.EndSnoozed) && rapid.Bool().Draw(t, "later") {
+	if (end == settle.Retry || end == settle.Snoozed) && rapid.Bool().Draw(t, "later") {
 		e.Delay = time.Hour
 	}
 	return e
 }
 
 // settleBoth settles a batch on both sides.
-func (m *machine) settleBoth(t *rapid.T, w tree.WorkerID, batch []store.Ending) {
+func (m *machine) settleBoth(t *rapid.T, w tree.WorkerID, batch []settle.Outcome) {
 	handovers := drawHandovers(t, batch)
 	vacated := m.vacatedGroups(t, w, batch, handovers)
 	got, err := settle.AndHandOver(m.T.Context(), pgdb.Of(m.Store), w, batch, handovers, "")
 	require.NoError(t, err)
-	var lost []store.Fence
-	var overruled []*store.Ending // these are written in a later transaction
+	var lost []jobsql.Fence
+	var overruled []*settle.Outcome // these are written in a later transaction
 	for i := range batch {
 		e := &batch[i]
-		if j := m.jobs[e.ID]; j.Closing != "" && e.End != store.EndCompleted && e.End != store.EndStopped {
+		if j := m.jobs[e.ID]; j.Closing != "" && e.End != settle.Completed && e.End != settle.Stopped {
 			overruled = append(overruled, e)
 		} else if !m.settle(w, e) {
 			lost = append(lost, e.Fence)
@@ -206,7 +208,7 @@ func (m *machine) settleSome(t *rapid.T) {
 		t.Skip("the worker has no claims")
 	}
 	n := rapid.IntRange(1, len(claims)).Draw(t, "batch")
-	batch := make([]store.Ending, n)
+	batch := make([]settle.Outcome, n)
 	for i, c := range rapid.Permutation(claims).Draw(t, "order")[:n] {
 		batch[i] = drawOutcome(t, c)
 	}
@@ -214,8 +216,8 @@ func (m *machine) settleSome(t *rapid.T) {
 }
 
 // current are the claims that a worker holds.
-func (m *machine) current(w tree.WorkerID) []*store.Claim {
-	var out []*store.Claim
+func (m *machine) current(w tree.WorkerID) []*claim.Claim {
+	var out []*claim.Claim
 	for i := range m.old {
 		c := &m.old[i]
 		if j := m.jobs[c.ID]; j.State == tree.Running && j.Worker == w && j.Seq == c.Seq {
@@ -231,7 +233,7 @@ func (m *machine) settleStale(t *rapid.T) {
 		t.Skip("nothing was claimed")
 	}
 	w := rapid.SampledFrom(m.workers).Draw(t, "worker")
-	var batch []store.Ending
+	var batch []settle.Outcome
 	seen := map[tree.ID]bool{}
 	for range rapid.IntRange(1, 6).Draw(t, "batch") {
 		c := &m.old[rapid.IntRange(0, len(m.old)-1).Draw(t, "claim")]
@@ -254,7 +256,9 @@ func (m *machine) letTimePass(t *rapid.T) {
 	}
 	for _, queue := range []string{"a", "b"} {
 		// A claim without kinds only promotes.
-		got, err := m.Claim(m.T.Context(), store.ClaimRequest{WorkerID: m.workers[0], Queue: queue, Limit: 1, Promote: true})
+		got, err := storetest.Claim(m.T.Context(), m, storetest.Request{Request: claim.Request{
+			WorkerID: m.workers[0], Queue: queue, Limit: 1, Promote: true,
+		}})
 		require.NoError(t, err)
 		require.Empty(t, got.Jobs)
 		due := 0
@@ -264,7 +268,7 @@ func (m *machine) letTimePass(t *rapid.T) {
 				due++
 			}
 		}
-		require.Equal(t, due, got.Due)
+		require.Equal(t, due, got.Promoted)
 	}
 }
 

@@ -4,6 +4,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -136,7 +140,7 @@ func (m *machine) passDeadline(t *rapid.T) {
 	}
 	j := rapid.SampledFrom(due).Draw(t, "job")
 	m.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE id = $1`, int64(j.ID))
-	_, err := m.CloseOverdue(m.T.Context(), 10)
+	_, err := control.TerminateOverdue(m.T.Context(), pgdb.Of(m), 10)
 	require.NoError(t, err)
 	if j.Closing != "" {
 		return
@@ -157,7 +161,7 @@ func (m *machine) saveProgress(t *rapid.T) {
 	c := rapid.SampledFrom(append(m.current(w), old)).Draw(t, "claim")
 	fraction := rapid.SampledFrom([]float32{0.25, 0.5, 1}).Draw(t, "fraction")
 	checkpoint := rapid.SampledFrom([][]byte{[]byte(`1`), []byte(`{"at": 2}`), nil}).Draw(t, "checkpoint")
-	held, err := m.SaveProgress(m.T.Context(), w, c.Fence, float64(fraction), checkpoint)
+	held, err := attempt.SaveProgress(m.T.Context(), pgdb.Of(m), w, c.Fence, float64(fraction), checkpoint)
 	require.NoError(t, err)
 	j := m.jobs[c.ID]
 	require.Equal(t, j.State == tree.Running && j.Worker == w && j.Seq == c.Seq, held)
@@ -171,13 +175,13 @@ func (m *machine) saveProgress(t *rapid.T) {
 
 // cascadeSome terminates as much of one tree as can end.
 func (m *machine) cascadeSome(t *rapid.T) {
-	roots, _, err := m.ClosingTrees(m.T.Context(), 0, 1_000)
+	roots, _, err := control.TerminatingTrees(m.T.Context(), pgdb.Of(m), 0, 1_000)
 	require.NoError(t, err)
 	if len(roots) == 0 {
 		t.Skip("nothing is terminating")
 	}
 	root := rapid.SampledFrom(roots).Draw(t, "tree")
-	_, err = m.Sweep(m.T.Context(), root)
+	_, err = control.Cascade(m.T.Context(), pgdb.Of(m), root)
 	require.NoError(t, err)
 	m.cascade(root)
 }
@@ -195,7 +199,7 @@ func (m *machine) fanOutSome(t *rapid.T) {
 	if d.refused(t, err) {
 		return
 	}
-	got, err := m.FanOut(m.T.Context(), w, c.Fence, plan)
+	got, err := enqueue.FanOut(m.T.Context(), pgdb.Of(m), w, c.Fence, plan)
 	j, f := m.jobs[c.ID], m.findConflicts(d)
 	if j.Closing == "" && m.refused(t, f, d, plan, c.ID, err) {
 		return
@@ -204,7 +208,7 @@ func (m *machine) fanOutSome(t *rapid.T) {
 	attempt := 0
 	if j.Round > 0 && len(remaining.jobs) == 0 && j.Closing == "" {
 		if attempt = j.Attempt; attempt >= m.specs[j.ID].max {
-			require.ErrorIs(t, err, store.ErrNoNewChild)
+			require.ErrorIs(t, err, enqueue.ErrNoNewChild)
 			return
 		}
 	}

@@ -8,8 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -61,18 +64,18 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 	take()
 	request := storetest.ClaimRequest(w, queue, 100)
 	request.Promote = true
-	got, err := s.Claim(k.T.Context(), request)
+	got, err := storetest.Claim(k.T.Context(), s, request)
 	require.NoError(k.T, err)
 	require.Len(k.T, got.Jobs, 12)
 	take()
-	request.Promote, request.Within, request.UnparkedFor = false, []store.Range{{}}, time.Second
-	_, err = s.Claim(k.T.Context(), request)
+	request.Promote, request.Ranges, request.UnparkedWithin = false, []claim.Range{{}}, time.Second
+	_, err = storetest.Claim(k.T.Context(), s, request)
 	require.NoError(k.T, err)
 	take()
 	_, err = claim.Poll(k.T.Context(), pgdb.Of(s), &claim.Request{WorkerID: w, WorkKinds: []string{"task"}}, []string{queue, "crowd"})
 	require.NoError(k.T, err)
 	take()
-	var members, standalone []store.Ending
+	var members, standalone []settle.Outcome
 	for i := range got.Jobs {
 		c := &got.Jobs[i]
 		if c.ParentID == 0 {
@@ -81,21 +84,21 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 		}
 		later := storetest.Failed(c)
 		later.Delay = time.Hour
-		members = append(members, []store.Ending{storetest.Completed(c), storetest.Dead(c), later}[i%3])
+		members = append(members, []settle.Outcome{storetest.Completed(c), storetest.Dead(c), later}[i%3])
 	}
-	last := []store.Ending{storetest.Completed(&got.Jobs[11])}
-	for i, batch := range [][]store.Ending{members[:7], standalone[1:], last, standalone[:1]} {
+	last := []settle.Outcome{storetest.Completed(&got.Jobs[11])}
+	for i, batch := range [][]settle.Outcome{members[:7], standalone[1:], last, standalone[:1]} {
 		if i == 2 {
 			s = storetest.SettlingByLocation(s)
 		}
-		settled, err := s.Settle(k.T.Context(), w, batch)
+		settled, err := settle.Settle(k.T.Context(), pgdb.Of(s), w, batch)
 		require.NoError(k.T, err)
 		require.Empty(k.T, settled.Lost)
 		take()
 	}
-	_, err = s.ResultsFor(k.T.Context(), store.ResultsQuery{Worker: w, Parent: store.Fence{ID: 101000}, After: 5, Limit: 100})
+	_, err = attempt.ResultsForClaims(k.T.Context(), pgdb.Of(s), attempt.ResultsQuery{Worker: w, Parent: jobsql.Fence{ID: 101000}, After: 5, Limit: 100})
 	require.NoError(k.T, err)
-	_, _, err = s.DeadChildrenFor(k.T.Context(), w, store.Fence{ID: 101000}, 101000, 0, 5, 100)
+	_, _, err = attempt.DeadChildrenForClaim(k.T.Context(), pgdb.Of(s), w, jobsql.Fence{ID: 101000}, 101000, 0, 5, 100)
 	require.NoError(k.T, err)
 	take()
 	return out
@@ -179,8 +182,8 @@ func TestClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	k.SeedJobs(3_000)
 	s, r := k.WithRecorder()
 	request := storetest.ClaimRequest(w, "crowd", 1_000)
-	request.Within = storetest.PointRanges(k.Positions(`state = 'ready'`)[:known]...)
-	got, err := s.Claim(t.Context(), request)
+	request.Ranges = storetest.PointRanges(k.Positions(`state = 'ready'`)[:known]...)
+	got, err := storetest.Claim(t.Context(), s, request)
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, known)
 	k.Exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL WHERE state = 'running'`)
@@ -206,16 +209,16 @@ func TestSettleCostDependsOnBatchNotTableSize(t *testing.T) {
 		SELECT i, i, 'running', 'task', 'crowd', $1, 1, 1, '{}' FROM generate_series(100000, 101999) i`, int64(w))
 	rows, err := k.DB.Pool.Query(t.Context(), `SELECT id, coalesce(parent_id, 0) FROM coppice.jobs WHERE state = 'running' AND id % 7 = 3`)
 	require.NoError(t, err)
-	var claims []store.Claim
+	var claims []claim.Claim
 	for rows.Next() {
-		c := store.Claim{Fence: store.Fence{Seq: 1}}
+		c := claim.Claim{Fence: jobsql.Fence{Seq: 1}}
 		require.NoError(t, rows.Scan(&c.ID, &c.ParentID))
 		claims = append(claims, c)
 	}
 	require.NoError(t, rows.Err())
 	shapes := map[string]struct {
 		members bool
-		end     func(*store.Claim) store.Ending
+		end     func(*claim.Claim) settle.Outcome
 	}{
 		"complete": {false, storetest.Completed}, "complete in trees": {true, storetest.Completed}, "dead letter": {true, storetest.Dead}, "reschedule": {true, storetest.Failed},
 	}
@@ -223,7 +226,7 @@ func TestSettleCostDependsOnBatchNotTableSize(t *testing.T) {
 	// pages, so one scan per job would far exceed it.
 	const each = 60
 	for name, shape := range shapes {
-		var outcomes []store.Ending
+		var outcomes []settle.Outcome
 		for i := range claims {
 			if (claims[i].ParentID != 0) == shape.members && len(outcomes) < batch {
 				outcomes = append(outcomes, shape.end(&claims[i]))
@@ -240,14 +243,14 @@ func TestSettleCostDependsOnBatchNotTableSize(t *testing.T) {
 }
 
 // explainSettle explains the statements of a settle of running jobs whose fences are all 1, and leaves the jobs unchanged.
-func explainSettle(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tree.WorkerID, outcomes []store.Ending) map[string]*storetest.Node {
+func explainSettle(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tree.WorkerID, outcomes []settle.Outcome) map[string]*storetest.Node {
 	k.T.Helper()
 	// Record the statements with a wrong fence, which changes nothing, and execute them with the right one.
 	for i := range outcomes {
 		outcomes[i].Seq++
 	}
 	r.Sent = nil
-	_, err := s.Settle(k.T.Context(), w, outcomes)
+	_, err := settle.Settle(k.T.Context(), pgdb.Of(s), w, outcomes)
 	require.NoError(k.T, err)
 	for _, st := range r.Sent {
 		if len(st.Args) > 2 {
@@ -275,9 +278,9 @@ func TestSettleCostIsSameWithManySiblings(t *testing.T) {
 			UNION ALL SELECT i, NULL, true FROM generate_series(300001, 300100) i
 		) all_of_them`, int64(w))
 	pages := func(parent, first, step tree.ID) (n int) {
-		outcomes := make([]store.Ending, batch)
+		outcomes := make([]settle.Outcome, batch)
 		for i := range outcomes {
-			outcomes[i] = storetest.Completed(&store.Claim{Fence: store.Fence{ID: first + tree.ID(i)*step, Seq: 1}, ParentID: parent})
+			outcomes[i] = storetest.Completed(&claim.Claim{Fence: jobsql.Fence{ID: first + tree.ID(i)*step, Seq: 1}, ParentID: parent})
 		}
 		for _, p := range explainSettle(k, s, r, w, outcomes) {
 			n += p.Buffers()

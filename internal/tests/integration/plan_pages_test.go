@@ -8,7 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -101,12 +109,12 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 			ids := []tree.ID{3000001, 3000002, 3000003}
 			queries := map[string]query{
 				"delete": {do: func(s *store.Store) error {
-					_, err := s.DeleteDead(ctx, ids, rejected)
+					_, err := deadletter.DeleteDead(ctx, pgdb.Of(s), ids, rejected)
 					require.ErrorContains(t, err, "not now")
 					return nil
 				}},
 				"without a handler": {do: func(s *store.Store) error {
-					found, err := s.Unhandled(ctx, []string{"crowd", "default", "nothing"})
+					found, err := lease.FindUnhandled(ctx, pgdb.Of(s), []string{"crowd", "default", "nothing"})
 					require.Len(t, found, 1)
 					return err
 				}},
@@ -116,28 +124,34 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 				"all": {All: true}, "tree": {RootID: 3000000}, "parent": {ParentID: 3000000}, "queue": {Queue: "crowd"}, "fingerprint": {Fingerprint: "card"}, "text": {Text: "x", Kind: "task"},
 			} {
 				queries["delete by "+name] = query{do: func(s *store.Store) error {
-					_, err := s.DeleteStillMatching(ctx, f, ids[:1], rejected, &store.PassedBy{})
+					_, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(s), f, ids[:1], rejected, &deadletter.Skipped{})
 					return err
 				}}
 			}
 			for name, f := range map[string]store.DeadFilter{
 				"tree": {RootID: 3000000}, "queue": {Queue: "few"}, "fingerprint": {Fingerprint: "card"}, "fingerprint in a queue": {Fingerprint: "card", Queue: "crowd", Kind: "task"}, "ids": {IDs: ids},
 			} {
-				queries["list by "+name] = query{do: func(s *store.Store) error { _, _, err := s.DeadLetters(ctx, f, store.DeadPage{}); return err }}
+				queries["list by "+name] = query{do: func(s *store.Store) error {
+					_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), f, deadletter.DeadPage{})
+					return err
+				}}
 				queries["plan of a delete by "+name] = query{do: func(s *store.Store) error {
-					plan, err := s.PlanDelete(ctx, f)
+					plan, err := deadletter.PlanDelete(ctx, pgdb.Of(s), f)
 					require.NotZero(t, plan.Matched)
 					return err
 				}}
-				queries["plan of a retry by "+name] = query{do: func(s *store.Store) error { _, _, err := s.PlanMatching(ctx, f, store.RestoreOptions{}); return err }}
-				queries["past retention by "+name] = query{counts: true, do: func(s *store.Store) error { _, err := s.PlanUnkeep(ctx, f); return err }}
-				queries["groups by "+name] = query{counts: true, do: func(s *store.Store) error { _, _, err := s.DeadGroups(ctx, f); return err }}
+				queries["plan of a retry by "+name] = query{do: func(s *store.Store) error {
+					_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), f, store.RestoreOptions{})
+					return err
+				}}
+				queries["past retention by "+name] = query{counts: true, do: func(s *store.Store) error { _, err := deadletter.PlanUnkeep(ctx, pgdb.Of(s), f); return err }}
+				queries["groups by "+name] = query{counts: true, do: func(s *store.Store) error { _, _, err := deadletter.DeadGroups(ctx, pgdb.Of(s), f); return err }}
 				queries["start of a bulk by "+name] = query{counts: true, do: func(s *store.Store) error {
 					spec := store.BulkSpec{Kind: store.BulkDelete, Filter: f}
 					if f.IDs != nil {
 						spec = store.BulkSpec{Kind: store.BulkDelete, IDs: f.IDs}
 					}
-					b, err := s.StartBulk(ctx, spec, storetest.Actor())
+					b, err := bulk.Start(ctx, pgdb.Of(s), spec, storetest.Actor())
 					require.NoError(t, err)
 					_, err = s.CancelBulk(ctx, b.ID, storetest.Actor())
 					return err
@@ -168,7 +182,10 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 					require.Len(t, found, 20)
 					return err
 				}},
-				"wait of a handler":  {statement: "WITH RECURSIVE up", do: func(s *store.Store) error { _, err := s.WaitsFor(ctx, 101_050, store.Fence{ID: 101_060}); return err }},
+				"wait of a handler": {statement: "WITH RECURSIVE up", do: func(s *store.Store) error {
+					_, err := enqueue.WaitsFor(ctx, pgdb.Of(s), 101_050, jobsql.Fence{ID: 101_060})
+					return err
+				}},
 				"explained":          {do: func(s *store.Store) error { _, err := s.Explain(ctx, 101_060); return err }},
 				"job":                {do: func(s *store.Store) error { _, _, err := s.JobAndErrors(ctx, 101_060, 10); return err }},
 				"children":           {do: func(s *store.Store) error { _, err := s.NotableChildren(ctx, 101_101, 101_101, 10); return err }},
@@ -198,17 +215,20 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 				}},
 
 				"rescue": {do: func(s *store.Store) error {
-					_, err := s.Rescue(ctx, 100)
+					_, err := lease.Rescue(ctx, pgdb.Of(s), 100)
 					require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE id BETWEEN 3200100 AND 3200110 AND state = 'running'`))
 					return err
 				}},
 				"rescue of a job":          {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Actor()); return err }},
-				"unserved unpark requests": {do: func(s *store.Store) error { _, err := s.PassOnUnservedCapacity(ctx); return err }},
-				"unpark":                   {do: func(s *store.Store) error { _, err := s.Unpark(ctx, 100); return err }},
-				"idle queues":              {do: func(s *store.Store) error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err }},
-				"purge":                    {do: func(s *store.Store) error { _, err := s.PurgeDead(ctx, "few", 10); return err }},
-				"purge of errors":          {do: func(s *store.Store) error { _, _, err := s.PurgeErrors(ctx, time.Hour, 0); return err }},
-				"purge of the audit":       {do: func(s *store.Store) error { _, err := s.PurgeAudit(ctx, time.Hour); return err }},
+				"unserved unpark requests": {do: func(s *store.Store) error { _, err := claim.PassOnUnservedCapacity(ctx, pgdb.Of(s)); return err }},
+				"unpark":                   {do: func(s *store.Store) error { _, err := claim.Unpark(ctx, pgdb.Of(s), 100); return err }},
+				"idle queues":              {do: func(s *store.Store) error { _, err := queues.RemoveIdle(ctx, pgdb.Of(s), time.Hour); return err }},
+				"purge":                    {do: func(s *store.Store) error { _, err := deadletter.PurgeDead(ctx, pgdb.Of(s), "few", 10); return err }},
+				"purge of errors": {do: func(s *store.Store) error {
+					_, _, err := retention.PurgeErrors(ctx, pgdb.Of(s), time.Hour, 0)
+					return err
+				}},
+				"purge of the audit": {do: func(s *store.Store) error { _, err := retention.PurgeAudit(ctx, pgdb.Of(s), time.Hour); return err }},
 			})
 		})
 	}

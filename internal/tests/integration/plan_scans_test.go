@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -46,7 +48,7 @@ func TestIndexScansStopAtEndOfRange(t *testing.T) {
 			return len(got), err
 		}, 20, 40},
 		"purge with nothing due": {"is nothing", func() (int, error) {
-			got, err := f.PurgeDead(t.Context(), "q", store.PurgeLimit)
+			got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "q", store.PurgeLimit)
 			return got.Entries, err
 		}, 0, 20},
 	}

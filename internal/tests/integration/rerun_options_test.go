@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -78,7 +80,7 @@ func TestRerunSkipsSteps(t *testing.T) {
 
 	e.next("a step that a fan-out would add again")
 	root = e.MustInsert(tree.New(storetest.Task{}))[0]
-	e.must(e.FanOut(t.Context(), e.w, e.MustClaim(e.w, "default", 1)[0].Fence, e.MustFanOut(keyed("a"), keyed("b a"))))
+	e.must(enqueue.FanOut(t.Context(), pgdb.Of(e), e.w, e.MustClaim(e.w, "default", 1)[0].Fence, e.MustFanOut(keyed("a"), keyed("b a"))))
 	e.run("a b default")
 	e.rerunRefused(root, skipping("b"), "would add it again")
 	e.rerun(root, store.RerunOptions{FromKey: "a", Skip: []string{"b"}, Allow: tree.Allow{tree.FindingAbsentInput}})

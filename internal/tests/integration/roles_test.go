@@ -9,6 +9,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -27,21 +31,27 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 	k.MustSettle(w, storetest.Dead(&c))
 	live := ids[2]
 	for name, read := range map[string]func() error{
-		"check":        func() error { _, err := reader.Check(ctx, store.CheckOptions{History: true}); return err },
-		"trees":        func() error { _, _, err := reader.Trees(ctx, store.TreeFilter{Finished: true}); return err },
-		"a job":        func() error { _, err := reader.Job(ctx, live); return err },
-		"explain":      func() error { _, err := reader.Explain(ctx, live); return err },
-		"a tree":       func() error { _, err := reader.ExplainTree(ctx, ids[0], 10); return err },
-		"dead letters": func() error { _, _, err := reader.DeadLetters(ctx, store.DeadFilter{}, store.DeadPage{}); return err },
-		"groups":       func() error { _, _, err := reader.DeadGroups(ctx, store.DeadFilter{}); return err },
-		"a plan":       func() error { _, err := reader.PlanRestore(ctx, []tree.ID{c.ID}, store.RestoreOptions{}); return err },
-		"reach":        func() error { _, err := reader.Reach(ctx, ids[0], store.ScopeTree); return err },
-		"queues":       func() error { _, err := reader.Queues(ctx, store.QueueFilter{}); return err },
-		"workers":      func() error { _, err := reader.Workers(ctx, 0, 0); return err },
-		"limits":       func() error { _, err := reader.Limits(ctx, "", 10); return err },
-		"audit feed":   func() error { _, _, err := reader.AuditAfter(ctx, 0, store.AuditFilter{}); return err },
-		"the audit":    func() error { _, _, err := reader.Audit(ctx, store.AuditFilter{}); return err },
-		"bulks":        func() error { _, err := reader.Bulks(ctx, 0, 10); return err },
+		"check":   func() error { _, err := reader.Check(ctx, store.CheckOptions{History: true}); return err },
+		"trees":   func() error { _, _, err := reader.Trees(ctx, store.TreeFilter{Finished: true}); return err },
+		"a job":   func() error { _, err := reader.Job(ctx, live); return err },
+		"explain": func() error { _, err := reader.Explain(ctx, live); return err },
+		"a tree":  func() error { _, err := reader.ExplainTree(ctx, ids[0], 10); return err },
+		"dead letters": func() error {
+			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(reader), store.DeadFilter{}, deadletter.DeadPage{})
+			return err
+		},
+		"groups": func() error { _, _, err := deadletter.DeadGroups(ctx, pgdb.Of(reader), store.DeadFilter{}); return err },
+		"a plan": func() error {
+			_, err := deadletter.PlanRestore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, store.RestoreOptions{})
+			return err
+		},
+		"reach":      func() error { _, err := reader.Reach(ctx, ids[0], store.ScopeTree); return err },
+		"queues":     func() error { _, err := reader.Queues(ctx, store.QueueFilter{}); return err },
+		"workers":    func() error { _, err := reader.Workers(ctx, 0, 0); return err },
+		"limits":     func() error { _, err := reader.Limits(ctx, "", 10); return err },
+		"audit feed": func() error { _, _, err := reader.AuditAfter(ctx, 0, store.AuditFilter{}); return err },
+		"the audit":  func() error { _, _, err := reader.Audit(ctx, store.AuditFilter{}); return err },
+		"bulks":      func() error { _, err := reader.Bulks(ctx, 0, 10); return err },
 	} {
 		require.NoError(t, read(), name)
 	}
@@ -53,11 +63,16 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 		"cancel": func() error { _, err := reader.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor()); return err },
 		"hold":   func() error { _, err := reader.Hold(ctx, live, store.ScopeJob, storetest.Actor()); return err },
 		"restore": func() error {
-			_, err := reader.Restore(ctx, []tree.ID{c.ID}, store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, store.RestoreOptions{}, storetest.Actor())
 			return err
 		},
-		"delete": func() error { _, err := reader.DeleteDead(ctx, []tree.ID{c.ID}, storetest.Actor()); return err },
-		"edit":   func() error { return reader.EditDead(ctx, c.ID, store.DeadEdit{Args: []byte("1")}, storetest.Actor()) },
+		"delete": func() error {
+			_, err := deadletter.DeleteDead(ctx, pgdb.Of(reader), []tree.ID{c.ID}, storetest.Actor())
+			return err
+		},
+		"edit": func() error {
+			return deadletter.EditDead(ctx, pgdb.Of(reader), c.ID, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
+		},
 		"pause":  func() error { _, err := reader.PauseQueue(ctx, tree.DefaultQueue, storetest.Actor()); return err },
 		"repair": func() error { _, err := reader.Repair(ctx, storetest.Actor()); return err },
 	} {
@@ -88,17 +103,17 @@ func TestRolesShareHistoryPartitions(t *testing.T) {
 	for n, purger := range []*store.Store{other, worker} {
 		k.Exec(`INSERT INTO coppice.history (id, root_id, state, queue, kind, args) VALUES ($1, $1, 'completed', 'a', 'k', '{}')`, n+1)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity'`)
-		got, err := purger.PurgeHistory(ctx, store.HistoryPages)
+		got, err := retention.PurgeHistory(ctx, pgdb.Of(purger), retention.DefaultPurgePages)
 		require.NoError(t, err)
 		require.Equal(t, int64(1), got.Rows)
 	}
 	for _, days := range []int{9, 40} { // whole partitions, which only their owner can drop
 		k.SeedHistory(days, days*100, 10, "a")
-		got, err := worker.PurgeHistory(ctx, store.HistoryPages)
+		got, err := retention.PurgeHistory(ctx, pgdb.Of(worker), retention.DefaultPurgePages)
 		require.ErrorContains(t, err, "must be owner")
 		require.Equal(t, int64(10), got.Rows)
 	}
-	got, err := other.PurgeHistory(ctx, store.HistoryPages)
+	got, err := retention.PurgeHistory(ctx, pgdb.Of(other), retention.DefaultPurgePages)
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Dropped)
 }
@@ -142,7 +157,7 @@ func TestHeartbeatFallsBackToPoolAtConnectionLimit(t *testing.T) {
 	w, held := k.Worker(), make(chan error, 1)
 	startedAt := k.StartedAt(w)
 	go func() {
-		_, err := s.Beat(t.Context(), w, startedAt, time.Second, false)
+		_, err := lease.Heartbeat(t.Context(), pgdb.Of(s), w, startedAt, time.Second, false)
 		held <- err
 	}()
 	<-connects // the extra connection, which the server rejects

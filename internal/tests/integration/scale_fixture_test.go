@@ -6,6 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/store"
@@ -78,14 +83,14 @@ func (f *scaleTree) stalled() {
 }
 
 // runBatch claims and settles up to n jobs, and returns their number.
-func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*store.Claim) store.Ending) int {
-	got, err := s.Claim(f.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, n))
+func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*claim.Claim) settle.Outcome) int {
+	got, err := storetest.Claim(f.T.Context(), s, storetest.ClaimRequest(w, tree.DefaultQueue, n))
 	require.NoError(f.T, err)
-	outcomes := make([]store.Ending, len(got.Jobs))
+	outcomes := make([]settle.Outcome, len(got.Jobs))
 	for i := range got.Jobs {
 		outcomes[i] = end(&got.Jobs[i])
 	}
-	_, err = s.Settle(f.T.Context(), w, outcomes)
+	_, err = settle.Settle(f.T.Context(), pgdb.Of(s), w, outcomes)
 	require.NoError(f.T, err)
 	return len(outcomes)
 }
@@ -184,14 +189,16 @@ func terminatingOperations() []treeOperation {
 		{"fail-fast", func(f *scaleTree) storetest.ScaleRun {
 			f.live(tree.OnDead(tree.Fail))
 			f.runBatch(f.Store, f.Worker(), 1, storetest.Dead)
-			return terminates(f, func(ctx context.Context, s *store.Store) error { return storetest.ErrorOf(s.Sweep(ctx, f.root())) })
+			return terminates(f, func(ctx context.Context, s *store.Store) error {
+				return storetest.ErrorOf(control.Cascade(ctx, pgdb.Of(s), f.root()))
+			})
 		}},
 		{"deadline", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			f.Exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE id = root_id`)
 			return terminates(f, func(ctx context.Context, s *store.Store) error {
-				require.NoError(f.T, storetest.ErrorOf(s.CloseOverdue(ctx, 1_000)))
-				return storetest.ErrorOf(s.Sweep(ctx, f.root()))
+				require.NoError(f.T, storetest.ErrorOf(control.TerminateOverdue(ctx, pgdb.Of(s), 1_000)))
+				return storetest.ErrorOf(control.Cascade(ctx, pgdb.Of(s), f.root()))
 			})
 		}},
 	}
@@ -199,7 +206,7 @@ func terminatingOperations() []treeOperation {
 
 func (f *scaleTree) restoring(ids []tree.ID, o store.RestoreOptions) storetest.ScaleRun {
 	return func(ctx context.Context, s *store.Store) error {
-		got, err := s.Restore(ctx, ids, o, storetest.Actor())
+		got, err := deadletter.Restore(ctx, pgdb.Of(s), ids, o, storetest.Actor())
 		require.NoError(f.T, err)
 		require.Empty(f.T, got.Refused)
 		return nil
@@ -207,7 +214,9 @@ func (f *scaleTree) restoring(ids []tree.ID, o store.RestoreOptions) storetest.S
 }
 
 func planning(ids []tree.ID, o store.RestoreOptions) storetest.ScaleRun {
-	return func(ctx context.Context, s *store.Store) error { return storetest.ErrorOf(s.PlanRestore(ctx, ids, o)) }
+	return func(ctx context.Context, s *store.Store) error {
+		return storetest.ErrorOf(deadletter.PlanRestore(ctx, pgdb.Of(s), ids, o))
+	}
 }
 
 func deadTreeOperations() []treeOperation {
@@ -237,7 +246,7 @@ func deadTreeOperations() []treeOperation {
 			f.deadLetters()
 			return func(ctx context.Context, s *store.Store) error {
 				for ids := range slices.Chunk(f.jobs, store.MaxDeleteEntries) {
-					require.NoError(f.T, storetest.ErrorOf(s.DeleteDead(ctx, ids, storetest.Actor())))
+					require.NoError(f.T, storetest.ErrorOf(deadletter.DeleteDead(ctx, pgdb.Of(s), ids, storetest.Actor())))
 				}
 				return nil
 			}
@@ -248,7 +257,7 @@ func deadTreeOperations() []treeOperation {
 				ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`)
 			return func(ctx context.Context, s *store.Store) error {
 				for left := len(f.jobs); left > 0; {
-					got, err := s.PurgeDead(ctx, tree.DefaultQueue, store.PurgeLimit)
+					got, err := deadletter.PurgeDead(ctx, pgdb.Of(s), tree.DefaultQueue, store.PurgeLimit)
 					require.NoError(f.T, err)
 					require.Positive(f.T, got.Entries)
 					left -= got.Entries
@@ -271,7 +280,7 @@ func restoreVariants() []treeOperation {
 			f.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = (SELECT max(id) FROM coppice.jobs)`)
 			ids := f.deadIDs(true)
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.Restore(ctx, ids, store.RestoreOptions{}, storetest.Actor()))
+				return storetest.ErrorOf(deadletter.Restore(ctx, pgdb.Of(s), ids, store.RestoreOptions{}, storetest.Actor()))
 			}
 		}},
 		{"restore-reopen-all", func(f *scaleTree) storetest.ScaleRun {

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -63,7 +65,7 @@ func TestCascadeWithPlansCachedOnEmptyQueueReadsNoOtherJobs(t *testing.T) {
 	closeTwo := func(ctx context.Context, s *store.Store) error {
 		ids := k.MustInsert(combShape().Build(3, tree.OnDead(tree.Fail)))
 		k.KillWithError(w, tree.DefaultQueue, "no such file")
-		require.NoError(t, storetest.ErrorOf(s.Sweep(ctx, ids[0])))
+		require.NoError(t, storetest.ErrorOf(control.Cascade(ctx, pgdb.Of(s), ids[0])))
 		return storetest.ErrorOf(s.Cancel(ctx, k.MustInsert(combShape().Build(3))[0], store.ScopeBranch, storetest.Actor()))
 	}
 	fill := func(context.Context, *store.Store) error {

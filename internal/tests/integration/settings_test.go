@@ -7,6 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -38,15 +41,15 @@ func TestPlansIgnoreDatabasePlannerSettings(t *testing.T) {
 	s, recorder := k.WithRecorder()
 	recorded := &storetest.Fixture{Store: s, T: t, DB: k.DB}
 	claims := recorded.MustClaim(w, tree.DefaultQueue, 100)
-	outcomes := []store.Ending{storetest.Dead(&claims[0]), storetest.Failed(&claims[1])}
+	outcomes := []settle.Outcome{storetest.Dead(&claims[0]), storetest.Failed(&claims[1])}
 	for i := 2; i < len(claims); i++ {
 		outcomes = append(outcomes, storetest.Completed(&claims[i]))
 	}
 	recorded.MustSettle(w, outcomes...)
 	recorded.MustJob(id)
-	_, _, err := s.DeadLetters(t.Context(), store.DeadFilter{}, store.DeadPage{})
+	_, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(s), store.DeadFilter{}, deadletter.DeadPage{})
 	require.NoError(t, err)
-	_, err = s.Restore(t.Context(), []tree.ID{claims[0].ID}, store.RestoreOptions{}, store.By{Actor: "ann"})
+	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{claims[0].ID}, store.RestoreOptions{}, store.By{Actor: "ann"})
 	require.NoError(t, err)
 
 	plans := func() (all []*storetest.Node) {
@@ -108,7 +111,7 @@ func TestCallersSettingsAreUnchanged(t *testing.T) {
 		_, err := tx.Exec(t.Context(), `SET LOCAL timezone = 'America/Lima'; SET LOCAL extra_float_digits = -3`)
 		require.NoError(t, err)
 		before := settings(tx.QueryRow)
-		restored, err := s.RestoreTx(t.Context(), store.PgxTx(tx), []tree.ID{id}, store.RestoreOptions{}, store.By{Actor: "ann"})
+		restored, err := deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), []tree.ID{id}, store.RestoreOptions{}, store.By{Actor: "ann"})
 		require.NoError(t, err)
 		require.Equal(t, 1, restored.Jobs)
 		require.Equal(t, before, settings(tx.QueryRow))

@@ -10,6 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -40,10 +43,10 @@ func TestAResultThatWasUsedIsNotReopened(t *testing.T) {
 			k.CompleteNext(w, tree.DefaultQueue, 1)
 			approve(t, k, ids[0], nil)
 			if use == "fan-out" {
-				_, err := k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, k.MustFanOut(storetest.Tree()))
+				_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, k.MustFanOut(storetest.Tree()))
 				require.NoError(t, err)
 			}
-			got, err := k.Restore(t.Context(), ids[2:3], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:3], store.RestoreOptions{Reopen: true}, storetest.Actor())
 			require.NoError(t, err)
 			if use == "signal before" {
 				require.Equal(t, 1, got.Reopened)
@@ -104,7 +107,7 @@ func awaitAfterRetry(t *testing.T, k *storetest.Fixture, spec store.BulkSpec) (i
 	id = k.MustStartBulk(spec).ID
 	k.MustStepBulk(id)
 	for _, c := range k.MustClaim(w, tree.DefaultQueue, 2) {
-		_, err := k.FanOut(t.Context(), w, c.Fence, k.MustFanOut(storetest.Tree(tree.WaitFor("approve", 0))))
+		_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, k.MustFanOut(storetest.Tree(tree.WaitFor("approve", 0))))
 		require.NoError(t, err)
 	}
 	return id, fmt.Sprintf(`"approve" (job %d)`, k.QueryInt(`SELECT min(id) FROM coppice.jobs WHERE NOT sealed`))

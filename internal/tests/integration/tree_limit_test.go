@@ -10,6 +10,9 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -26,7 +29,7 @@ type limitedTrees struct {
 func newLimitedTrees(t *testing.T) limitedTrees {
 	t.Helper()
 	k := storetest.New(t)
-	w, _, err := k.Register(t.Context(), store.WorkerInfo{
+	w, _, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{
 		Name: "test", Host: "test", PID: 1, Lease: time.Hour,
 		Queues: []string{"default", "other"}, Kinds: []string{"task"}, Finalizes: []string{"task"},
 	})
@@ -35,7 +38,7 @@ func newLimitedTrees(t *testing.T) limitedTrees {
 }
 
 // claim claims all that may start in both queues, and checks that exactly n jobs did.
-func (k limitedTrees) claim(n int) (claims []store.Claim) {
+func (k limitedTrees) claim(n int) (claims []claim.Claim) {
 	k.T.Helper()
 	for range 2 { // a claim in one queue may unpark jobs in the other
 		claims = slices.Concat(claims, k.MustClaim(k.w, "default", 100), k.MustClaim(k.w, "other", 100))
@@ -45,16 +48,16 @@ func (k limitedTrees) claim(n int) (claims []store.Claim) {
 	return claims
 }
 
-func (k limitedTrees) complete(claims ...store.Claim) {
+func (k limitedTrees) complete(claims ...claim.Claim) {
 	k.T.Helper()
 	for i := range claims {
 		k.MustSettle(k.w, storetest.Completed(&claims[i]))
 	}
 }
 
-func (k limitedTrees) fanOut(c *store.Claim, children ...*tree.Node) {
+func (k limitedTrees) fanOut(c *claim.Claim, children ...*tree.Node) {
 	k.T.Helper()
-	_, err := k.FanOut(k.T.Context(), k.w, c.Fence, storetest.FanOutOf(k.T, children...))
+	_, err := enqueue.FanOut(k.T.Context(), pgdb.Of(k), k.w, c.Fence, storetest.FanOutOf(k.T, children...))
 	require.NoError(k.T, err)
 }
 
@@ -67,7 +70,7 @@ func (k limitedTrees) limit(id tree.ID, n int) {
 
 func (k limitedTrees) cascade(root tree.ID) {
 	k.T.Helper()
-	_, err := k.Sweep(k.T.Context(), root)
+	_, err := control.Cascade(k.T.Context(), pgdb.Of(k), root)
 	require.NoError(k.T, err)
 }
 
@@ -175,7 +178,7 @@ func TestStrandedTreeIsFoundAndUnparked(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.marks`)
 	stranded := `SELECT count(*) FROM coppice.jobs j WHERE ` + pgdb.Of(k.Store).SQL(claim.StrandedJob)
 	require.Equal(t, 2, k.QueryInt(stranded))
-	woken, err := k.Unpark(t.Context(), 100)
+	woken, err := claim.Unpark(t.Context(), pgdb.Of(k), 100)
 	require.NoError(t, err)
 	require.Equal(t, []string{"default"}, woken)
 	k.claim(1)
@@ -191,7 +194,7 @@ func TestTreeLimitBoundsTheLiveJobsOfADeepFanOut(t *testing.T) {
 	queues := []string{"default", "other"}
 	root := k.MustInsert(tree.New(storetest.Task{}, tree.MaxRunning(limit)))[0]
 	level := map[tree.ID]int{0: -1}
-	var running []store.Claim
+	var running []claim.Claim
 	peak, finalized := 0, 0
 	for range steps {
 		for len(running) == 0 || random.IntN(3) > 0 {
@@ -232,7 +235,7 @@ func TestClaimInALimitedTreeReadsNoParkedJobs(t *testing.T) {
 		}
 		k.complete(running[0])
 		recorded, recorder := k.WithRecorder()
-		got, err := recorded.Claim(t.Context(), storetest.ClaimRequest(k.w, "default", 10))
+		got, err := storetest.Claim(t.Context(), recorded, storetest.ClaimRequest(k.w, "default", 10))
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 1)
 		k.complete(running[1])

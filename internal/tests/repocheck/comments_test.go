@@ -84,8 +84,7 @@ func TestAliasCommentsListTheFieldsOfTheirStructs(t *testing.T) {
 	}
 	checked := map[string]bool{}
 	for _, alias := range decls {
-		if !alias.Assign.IsValid() || !alias.Name.IsExported() || !slices.Contains(packages, alias.file.dir()) ||
-			strings.Contains(alias.doc, "\nDeprecated: ") {
+		if !alias.Assign.IsValid() || !alias.Name.IsExported() || !slices.Contains(packages, alias.file.dir()) {
 			continue
 		}
 		fields, doc := exportedFields(t, decls, alias), alias.doc

@@ -108,9 +108,6 @@ func limitsOfTree(t *testing.T) []string {
 			continue
 		}
 		ast.Inspect(f.ast, func(node ast.Node) bool {
-			if decl, ok := node.(*ast.GenDecl); ok && strings.Contains(decl.Doc.Text(), "Deprecated:") {
-				return false
-			}
 			spec, ok := node.(*ast.ValueSpec)
 			if !ok {
 				return true

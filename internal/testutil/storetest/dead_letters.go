@@ -5,6 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -34,7 +37,7 @@ func (k *Fixture) AgeDead(d string) {
 // MustRestore restores dead letters and requires that none is refused.
 func (k *Fixture) MustRestore(o store.RestoreOptions, ids ...tree.ID) *store.Restored {
 	k.T.Helper()
-	got, err := k.Restore(k.T.Context(), ids, o, Actor())
+	got, err := deadletter.Restore(k.T.Context(), pgdb.Of(k), ids, o, Actor())
 	require.NoError(k.T, err)
 	require.Empty(k.T, got.Refused)
 	return got
@@ -43,7 +46,7 @@ func (k *Fixture) MustRestore(o store.RestoreOptions, ids ...tree.ID) *store.Res
 // MustDeleteDead deletes dead letters.
 func (k *Fixture) MustDeleteDead(ids ...tree.ID) *store.Deleted {
 	k.T.Helper()
-	got, err := k.DeleteDead(k.T.Context(), ids, Actor())
+	got, err := deadletter.DeleteDead(k.T.Context(), pgdb.Of(k), ids, Actor())
 	require.NoError(k.T, err)
 	return got
 }
@@ -51,14 +54,14 @@ func (k *Fixture) MustDeleteDead(ids ...tree.ID) *store.Deleted {
 // MustSetDeadRetention sets how long a queue keeps its dead letters.
 func (k *Fixture) MustSetDeadRetention(queue string, d time.Duration) {
 	k.T.Helper()
-	_, err := k.SetDeadRetention(k.T.Context(), queue, &d, Actor())
+	_, err := deadletter.SetDeadRetention(k.T.Context(), pgdb.Of(k), queue, &d, Actor())
 	require.NoError(k.T, err)
 }
 
 // MustPurgeDead runs one purge of a queue and returns the number of entries that it removed.
 func (k *Fixture) MustPurgeDead(queue string) int {
 	k.T.Helper()
-	got, err := k.PurgeDead(k.T.Context(), queue, store.PurgeLimit)
+	got, err := deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), queue, store.PurgeLimit)
 	require.NoError(k.T, err)
 	return got.Entries
 }
@@ -71,21 +74,21 @@ func RetryAll() store.BulkSpec {
 // MustStartBulk starts a bulk operation.
 func (k *Fixture) MustStartBulk(spec store.BulkSpec) *store.Bulk {
 	k.T.Helper()
-	b, err := k.StartBulk(k.T.Context(), spec, store.By{Actor: "ann", Reason: "the disk is back"})
+	b, err := bulk.Start(k.T.Context(), pgdb.Of(k), spec, store.By{Actor: "ann", Reason: "the disk is back"})
 	require.NoError(k.T, err)
 	return b
 }
 
 // MustStepBulk runs one step of a bulk operation.
-func (k *Fixture) MustStepBulk(id store.BulkID) *store.BulkStep {
+func (k *Fixture) MustStepBulk(id store.BulkID) *bulk.StepResult {
 	k.T.Helper()
-	got, err := k.StepBulk(k.T.Context(), id)
+	got, err := bulk.Step(k.T.Context(), pgdb.Of(k), id)
 	require.NoError(k.T, err)
 	return got
 }
 
 // RunBulk steps a bulk operation until it ends or has to wait.
-func (k *Fixture) RunBulk(id store.BulkID) *store.BulkStep {
+func (k *Fixture) RunBulk(id store.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for {
 		if got := k.MustStepBulk(id); got.State.Ended() || got.Wait > 0 && !got.Busy && !got.Locked {
@@ -95,9 +98,9 @@ func (k *Fixture) RunBulk(id store.BulkID) *store.BulkStep {
 }
 
 // CountListed returns the number of dead letters on one page of a listing.
-func (f *Tables) CountListed(filter store.DeadFilter, page store.DeadPage) int {
+func (f *Tables) CountListed(filter store.DeadFilter, page deadletter.DeadPage) int {
 	f.t.Helper()
-	got, _, err := f.DeadLetters(f.t.Context(), filter, page)
+	got, _, err := deadletter.DeadLetters(f.t.Context(), pgdb.Of(f), filter, page)
 	require.NoError(f.t, err)
 	return len(got)
 }

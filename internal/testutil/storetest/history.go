@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 )
 
 // SeedHistory writes n standalone jobs of a queue, with ids from first on, to the history of the given number of days ago. It
@@ -39,9 +40,9 @@ func (k *Fixture) MustSetHistoryRetention(queue string, d *time.Duration) {
 }
 
 // MustPurgeHistory runs one purge of the history.
-func (k *Fixture) MustPurgeHistory() *store.HistoryPurged {
+func (k *Fixture) MustPurgeHistory() *retention.PurgeResult {
 	k.T.Helper()
-	got, err := k.PurgeHistory(k.T.Context(), store.HistoryPages)
+	got, err := retention.PurgeHistory(k.T.Context(), pgdb.Of(k), retention.DefaultPurgePages)
 	require.NoError(k.T, err)
 	return got
 }

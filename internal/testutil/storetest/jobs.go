@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,9 +24,9 @@ func (k *Fixture) MustInsert(nodes ...*tree.Node) []tree.ID {
 }
 
 // MustAddChildren adds children to an open parent.
-func (k *Fixture) MustAddChildren(parent tree.ID, nodes ...*tree.Node) *store.Added {
+func (k *Fixture) MustAddChildren(parent tree.ID, nodes ...*tree.Node) *enqueue.AddResult {
 	k.T.Helper()
-	got, err := k.AddChildren(k.T.Context(), parent, k.MustFanOut(nodes...))
+	got, err := enqueue.AddChildren(k.T.Context(), pgdb.Of(k), parent, k.MustFanOut(nodes...))
 	require.NoError(k.T, err)
 	return got
 }

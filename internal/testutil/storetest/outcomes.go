@@ -9,20 +9,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Outcome returns an outcome of the given kind for a claim.
-func Outcome(c *store.Claim, end store.End) store.Ending {
-	return store.Ending{
+func Outcome(c *claim.Claim, end settle.Kind) settle.Outcome {
+	return settle.Outcome{
 		Fence: c.Fence, Location: c.Location, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true,
 	}
 }
 
 // Completed returns a successful outcome, with a result if the job has a parent.
-func Completed(c *store.Claim) store.Ending {
-	e := Outcome(c, store.EndCompleted)
+func Completed(c *claim.Claim) settle.Outcome {
+	e := Outcome(c, settle.Completed)
 	if c.ParentID != 0 {
 		e.Result = fmt.Appendf(nil, `{"id": %d}`, c.ID)
 	}
@@ -30,28 +32,28 @@ func Completed(c *store.Claim) store.Ending {
 }
 
 // Dead returns an outcome that moves the job to the dead-letter queue.
-func Dead(c *store.Claim) store.Ending {
-	e := Outcome(c, store.EndDead)
+func Dead(c *claim.Claim) settle.Outcome {
+	e := Outcome(c, settle.Dead)
 	e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "no such file"
 	return e
 }
 
 // Failed returns a failure that is retried at once.
-func Failed(c *store.Claim) store.Ending {
-	e := Outcome(c, store.EndRetry)
+func Failed(c *claim.Claim) settle.Outcome {
+	e := Outcome(c, settle.Retry)
 	e.Outcome, e.Error = tree.OutcomeError, "try again"
 	return e
 }
 
 // AllOutcomes returns outcomes of every kind for a claim, by name.
-func AllOutcomes(c *store.Claim) map[string]store.Ending {
+func AllOutcomes(c *claim.Claim) map[string]settle.Outcome {
 	later := Failed(c)
 	later.Delay = Timeout
-	snoozed := Outcome(c, store.EndSnoozed)
+	snoozed := Outcome(c, settle.Snoozed)
 	snoozed.Delay = Timeout
-	return map[string]store.Ending{
+	return map[string]settle.Outcome{
 		"completed": Completed(c), "dead": Dead(c), "failed": Failed(c), "failed, later": later, "snoozed": snoozed,
-		"released": Outcome(c, store.EndReleased), "cancelled": Outcome(c, store.EndCancelled),
+		"released": Outcome(c, settle.Released), "cancelled": Outcome(c, settle.Cancelled),
 	}
 }
 
@@ -72,15 +74,15 @@ func RetryOnLockTimeout(op func() error) (err error) {
 type RetryingStore struct{ *store.Store }
 
 // Settle settles the outcomes, and merges the results of its attempts.
-func (s RetryingStore) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (got *store.Settled, err error) {
+func (s RetryingStore) Settle(ctx context.Context, w tree.WorkerID, endings []settle.Outcome) (got *settle.Result, err error) {
 	err = RetryOnLockTimeout(func() error {
-		more, err := s.Store.Settle(ctx, w, endings)
+		more, err := settle.Settle(ctx, pgdb.Of(s.Store), w, endings)
 		if more != nil {
 			if got != nil {
 				mergeSettled(more, got)
 			}
 			got = more
-			endings = slices.DeleteFunc(slices.Clone(endings), func(e store.Ending) bool {
+			endings = slices.DeleteFunc(slices.Clone(endings), func(e settle.Outcome) bool {
 				return err != nil && !slices.Contains(more.Lost, e.Fence)
 			})
 		}
@@ -90,12 +92,12 @@ func (s RetryingStore) Settle(ctx context.Context, w tree.WorkerID, endings []st
 }
 
 // Settle is the store's Settle, retried after lock timeouts.
-func (k *Fixture) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (*store.Settled, error) {
+func (k *Fixture) Settle(ctx context.Context, w tree.WorkerID, endings []settle.Outcome) (*settle.Result, error) {
 	return RetryingStore{k.Store}.Settle(ctx, w, endings)
 }
 
 // MustSettle settles the outcomes and requires that no claim was lost.
-func (k *Fixture) MustSettle(w tree.WorkerID, endings ...store.Ending) *store.Settled {
+func (k *Fixture) MustSettle(w tree.WorkerID, endings ...settle.Outcome) *settle.Result {
 	k.T.Helper()
 	got, err := k.Settle(k.T.Context(), w, endings)
 	require.NoError(k.T, err)
@@ -115,11 +117,11 @@ func (k *Fixture) Kill(w tree.WorkerID, queue string, n int) {
 	k.settleNext(w, queue, n, Dead)
 }
 
-func (k *Fixture) settleNext(w tree.WorkerID, queue string, n int, outcome func(*store.Claim) store.Ending) {
+func (k *Fixture) settleNext(w tree.WorkerID, queue string, n int, outcome func(*claim.Claim) settle.Outcome) {
 	k.T.Helper()
 	claims := k.MustClaim(w, queue, n)
 	require.Len(k.T, claims, n)
-	var outcomes []store.Ending
+	var outcomes []settle.Outcome
 	for i := range claims {
 		outcomes = append(outcomes, outcome(&claims[i]))
 	}
@@ -136,7 +138,7 @@ func (k *Fixture) KillWithError(w tree.WorkerID, queue, text string) tree.ID {
 }
 
 // mergeSettled adds the result of another settle to r, except for Lost.
-func mergeSettled(r, other *store.Settled) {
+func mergeSettled(r, other *settle.Result) {
 	r.Woken = pgdb.Union(r.Woken, other.Woken)
 	for queue, ready := range other.Ready {
 		r.Ready[queue] = slices.Concat(r.Ready[queue], ready)

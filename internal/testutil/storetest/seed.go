@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // SeedJobs writes n ready, n scheduled and n dead jobs to the queue "crowd", in trees of a hundred, and a result for each.
@@ -62,7 +65,7 @@ func (f *Tables) SeedDead(n int) {
 				timestamptz '2026-01-01 00:00Z' + (i - 1000) / 10 * interval '1 millisecond'
 			FROM generate_series(%d, %d) i`, 1000+from, 1000+min(from+chunk, n)-1))
 	}
-	_, err := f.FoldTallies(f.t.Context())
+	_, err := deadletter.FoldTallies(f.t.Context(), pgdb.Of(f))
 	require.NoError(f.t, err)
 	awaitVacuumable(f.t, f.Pool())
 	f.Exec(`VACUUM ANALYZE {s}.dead_jobs`)

@@ -14,10 +14,10 @@ import (
 	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -51,12 +51,12 @@ func (s *site) runPipeline(t *testing.T, name, failing string) {
 	request := storetest.ClaimRequest(k.Worker(), name, 100)
 	request.FinalizeKinds = append(request.FinalizeKinds, "pipeline:"+name)
 	for {
-		got, err := k.Claim(t.Context(), request)
+		got, err := storetest.Claim(t.Context(), k, request)
 		require.NoError(t, err)
 		if len(got.Jobs) == 0 {
 			return
 		}
-		var endings []store.Ending
+		var endings []settle.Outcome
 		for i := range got.Jobs {
 			job := &got.Jobs[i]
 			ending := storetest.Completed(job)

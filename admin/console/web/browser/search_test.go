@@ -14,6 +14,8 @@ import (
 	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -48,16 +50,16 @@ func TestIncidentsAreFoundAndRepairedWithConditions(t *testing.T) {
 }
 
 // work runs all that it can of a queue, as a worker of a version. handle returns an attempt's outcome and what it logged.
-func (s *site) work(t *testing.T, queue, version string, handle func(*store.Claim) (store.Ending, string)) {
+func (s *site) work(t *testing.T, queue, version string, handle func(*claim.Claim) (settle.Outcome, string)) {
 	t.Helper()
 	k := s.fixture(t)
 	worker := k.WorkerOfVersion(version)
 	for claims := k.MustClaim(worker, queue, 100); len(claims) > 0; claims = k.MustClaim(worker, queue, 100) {
-		endings := make([]store.Ending, len(claims))
+		endings := make([]settle.Outcome, len(claims))
 		for i := range claims {
 			entry := joblog.Entry{Fence: claims[i].Fence, Worker: worker, Kind: "task", Attempt: 1, Status: "failed"}
 			endings[i], entry.Log.Head = handle(&claims[i])
-			if endings[i].End == store.EndSnoozed {
+			if endings[i].End == settle.Snoozed {
 				entry.Status = "snoozed"
 			}
 			if entry.Log.Head != "" {
@@ -89,7 +91,7 @@ func testTruncatedRuns(t *testing.T, s *site, b *tab) {
 		rows    int
 	}{{"7.30", 10000}, {"7.31", 10000}, {"7.31", 812}, {"7.31", 10000}} {
 		roots = append(roots, s.insertSteps(t, "import", step("fetch"), step("parse", "fetch"), step("load", "parse")))
-		s.work(t, "import", night.version, func(c *store.Claim) (store.Ending, string) {
+		s.work(t, "import", night.version, func(c *claim.Claim) (settle.Outcome, string) {
 			ending := storetest.Completed(c)
 			if s.fixture(t).MustJob(c.ID).ChildKey == "parse" {
 				ending.Result = fmt.Appendf(nil, `{"rows":%d}`, night.rows)
@@ -139,7 +141,7 @@ func testAcceptedOrders(t *testing.T, s *site, b *tab) {
 		batch.Add(task("orders", `{"order":%d}`, n))
 	}
 	s.insert(t, batch)
-	s.work(t, "orders", "7.32", func(c *store.Claim) (store.Ending, string) {
+	s.work(t, "orders", "7.32", func(c *claim.Claim) (settle.Outcome, string) {
 		if c.ID%4 == 0 {
 			return storetest.Dead(c), "placing the order\nsupplier accepted order\nno answer\n"
 		}
@@ -169,14 +171,14 @@ func testOutdatedUpdates(t *testing.T, s *site, b *tab) {
 	require.NoError(t, err)
 	// Two nights die. The third completes, but has another product in place of the second.
 	var runs []tree.ID
-	for i, outcome := range []func(*store.Claim) store.Ending{storetest.Dead, storetest.Dead, storetest.Completed} {
+	for i, outcome := range []func(*claim.Claim) settle.Outcome{storetest.Dead, storetest.Dead, storetest.Completed} {
 		run, err := scheduler.Trigger(t.Context(), "prices", schedule.OverlapAllow, storetest.Actor())
 		require.NoError(t, err)
 		runs = append(runs, run.JobID)
 		if i == 2 {
 			k.Exec(`UPDATE coppice.jobs SET args = '{"sku":3}' WHERE args ->> 'sku' = '2'`)
 		}
-		s.work(t, "prices", "7.33", func(c *store.Claim) (store.Ending, string) { return outcome(c), "" })
+		s.work(t, "prices", "7.33", func(c *claim.Claim) (settle.Outcome, string) { return outcome(c), "" })
 	}
 	b.visit("/schedules/prices")
 	b.seeIn("th", "version 7.33")
@@ -198,8 +200,8 @@ func testSnoozingJob(t *testing.T, s *site, b *tab) {
 	_, err := k.KeepLogs(t.Context(), "files", "all", storetest.Actor())
 	require.NoError(t, err)
 	id := s.insert(t, task("files", `{"file":"stock.csv"}`))
-	s.work(t, "files", "7.33", func(c *store.Claim) (store.Ending, string) {
-		ending := storetest.Outcome(c, store.EndSnoozed)
+	s.work(t, "files", "7.33", func(c *claim.Claim) (settle.Outcome, string) {
+		ending := storetest.Outcome(c, settle.Snoozed)
 		ending.Delay = time.Hour
 		return ending, "stock.csv has not arrived"
 	})

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
@@ -16,7 +18,7 @@ func TestSearchTermsOfBulksInHiddenQueuesAreRedacted(t *testing.T) {
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1, "error": "refused " + secret})
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q", Text: secret}}
-	_, err := f.store.StartBulk(t.Context(), spec, store.By{Actor: "ann"})
+	_, err := bulk.Start(t.Context(), pgdb.Of(f.store), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	f.run("queue", "hide", "other").ok()
 	require.Contains(t, f.run("bulk", "show", "1").ok(), secret)

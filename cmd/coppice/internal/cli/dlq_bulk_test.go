@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
@@ -19,7 +21,7 @@ func (f *fixture) startBulk(n int, spec store.BulkSpec) store.BulkID {
 	f.exec(fmt.Sprintf(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, %d) i`, n))
 	spec.Filter.Queue = "q"
-	b, err := f.store.StartBulk(f.t.Context(), spec, store.By{Actor: "ann", Reason: "storm"})
+	b, err := bulk.Start(f.t.Context(), pgdb.Of(f.store), spec, store.By{Actor: "ann", Reason: "storm"})
 	require.NoError(f.t, err)
 	return b.ID
 }
@@ -41,7 +43,7 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
 	require.Equal(t, "bulk 1 unchanged: paused\n", f.run("dlq", "bulk", "pause", "1").ok())
 	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "resume", "1").ok())
-	_, err := f.store.StepBulk(t.Context(), 1)
+	_, err := bulk.Step(t.Context(), pgdb.Of(f.store), 1)
 	require.NoError(t, err)
 	shown := f.run("dlq", "bulk", "show", "1").ok()
 	for _, words := range []string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -152,7 +153,7 @@ func TestASupersededJobDoesNotCancelTheJobsThatAreRetried(t *testing.T) {
 				storetest.Tree(priceOf(a, tree.Dedup(a)), priceOf(b)).With(requires, tree.OnDead(policy)),
 				storetest.Tree(priceOf(a+"x", tree.Dedup(a+"x"))).With(tree.OnDead(policy)),
 			).With(requires, tree.OnDead(policy)))
-			var endings []store.Ending
+			var endings []settle.Outcome
 			for _, sku := range []string{a, b, a + "x"} {
 				endings = append(endings, storetest.Dead(&s.MustClaim(s.worker, sku, 1)[0]))
 			}

@@ -70,7 +70,7 @@ func (h *hazardReport) drain(queues ...string) {
 	request := storetest.ClaimRequest(h.worker, "report", 10)
 	request.WorkKinds = []string{params.RootKindPrefix + "report"}
 	request.FinalizeKinds = request.WorkKinds
-	roots, err := h.jobs.Claim(h.t.Context(), request)
+	roots, err := storetest.Claim(h.t.Context(), h.jobs, request)
 	require.NoError(h.t, err)
 	for _, c := range roots.Jobs {
 		h.jobs.MustSettle(h.worker, storetest.Completed(&c))

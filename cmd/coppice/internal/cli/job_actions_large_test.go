@@ -12,6 +12,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -80,10 +82,10 @@ func TestInterruptedCancellationIsReportedAndFinishedByAReaper(t *testing.T) {
 	got.fails(exitInterrupted, "interrupted: workers or the next reaper pass will close the remaining jobs; "+
 		`see "coppice tree show `+id+`", or run the command again to finish now`)
 	require.Contains(t, f.run("tree", "explain", id).ok(), "it is being closed")
-	trees, _, err := f.store.ClosingTrees(t.Context(), 0, 10)
+	trees, _, err := control.TerminatingTrees(t.Context(), pgdb.Of(f.store), 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{root}, trees, "a reaper finds it")
-	_, err = f.store.Sweep(t.Context(), root)
+	_, err = control.Cascade(t.Context(), pgdb.Of(f.store), root)
 	require.NoError(t, err)
 	f.run("tree", "cancel", id, "--yes").fails(1, "no job of tree "+id+" is live")
 }
@@ -94,7 +96,7 @@ func TestCancellationInterruptedBeforeItStartsChangesNothing(t *testing.T) {
 	f := newFixture(t)
 	root, _ := f.addLargeTree()
 	f.runInterrupted("jobs", root, "tree", "cancel", root.String(), "--yes").fails(exitInterrupted, "interrupted: no changes made; see")
-	trees, _, err := f.store.ClosingTrees(t.Context(), 0, 10)
+	trees, _, err := control.TerminatingTrees(t.Context(), pgdb.Of(f.store), 0, 10)
 	require.NoError(t, err)
 	require.Empty(t, trees)
 }

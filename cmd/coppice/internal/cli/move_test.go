@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -131,7 +133,7 @@ func TestMoveEncryptsAgainForTheNewKind(t *testing.T) {
 	spec := store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeJob, IDs: []tree.ID{id}, To: store.MoveTarget{Kind: "third"}}
 	b, err := k.WithCodec(keys).StartJobBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.StepBulk(t.Context(), b.ID)
+	_, err = bulk.Step(t.Context(), pgdb.Of(k), b.ID)
 	require.ErrorIs(t, err, payload.ErrDecrypt, "a reaper without the keys leaves the work to others")
 	_, err = k.WithCodec(keys).RunBulk(t.Context(), b.ID, nil)
 	require.NoError(t, err)

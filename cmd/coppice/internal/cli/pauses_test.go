@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -32,7 +34,7 @@ func TestARetiredScheduleThatAScriptResumedIsRepairedInThreeCommands(t *testing.
 	}
 	f.runWords("schedule pause old --actor ann --why retired").ok()
 	f.exec(`UPDATE {s}.schedules SET paused_at = paused_at - interval '2400 hours'; UPDATE {s}.audit SET at = at - interval '2400 hours'`)
-	purged, err := f.store.PurgeAudit(t.Context(), 24*time.Hour)
+	purged, err := retention.PurgeAudit(t.Context(), pgdb.Of(f.store), 24*time.Hour)
 	require.NoError(t, err)
 	require.Equal(t, 2, purged, "the pause stays")
 	for _, name := range []string{"old", "new"} {

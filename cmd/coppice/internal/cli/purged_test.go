@@ -13,6 +13,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -87,7 +89,7 @@ func TestCancelledJobWithoutHistoryFailsItsCanaryAndCountsAsCancelled(t *testing
 	f.workUntilIdle(dieScript, "--kind", "a")
 	spec := store.BulkSpec{Kind: store.BulkRetry, Canary: &store.Canary{Trees: 1, Share: 1}}
 	spec.Filter.Queue = tree.DefaultQueue
-	_, err := f.store.StartBulk(f.t.Context(), spec, store.By{Actor: "ann"})
+	_, err := bulk.Start(f.t.Context(), pgdb.Of(f.store), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	f.do("reaper run")
 	f.workUntilIdle(cancelScript, "--kind", "a")

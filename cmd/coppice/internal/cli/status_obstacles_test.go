@@ -25,7 +25,7 @@ func TestStatusSuggestsARerunOfAPeriodThatIsTooOldToContinue(t *testing.T) {
 	require.NoError(t, err)
 	f.schedule("trigger p --param day=2025-03-01").ok()
 	worker := k.Worker()
-	claimed, err := k.Claim(t.Context(), storetest.ClaimRequest(worker, "default", 1))
+	claimed, err := storetest.Claim(t.Context(), k, storetest.ClaimRequest(worker, "default", 1))
 	require.NoError(t, err)
 	k.MustSettle(worker, storetest.Completed(&claimed.Jobs[0]))
 	f.run("tree", "cancel", claimed.Jobs[0].RootID.String(), "--yes").ok()

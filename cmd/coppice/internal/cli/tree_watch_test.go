@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -108,7 +110,7 @@ func TestBrokenPipeInterruptsTheCommand(t *testing.T) {
 	require.Empty(t, output.String())
 
 	// A failed write must also end a command that would otherwise keep running.
-	_, err := f.store.StartBulk(t.Context(),
+	_, err := bulk.Start(t.Context(), pgdb.Of(f.store),
 		store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))

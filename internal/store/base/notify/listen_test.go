@@ -26,7 +26,7 @@ func TestListenerSurvivesIdlenessAndDetectsDisconnect(t *testing.T) {
 	k := storetest.New(t)
 	ready, received, ended := make(chan struct{}), make(chan string), make(chan error, 1)
 	go func() {
-		ended <- notify.ListenPinging(t.Context(), pgdb.Of(k), 3*time.Second, store.Hints{
+		ended <- notify.ListenPinging(t.Context(), pgdb.Of(k), 3*time.Second, notify.Handlers{
 			Ready: func() { close(ready) }, Wake: func(queue string) { received <- queue }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})
 	}()
@@ -58,7 +58,7 @@ func TestListenerDisconnectsFromReadOnlyServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	ready := false
-	err := notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Second, store.Hints{Ready: func() { ready = true }})
+	err := notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Second, notify.Handlers{Ready: func() { ready = true }})
 	require.True(t, ready, "%v", err)
 	require.ErrorContains(t, err, "has become read-only")
 }
@@ -76,7 +76,7 @@ func TestListenerUsesPoolConnectHooks(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	ready := false
-	err := s.ListenEnded(ctx, func() { ready = true; cancel() }, func(tree.ID) {})
+	err := notify.ListenEnded(ctx, pgdb.Of(s), func() { ready = true; cancel() }, func(tree.ID) {})
 	require.True(t, ready, "%v", err)
 	require.NotEmpty(t, made)
 }
@@ -95,7 +95,7 @@ func TestListenerCoexistsWithApplicationListeners(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	received := ""
-	err := s.Listen(ctx, store.Hints{
+	err := notify.Listen(ctx, pgdb.Of(s), notify.Handlers{
 		Ready: func() {
 			k.Exec(`SELECT pg_notify('theirs', 'x')`)
 			assert.NoError(t, k.Notify(ctx, []string{"ours"}))
@@ -118,7 +118,7 @@ func TestListenerTimesOutOnSilentServer(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	require.Error(t, notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Millisecond, store.Hints{}))
+	require.Error(t, notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Millisecond, notify.Handlers{}))
 	require.NoError(t, ctx.Err(), "the listener did not time out")
 }
 
@@ -128,11 +128,11 @@ func TestListenerIgnoresOnlyItsOwnWakeUps(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	var received []string
-	err := k.Listen(ctx, store.Hints{
+	err := notify.Listen(ctx, pgdb.Of(k), notify.Handlers{
 		Sender: "me",
 		Ready: func() {
-			require.NoError(t, k.NotifyOthers(ctx, "me", []string{"own", "own\ttoo"}))
-			require.NoError(t, k.NotifyOthers(ctx, "you", []string{"a", "b\tme"}))
+			require.NoError(t, notify.WakeOthers(ctx, pgdb.Of(k), "me", []string{"own", "own\ttoo"}))
+			require.NoError(t, notify.WakeOthers(ctx, pgdb.Of(k), "you", []string{"a", "b\tme"}))
 			require.NoError(t, k.Notify(ctx, []string{"c\tme", "last"}))
 		},
 		Wake: func(queue string) {

@@ -151,8 +151,8 @@ func (h Handle) rewrap(db *DB) any { return (*h.wrap)(db) }
 // With returns a *store.Store for db, given any other.
 func With[S interface{ rewrap(db *DB) any }](store S, db *DB) S { return store.rewrap(db).(S) }
 
-// Store is a *store.Store, for the packages below it.
+// Store is a *store.Store, or a type that embeds one.
 type Store interface{ unwrap() *DB }
 
-// Of returns the DB of a *store.Store.
+// Of returns the DB of a store.
 func Of(store Store) *DB { return store.unwrap() }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
@@ -17,7 +20,7 @@ func TestQueuePausedWhileBeingForgottenStaysPaused(t *testing.T) {
 	k.Exec(`CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			UPDATE coppice.queues SET paused_at = now() WHERE name = 'paused'; RETURN NULL; END $$;
 		CREATE TRIGGER pause AFTER UPDATE ON coppice.queues FOR EACH STATEMENT WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION pause()`)
-	n, err := k.ForgetIdleQueues(t.Context(), 30*24*time.Hour)
+	n, err := queues.RemoveIdle(t.Context(), pgdb.Of(k), 30*24*time.Hour)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	require.Equal(t, "paused", k.QueryText(`SELECT name FROM coppice.queues`))
@@ -27,9 +30,13 @@ func TestClearingSettingOfUnknownQueueChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for name, set := range map[string]func() (bool, error){
-		"limit":   func() (bool, error) { return k.LimitQueue(t.Context(), "q", 0, storetest.Actor()) },
-		"dead":    func() (bool, error) { return k.SetDeadRetention(t.Context(), "q", nil, storetest.Actor()) },
-		"floor":   func() (bool, error) { return k.SetDeadFloor(t.Context(), "q", nil, storetest.Actor()) },
+		"limit": func() (bool, error) { return k.LimitQueue(t.Context(), "q", 0, storetest.Actor()) },
+		"dead": func() (bool, error) {
+			return deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), "q", nil, storetest.Actor())
+		},
+		"floor": func() (bool, error) {
+			return deadletter.SetDeadFloor(t.Context(), pgdb.Of(k), "q", nil, storetest.Actor())
+		},
 		"history": func() (bool, error) { return k.SetHistoryRetention(t.Context(), "q", nil, storetest.Actor()) },
 	} {
 		changed, err := set()

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -89,7 +91,7 @@ func TestChildrenInheritTheSubjectAndOrigin(t *testing.T) {
 	}
 	w := k.Worker()
 	fannedOut := k.MustInsert(parent())[0]
-	_, err := k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, k.MustFanOut(children()...))
+	_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, k.MustFanOut(children()...))
 	require.NoError(t, err)
 	open := k.MustInsert(parent(tree.Open(0)))[0]
 	k.MustAddChildren(open, children()...)

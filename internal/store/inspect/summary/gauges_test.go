@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/stats"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -84,7 +85,7 @@ func TestDeadLettersAndUpkeep(t *testing.T) {
 		require.Len(t, dead.Stalled, 1)
 		assert.EqualValues(t, 1, dead.Stalled[0].N, "two finalizers of one tree")
 		assert.InDelta(t, 1, dead.Stalled[0].Oldest.Hours(), 0.1)
-		must(k.FoldTallies(ctx))
+		must(deadletter.FoldTallies(ctx, pgdb.Of(k)))
 	}
 	k.MustStartBulk(storetest.RetryAll())
 	assert.Equal(t, []summary.Bulks{{Kind: "retry", State: "running", N: 1, Remaining: 3}}, must(r.Bulks(ctx)))
@@ -141,7 +142,7 @@ func TestReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	w := k.Worker()
 	defer k.Exec(`TRUNCATE coppice.jobs, coppice.dead_jobs`) // the parked jobs have nothing to wait for
 	pages := func() map[string]int {
-		must(k.FoldTallies(t.Context()))
+		must(deadletter.FoldTallies(t.Context(), pgdb.Of(k)))
 		k.Exec(`TRUNCATE coppice.dead_changes`) // VACUUM does not always give back the pages of the folded rows
 		k.Vacuum(`ANALYZE`)
 		st, recorder := k.WithRecorder()

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -59,7 +61,7 @@ func TestAResumedTreeIsAProblemWithoutItsHistoryUntilARerunCompletes(t *testing.
 	w := k.Worker()
 	fanOut := func() {
 		c := k.MustClaim(w, "parents", 1)[0]
-		require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, c.Fence, k.MustFanOut(storetest.Tasks(1)...))))
+		require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, k.MustFanOut(storetest.Tasks(1)...))))
 	}
 	k.MustInsert(storetest.ParentOf(1, "parents", tree.OnDead(tree.Proceed)))
 	roots := k.MustInsert(storetest.Tasks(2, tree.Queue("parents"))...)

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -119,7 +120,7 @@ func TestStatusReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
 	pages := func() map[string]int {
-		_, err := k.FoldTallies(t.Context())
+		_, err := deadletter.FoldTallies(t.Context(), pgdb.Of(k))
 		require.NoError(t, err)
 		k.Vacuum(`ANALYZE`)
 		st, recorder := k.WithRecorder()

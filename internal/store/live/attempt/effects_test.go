@@ -8,6 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -18,32 +25,32 @@ import (
 func TestJobWithStepInFlightIsDeadLettered(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	settled := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
-		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+	settled := func(end string) func(*storetest.Fixture, tree.WorkerID, *claim.Claim) {
+		return func(k *storetest.Fixture, w tree.WorkerID, c *claim.Claim) {
 			k.MustSettle(w, storetest.AllOutcomes(c)[end])
 		}
 	}
-	requested := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
-		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+	requested := func(end string) func(*storetest.Fixture, tree.WorkerID, *claim.Claim) {
+		return func(k *storetest.Fixture, w tree.WorkerID, c *claim.Claim) {
 			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Actor())
 			require.NoError(k.T, err)
-			e := storetest.Outcome(c, store.EndStopped)
+			e := storetest.Outcome(c, settle.Stopped)
 			if end != "" {
 				e = storetest.AllOutcomes(c)[end]
 			}
 			k.MustSettle(w, e)
 		}
 	}
-	ways := map[string]func(*storetest.Fixture, tree.WorkerID, *store.Claim){
+	ways := map[string]func(*storetest.Fixture, tree.WorkerID, *claim.Claim){
 		"failed": settled("failed"), "failed, later": settled("failed, later"), "snoozed": settled("snoozed"), "released": settled("released"),
 		"dead": settled("dead"), "asked to stop": requested(""), "asked to stop, and released": requested("released"), "asked to stop, and dead": requested("dead"),
-		"its worker died": func(k *storetest.Fixture, w tree.WorkerID, _ *store.Claim) {
+		"its worker died": func(k *storetest.Fixture, w tree.WorkerID, _ *claim.Claim) {
 			k.ExpireLease(w)
 			rescued := k.MustRescue(10)
 			require.Equal(k.T, 1, rescued.DeadLettered)
 			require.Zero(k.T, rescued.Retried)
 		},
-		"its worker died after it was asked to stop": func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+		"its worker died after it was asked to stop": func(k *storetest.Fixture, w tree.WorkerID, c *claim.Claim) {
 			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Actor())
 			require.NoError(k.T, err)
 			k.ExpireLease(w)
@@ -86,38 +93,38 @@ func TestCompletedStepIsKeptUntilRoundEnds(t *testing.T) {
 	for name, result := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "", "third": `"3"`} {
 		k.MustBeginStep(w, c, name)
 		for range 2 { // the response may be lost
-			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
+			held, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, name, "", true, []byte(result))
 			require.NoError(t, err)
 			require.True(t, held)
 		}
 	}
 	k.MustBeginStep(w, c, "not done")
-	_, err := k.EndStep(t.Context(), w, c.Fence, "not done", "", false, nil)
+	_, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, "not done", "", false, nil)
 	require.NoError(t, err)
 	require.Empty(t, k.MustJob(c.ID).Effect)
 	k.MustSettle(w, storetest.Failed(c))
 
-	late, err := k.BeginStep(t.Context(), w, c.Fence, "charge", "charge")
+	late, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, "charge", "charge")
 	require.NoError(t, err)
-	require.Equal(t, store.Begun{}, late, "the claim is over")
-	held, err := k.EndStep(t.Context(), w, c.Fence, "charge", "", true, nil)
+	require.Equal(t, attempt.StepStatus{}, late, "the claim is over")
+	held, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, "charge", "", true, nil)
 	require.NoError(t, err)
 	require.False(t, held)
 
 	c = &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	for name, want := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "null", "third": `"3"`} {
-		again, err := k.BeginStep(t.Context(), w, c.Fence, name, name)
+		again, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, name, name)
 		require.NoError(t, err)
-		require.Equal(t, store.Begun{Held: true, Done: true, Result: []byte(want)}, again)
+		require.Equal(t, attempt.StepStatus{Held: true, Done: true, Result: []byte(want)}, again)
 	}
 	require.Empty(t, k.MustJob(c.ID).Effect)
 	k.MustBeginStep(w, c, "not done")
-	_, err = k.EndStep(t.Context(), w, c.Fence, "not done", "", true, nil)
+	_, err = attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, "not done", "", true, nil)
 	require.NoError(t, err)
 
 	plan, err := tree.NewFanOut()
 	require.NoError(t, err)
-	_, err = k.FanOut(t.Context(), w, c.Fence, plan)
+	_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, plan)
 	require.NoError(t, err)
 	require.Nil(t, k.MustJob(c.ID).Steps, "the next round has steps of its own")
 }
@@ -130,19 +137,19 @@ func TestStepDoesNotBeginAfterStopOrBeyondSizeLimit(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	_, err := k.Cancel(t.Context(), claims[0].ID, store.ScopeBranch, store.By{Actor: "ann", Reason: "no"})
 	require.NoError(t, err)
-	begun, err := k.BeginStep(t.Context(), w, claims[0].Fence, "s", "s")
+	begun, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, claims[0].Fence, "s", "s")
 	require.NoError(t, err)
-	require.Equal(t, &store.Directive{Fence: claims[0].Fence, Closing: "cancelled", Actor: "ann", Why: "no"}, begun.Asked)
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
+	require.Equal(t, &control.Directive{Fence: claims[0].Fence, Closing: "cancelled", Actor: "ann", Why: "no"}, begun.Asked)
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))
 	require.Equal(t, tree.Cancelled, k.MustJob(claims[0].ID).State)
 
 	large, err := json.Marshal(strings.Repeat("x", tree.MaxStepsBytes))
 	require.NoError(t, err)
-	_, err = k.EndStep(t.Context(), w, claims[1].Fence, "large", "", true, large)
+	_, err = attempt.EndStep(t.Context(), pgdb.Of(k), w, claims[1].Fence, "large", "", true, large)
 	require.NoError(t, err)
-	begun, err = k.BeginStep(t.Context(), w, claims[1].Fence, "s", "s")
+	begun, err = attempt.BeginStep(t.Context(), pgdb.Of(k), w, claims[1].Fence, "s", "s")
 	require.NoError(t, err)
-	require.Equal(t, store.Begun{Held: true, Full: true}, begun)
+	require.Equal(t, attempt.StepStatus{Held: true, Full: true}, begun)
 	require.Empty(t, k.MustJob(claims[1].ID).Effect)
 }
 
@@ -163,7 +170,7 @@ func TestStepMarkerIsCommittedSynchronously(t *testing.T) {
 		w := k.Worker()
 		k.MustInsert(tree.New(storetest.Task{}))
 		c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-		_, err := s.BeginStep(t.Context(), w, c.Fence, "s", "s")
+		_, err := attempt.BeginStep(t.Context(), pgdb.Of(s), w, c.Fence, "s", "s")
 		require.NoError(t, err)
 		require.Equal(t, want, k.QueryText(`SELECT string_agg(setting, ',') FROM seen`))
 		k.MustSettle(w, storetest.Failed(&c))
@@ -177,37 +184,39 @@ func TestPlanListsInterruptedStepsAndEditCompletesThem(t *testing.T) {
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	k.MustBeginStep(w, c, "a")
-	_, err := k.BeginStep(t.Context(), w, c.Fence, "b", "a, b")
+	_, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, "b", "a, b")
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(c))
 
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{id}, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HalfDone{{ID: id, Step: "a, b"}}, plan.HalfDone)
 	require.Equal(t, 1, plan.InFlight)
 
-	edit := func(e store.DeadEdit) error { return k.EditDead(context.Background(), id, e, storetest.Actor()) }
+	edit := func(e store.DeadEdit) error {
+		return deadletter.EditDead(context.Background(), pgdb.Of(k), id, e, storetest.Actor())
+	}
 	require.ErrorIs(t, edit(store.DeadEdit{StepDone: "c"}), store.ErrNotInStep)
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a, b"}), "one step at a time")
 	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "needs the name of its step")
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
 	require.NoError(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
 	require.Equal(t, "b", k.MustJob(id).Effect)
-	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrNotInStep)
-	plan, err = k.PlanRestore(t.Context(), []tree.ID{id}, store.RestoreOptions{})
+	plan, err = deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HalfDone{{ID: id, Step: "b"}}, plan.HalfDone)
-	back, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Actor())
+	back, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, back.Jobs)
 	require.Equal(t, `a: "ch_1", b: null`, k.QueryText(`SELECT string_agg((detail->>'step_done') || ': ' || (detail->'step_result')::text, ', ' ORDER BY id)
 		FROM coppice.audit WHERE action = 'edit'`))
 
 	c = &k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	begun, err := k.BeginStep(t.Context(), w, c.Fence, "a", "a")
+	begun, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, "a", "a")
 	require.NoError(t, err)
-	require.Equal(t, store.Begun{Held: true, Done: true, Result: []byte(`"ch_1"`)}, begun)
+	require.Equal(t, attempt.StepStatus{Held: true, Done: true, Result: []byte(`"ch_1"`)}, begun)
 	k.MustSettle(w, storetest.Completed(c))
 }
 
@@ -227,9 +236,9 @@ func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		k.MustSettle(w, storetest.Dead(&claims[i]))
 	}
 	restore := func(o store.RestoreOptions, of ...tree.ID) *store.Restored {
-		plan, err := k.PlanRestore(t.Context(), of, o)
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), of, o)
 		require.NoError(t, err)
-		got, err := k.Restore(t.Context(), of, o, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), of, o, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, plan.Refused, got.Refused)
 		require.Equal(t, plan.Jobs, got.Jobs)
@@ -268,9 +277,9 @@ func TestInterruptedStepStaysBelowARestoredParent(t *testing.T) {
 			if o.Detach {
 				requested = append(requested, below)
 			}
-			plan, err := k.PlanRestore(t.Context(), requested, o)
+			plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), requested, o)
 			require.NoError(t, err)
-			got, err := k.Restore(t.Context(), requested, o, storetest.Actor())
+			got, err := deadletter.Restore(t.Context(), pgdb.Of(k), requested, o, storetest.Actor())
 			require.NoError(t, err)
 			require.Empty(t, append(plan.Refused, got.Refused...))
 			require.Equal(t, [2]int{3, 3}, [2]int{plan.Jobs, got.Jobs})
@@ -292,9 +301,9 @@ func TestRestoreIsRefusedWhileFinalizerIsInStep(t *testing.T) {
 	require.Equal(t, ids[0], c.ID)
 	k.MustBeginStep(w, c, "pay")
 	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
-		plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 		require.NoError(t, err)
-		got, err := k.Restore(t.Context(), ids[1:], o, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], o, storetest.Actor())
 		require.NoError(t, err)
 		for _, refused := range [][]store.Refusal{plan.Refused, got.Refused} {
 			require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedBusy, Ancestor: ids[0]}}, refused)
@@ -302,9 +311,9 @@ func TestRestoreIsRefusedWhileFinalizerIsInStep(t *testing.T) {
 		}
 		require.Zero(t, got.Jobs)
 	}
-	_, err := k.EndStep(t.Context(), w, c.Fence, "pay", "", true, nil)
+	_, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, "pay", "", true, nil)
 	require.NoError(t, err)
-	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Stopped)
 }
@@ -315,18 +324,18 @@ func TestRestoreSkipsStepThatEditCompleted(t *testing.T) {
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	_, err := k.BeginStep(t.Context(), w, c.Fence, "charge", "charge")
+	_, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, "charge", "charge")
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(&c))
 	require.Equal(t, tree.ReasonEffectInFlight, k.MustJob(id).Reason)
-	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrNotInStep)
 	require.Equal(t, tree.Dead, k.MustJob(id).State, "nothing was written")
-	out, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Actor())
+	out, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, out.Jobs)
 	again := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	step, err := k.BeginStep(t.Context(), w, again.Fence, "charge", "charge")
+	step, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, again.Fence, "charge", "charge")
 	require.NoError(t, err)
 	require.True(t, step.Done)
 	require.JSONEq(t, `"ch_1"`, string(step.Result))
@@ -348,14 +357,14 @@ func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Dead(&claims[1]))
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 		o := store.RestoreOptions{Reopen: true}
-		plan, err := k.PlanRestore(t.Context(), ids[1:2], o)
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:2], o)
 		require.NoError(t, err)
 		require.Equal(t, 1, plan.Jobs)
 		var got *store.Restored
 		if step == "" {
-			got, err = k.Restore(t.Context(), ids[1:2], o, storetest.Actor())
+			got, err = deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:2], o, storetest.Actor())
 		} else {
-			got, err = k.EditAndRestore(t.Context(), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Actor())
+			got, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Actor())
 		}
 		require.NoError(t, err)
 		require.Empty(t, got.Refused)
@@ -382,9 +391,9 @@ func TestInterruptedStepBlocksNoReopen(t *testing.T) {
 	k.CompleteNext(w, "inner", 1)
 	k.CompleteNext(w, "outer", 1)
 	o := store.RestoreOptions{Reopen: true}
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{deep, beside}, o)
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{deep, beside}, o)
 	require.NoError(t, err)
-	got, err := k.Restore(t.Context(), []tree.ID{deep, beside}, o, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{deep, beside}, o, storetest.Actor())
 	require.NoError(t, err)
 	require.Empty(t, append(plan.Refused, got.Refused...))
 	require.Equal(t, [3]int{2, 2, 2}, [3]int{plan.Jobs, got.Jobs, got.Reopened})
@@ -405,10 +414,10 @@ func TestFinalizerCompletedMidStepIsNotReopened(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&c))
 	o := store.RestoreOptions{Reopen: true}
 	refused := []store.Refusal{{ID: ids[1], Because: store.RefusedHalfDone, Ancestor: ids[0]}}
-	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 	require.NoError(t, err)
 	require.Equal(t, refused, plan.Refused)
-	got, err := k.Restore(t.Context(), ids[1:], o, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], o, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, refused, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "it can only be detached")
@@ -425,10 +434,10 @@ func TestEndStepIsIdempotent(t *testing.T) {
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	for _, result := range []string{"1", "null"} {
 		name := "returns " + result
-		_, err := k.BeginStep(t.Context(), w, c.Fence, name, name)
+		_, err := attempt.BeginStep(t.Context(), pgdb.Of(k), w, c.Fence, name, name)
 		require.NoError(t, err)
 		for range 2 {
-			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
+			held, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, name, "", true, []byte(result))
 			require.NoError(t, err)
 			require.True(t, held)
 		}

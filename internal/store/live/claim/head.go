@@ -72,12 +72,12 @@ type headScan struct {
 // outside the pool if the server allows one. Locks: the due jobs, SKIP LOCKED, under the session's timeouts.
 func ScanHead(ctx context.Context, db *pgdb.DB, r HeadRequest) (*Head, error) {
 	s := headScan{HeadRequest: r, db: db}
-	err := withOwnConn(ctx, db, headConnectTimeout, r.Timeout, func(run runSteps) error {
+	err := withOwnConn(ctx, db, r.Timeout, func(run runSteps) error {
 		// A new connection loads the catalog with its first search, which must not count as time spent on dead entries.
 		if err := run(s.listForWorker(headPlainSQL, int32(0))); err != nil {
 			return err
 		}
-		return s.searchIndexes(run, pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.CancelAfter(r.Timeout))
+		return s.searchIndexes(run)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("scan the head of queue %q: %w", r.Queue, err)
@@ -94,9 +94,11 @@ func (s *headScan) result() *Head {
 	return &s.Head
 }
 
-// searchIndexes does the work of a scan. The steps in setup precede each search in its transaction.
-func (s *headScan) searchIndexes(run runSteps, setup ...pgdb.Step) error {
-	search := func(list pgdb.Step) error { return run(append(slices.Clip(setup), list, pgdb.AddTime(&s.Took))...) }
+// searchIndexes does the work of a scan.
+func (s *headScan) searchIndexes(run runSteps) error {
+	search := func(list pgdb.Step) error {
+		return run(pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.CancelAfter(s.Timeout), list, pgdb.AddTime(&s.Took))
+	}
 	if err := run(pgdb.Step{SQL: `SELECT now()`, Rows: pgdb.ScanValue(&s.began)}); err != nil {
 		return err
 	}
@@ -159,8 +161,8 @@ type runSteps func(...pgdb.Step) error
 
 // withOwnConn lets f run transactions on a connection outside the pool. If the server refuses that connection, they use
 // the pool.
-func withOwnConn(ctx context.Context, db *pgdb.DB, connectTimeout, txTimeout time.Duration, f func(run runSteps) error) error {
-	connectCtx, cancel := context.WithTimeout(ctx, connectTimeout)
+func withOwnConn(ctx context.Context, db *pgdb.DB, txTimeout time.Duration, f func(run runSteps) error) error {
+	connectCtx, cancel := context.WithTimeout(ctx, headConnectTimeout)
 	defer cancel()
 	options := pgdb.TxOptions{Timeout: txTimeout}
 	conn, err := db.Connect(connectCtx)

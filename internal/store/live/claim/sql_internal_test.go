@@ -23,7 +23,6 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"promote_by_id":    promoteByIDSQL,
 		"head_due":         headDueSQL,
 		"head_plain":       headPlainSQL,
-		"scout_pages":      scoutPagesSQL,
 		"claim":            plainSearchSQL().whole,
 		"claim_within":     plainSearchSQL().within,
 		"probe":            probeSearchSQL().whole,

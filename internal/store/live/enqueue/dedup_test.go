@@ -11,6 +11,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -58,7 +61,7 @@ func TestDuplicateReportsTerminatingHolder(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Closing: true, Skipped: true}, rows[at])
 	}
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))
 	require.False(t, again(tree.Ignore).Duplicate)
 }
 
@@ -75,7 +78,7 @@ func TestDuplicateReportsStalledHolder(t *testing.T) {
 	nightly := tree.New(storetest.Task{}, tree.Dedup("nightly"))
 	first := again(nightly)[0]
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err := k.FanOut(t.Context(), w, claims[0].Fence,
+	_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence,
 		storetest.FanOutOf(t, storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
 	require.NoError(t, err)
 	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are still live")

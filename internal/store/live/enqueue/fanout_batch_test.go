@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -23,7 +24,7 @@ func fanOutRequest(k *storetest.Fixture, w tree.WorkerID, options []tree.Option,
 func TestBatchedChildrenInheritFromTheirOwnParents(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	w, _, err := k.Register(t.Context(), store.WorkerInfo{ // a limited tree's jobs start only in queues that are served
+	w, _, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{ // a limited tree's jobs start only in queues that are served
 		Name: "test", Host: "test", PID: 1, Lease: time.Hour, Queues: []string{"parents", "default"}, Kinds: []string{"task"},
 	})
 	require.NoError(t, err)
@@ -69,7 +70,7 @@ func TestBatchLeavesOutFanOutsThatWouldDelayOrFailIt(t *testing.T) {
 	deduped := fanOutRequest(k, w, nil, storetest.Deduped("key"))
 	finalizer := func(children ...*tree.Node) enqueue.FanOutRequest {
 		r := fanOutRequest(k, w, []tree.Option{tree.MaxAttempts(1)})
-		_, err := k.FanOut(t.Context(), w, r.Fence, r.Plan)
+		_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, r.Fence, r.Plan)
 		require.NoError(t, err)
 		return enqueue.FanOutRequest{Fence: k.MustClaim(w, "parents", 1)[0].Fence, Plan: k.MustFanOut(children...)}
 	}

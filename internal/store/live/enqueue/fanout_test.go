@@ -7,20 +7,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // fanOut claims one new job, alone in its queue, and fans out from it.
-func fanOut(k *storetest.Fixture, w tree.WorkerID, queue string, nodes ...*tree.Node) (store.Claim, *store.FannedOut) {
+func fanOut(k *storetest.Fixture, w tree.WorkerID, queue string, nodes ...*tree.Node) (claim.Claim, *enqueue.FanOutResult) {
 	k.T.Helper()
 	k.MustInsert(tree.New(storetest.Task{}, tree.Queue(queue)))
 	// Claim no finalizers: those of earlier fan-outs may be ready.
-	claimed, err := k.Claim(k.T.Context(), store.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1, WorkKinds: []string{"task"}})
+	claimed, err := storetest.Claim(k.T.Context(), k, storetest.Request{Request: claim.Request{
+		WorkerID: w, Queue: queue, Limit: 1, WorkKinds: []string{"task"},
+	}})
 	require.NoError(k.T, err)
-	got, err := k.FanOut(k.T.Context(), w, claimed.Jobs[0].Fence, storetest.FanOutOf(k.T, nodes...))
+	got, err := enqueue.FanOut(k.T.Context(), pgdb.Of(k), w, claimed.Jobs[0].Fence, storetest.FanOutOf(k.T, nodes...))
 	require.NoError(k.T, err)
 	return claimed.Jobs[0], got
 }
@@ -32,10 +37,10 @@ func TestRepeatedFanOutIsAppliedOnce(t *testing.T) {
 	children := []*tree.Node{tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("other")).Add(
 		tree.New(storetest.Task{}, tree.Queue("third")))}
 	c, got := fanOut(k, w, tree.DefaultQueue, children...)
-	require.Equal(t, &store.FannedOut{Made: 2, Woken: []string{"default", "other", "third"}}, got)
-	again, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, children...))
+	require.Equal(t, &enqueue.FanOutResult{Made: 2, Woken: []string{"default", "other", "third"}}, got)
+	again, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, storetest.FanOutOf(t, children...))
 	require.NoError(t, err)
-	require.Equal(t, &store.FannedOut{Lost: true}, again, "as when the first reply was lost")
+	require.Equal(t, &enqueue.FanOutResult{Lost: true}, again, "as when the first reply was lost")
 	row := k.MustJob(c.ID)
 	require.Equal(t, tree.Waiting, row.State)
 	require.Equal(t, 2, row.Pending)
@@ -63,7 +68,7 @@ func TestUncommittedFanOutLeavesNoChildren(t *testing.T) {
 		plan := storetest.FanOutOf(t, nodes...)
 		failed := make(chan error, 1)
 		go func() {
-			_, err := k.FanOut(ctx, w, c.Fence, plan)
+			_, err := enqueue.FanOut(ctx, pgdb.Of(k), w, c.Fence, plan)
 			failed <- err
 		}()
 		k.WaitBlocked(1)
@@ -72,7 +77,7 @@ func TestUncommittedFanOutLeavesNoChildren(t *testing.T) {
 		release()
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'children'`))
 		require.Equal(t, tree.Running, k.MustJob(c.ID).State, "the claim is still valid")
-		got, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, nodes...))
+		got, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, storetest.FanOutOf(t, nodes...))
 		require.NoError(t, err)
 		require.Equal(t, n, got.Made)
 		k.Exec(`DELETE FROM coppice.jobs`)
@@ -93,14 +98,16 @@ func TestChildrenSettledRightAfterFanOutWakeParentOnce(t *testing.T) {
 	for range 2 {
 		consumers.Go(func() {
 			for ctx.Err() == nil {
-				got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: "children", Limit: 3, WorkKinds: []string{"task"}})
+				got, err := storetest.Claim(t.Context(), s, storetest.Request{Request: claim.Request{
+					WorkerID: w, Queue: "children", Limit: 3, WorkKinds: []string{"task"},
+				}})
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				var batch []store.Ending
+				var batch []settle.Outcome
 				for i := range got.Jobs {
-					batch = append(batch, storetest.Outcome(&got.Jobs[i], store.EndCompleted))
+					batch = append(batch, storetest.Outcome(&got.Jobs[i], settle.Completed))
 				}
 				if settled, err := (storetest.RetryingStore{Store: s}).Settle(t.Context(), w, batch); err != nil || len(settled.Lost) > 0 {
 					t.Error(err, settled)
@@ -144,7 +151,7 @@ func TestRescueAndFanOutOfOneClaimAreExclusive(t *testing.T) {
 			if first == "rescue" {
 				require.Equal(t, 1, k.MustRescue(10).Retried)
 			}
-			got, err := k.FanOut(t.Context(), w, c.Fence, plan)
+			got, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, c.Fence, plan)
 			require.NoError(t, err)
 			require.Equal(t, first == "rescue", got.Lost)
 			if first == "fan-out" {

@@ -77,7 +77,7 @@ func TestOnlyACompletionKeepsAKey(t *testing.T) {
 	in := storetest.NewInserter(t)
 	w := in.Worker()
 	for _, history := range []time.Duration{0, time.Hour} {
-		for name, end := range map[string]store.End{
+		for name, end := range map[string]settle.Kind{
 			"completed": settle.Completed, "cancels itself": settle.Cancelled, "stopped": settle.Stopped, "dead": settle.Completed,
 			"retried": settle.Completed, "never ran": settle.Stopped,
 		} {

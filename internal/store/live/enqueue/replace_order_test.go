@@ -10,6 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -64,7 +67,7 @@ func TestReplaceInLongTransactionDoesNotBlockSettle(t *testing.T) {
 	require.Equal(t, []store.Inserted{{ID: id, Duplicate: true}}, rows)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	settled, err := k.Settle(ctx, w, []store.Ending{storetest.Completed(&claims[0])})
+	settled, err := k.Settle(ctx, w, []settle.Outcome{storetest.Completed(&claims[0])})
 	require.NoError(t, err)
 	require.Empty(t, settled.Lost)
 	require.NoError(t, tx.Commit(t.Context()))
@@ -192,7 +195,7 @@ func TestRefusalNeedsNoSecondConnection(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	for _, node := range []*tree.Node{storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))} {
-		_, err := s.AddChildren(ctx, 4_711, k.MustFanOut(node))
+		_, err := enqueue.AddChildren(ctx, pgdb.Of(s), 4_711, k.MustFanOut(node))
 		require.Equal(t, &store.NotOpenError{ID: 4_711}, asNotOpen(t, err))
 	}
 }

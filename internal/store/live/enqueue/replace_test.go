@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -54,7 +56,7 @@ func TestReplaceKeepsLiveJobsID(t *testing.T) {
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
 	plan, err := tree.NewFanOut(storetest.Tree())
 	require.NoError(t, err)
-	_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
+	_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, plan)
 	require.NoError(t, err)
 	require.False(t, insertOne(k, storetest.Replacing("six")).Replaced, "a parent is not replaced")
 	_, err = tree.NewPlan(storetest.Tree(storetest.Replacing("seven")))
@@ -203,14 +205,14 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	require.Error(t, err, "one key twice in one tree, without Skip")
 	children, err := tree.NewFanOut(skip("c").Add(storetest.Tree()), skip("e").Add(skip("d")), storetest.Tree())
 	require.NoError(t, err)
-	got, err := k.FanOut(t.Context(), w, claims[0].Fence, children)
+	got, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, children)
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Made)
 	id := k.MustInsert(storetest.OpenParent())[0]
 	added := k.MustAddChildren(id, skip("c"), skip("f"))
 	require.Equal(t, 1, added.Made)
 	require.Equal(t, 1, added.Skipped)
-	_, err = k.AddChildren(t.Context(), id, k.MustFanOut(skip("g"), tree.New(storetest.Task{}, tree.Dedup("c"))))
+	_, err = enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(skip("g"), tree.New(storetest.Task{}, tree.Dedup("c"))))
 	var refused *store.DuplicateError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, held[2], refused.ID)

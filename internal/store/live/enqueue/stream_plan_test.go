@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -44,7 +46,7 @@ func TestChildKeysAreLookedUpByIndexWithAnyStatistics(t *testing.T) {
 				nodes = append(nodes, tree.New(storetest.Task{}, tree.Key(fmt.Sprint([]string{"new ", "live ", "ended "}[i%3], 1+i))))
 			}
 			s, r := k.WithRecorder()
-			got, err := s.AddChildren(t.Context(), id, k.MustFanOut(nodes...))
+			got, err := enqueue.AddChildren(t.Context(), pgdb.Of(s), id, k.MustFanOut(nodes...))
 			require.NoError(t, err)
 			require.Equal(t, [2]int{(chunk + 2) / 3, chunk - (chunk+2)/3}, [2]int{got.Made, got.Found})
 			sent := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {

@@ -10,6 +10,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -24,7 +28,7 @@ func TestOpenParentRunsOnlyAfterSeal(t *testing.T) {
 	k.RequireState(tree.Waiting, id)
 	for range 3 {
 		got := k.MustAddChildren(id, storetest.Tree(), storetest.Tree(storetest.Tree()))
-		require.Equal(t, &store.Added{Made: 2, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
+		require.Equal(t, &enqueue.AddResult{Made: 2, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
 		for {
 			claims := k.MustClaim(w, tree.DefaultQueue, 10)
 			if len(claims) == 0 {
@@ -38,10 +42,10 @@ func TestOpenParentRunsOnlyAfterSeal(t *testing.T) {
 		require.Equal(t, tree.Waiting, row.State, "more children may be added")
 		require.Zero(t, row.Pending)
 	}
-	sealed, err := k.Seal(t.Context(), id)
+	sealed, err := enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err)
 	require.Equal(t, []string{tree.DefaultQueue}, sealed.Woken)
-	sealed, err = k.Seal(t.Context(), id)
+	sealed, err = enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err)
 	require.Zero(t, sealed)
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
@@ -50,7 +54,7 @@ func TestOpenParentRunsOnlyAfterSeal(t *testing.T) {
 	require.Equal(t, 6, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, id))
 	k.RequireReadiedOnce(4)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	sealed, err = k.Seal(t.Context(), id)
+	sealed, err = enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err, "a caller that lost the reply to the first seal may retry after the job completes")
 	require.Zero(t, sealed)
 }
@@ -60,14 +64,14 @@ func TestSealWorksWithoutChildrenOrBeforeLastChildEnds(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(0), tree.Delay(time.Hour)), storetest.OpenParent())
-	_, err := k.Seal(t.Context(), ids[0])
+	_, err := enqueue.Seal(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
-	_, err = k.Seal(t.Context(), ids[1])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[1])
 	require.NoError(t, err)
 	k.RequireState(tree.Ready, ids[0])
 	k.RequireState(tree.Scheduled, ids[1])
 	k.MustAddChildren(ids[2], tree.New(storetest.Task{}, tree.Priority(-1)))
-	sealed, err := k.Seal(t.Context(), ids[2])
+	sealed, err := enqueue.Seal(t.Context(), pgdb.Of(k), ids[2])
 	require.NoError(t, err)
 	require.Equal(t, store.Sealed{Changed: true}, sealed)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
@@ -84,7 +88,7 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 		want.ID = id
 		var got *store.NotOpenError
 		for _, nodes := range [][]*tree.Node{{storetest.Tree()}, {tree.New(storetest.Task{}, tree.Key("k"))}} {
-			_, err := k.AddChildren(t.Context(), id, k.MustFanOut(nodes...))
+			_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(nodes...))
 			require.ErrorAs(t, err, &got)
 			require.Equal(t, want, *got)
 		}
@@ -92,11 +96,11 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	first := tree.Priority(-1)
 	ids := k.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, first),
 		tree.New(storetest.Task{}, first), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
-	_, err := k.Seal(t.Context(), ids[0])
+	_, err := enqueue.Seal(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	refuses(ids[0], store.NotOpenError{State: tree.Ready, Sealed: true})
 	require.ErrorContains(t, func() error {
-		_, err := k.AddChildren(t.Context(), ids[0], k.MustFanOut(storetest.Tree()))
+		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), ids[0], k.MustFanOut(storetest.Tree()))
 		return err
 	}(), "it is sealed")
 	k.MustCancel(ids[1], store.ScopeJob)
@@ -105,12 +109,12 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	running := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[2], store.ScopeTree)
 	refuses(ids[2], store.NotOpenError{State: tree.Waiting, Closing: "cancelled"})
-	_, err = k.Seal(t.Context(), ids[2])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[2])
 	var notOpen *store.NotOpenError
 	require.ErrorAs(t, err, &notOpen)
-	require.ErrorAs(t, k.KeepOpen(t.Context(), ids[2], time.Hour), &notOpen)
-	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
-	_, err = k.Sweep(t.Context(), ids[2])
+	require.ErrorAs(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), ids[2], time.Hour), &notOpen)
+	k.MustSettle(w, storetest.Outcome(&running[0], settle.Stopped))
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[2])
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Completed(&claims[1]))
@@ -119,10 +123,10 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	refuses(ids[5], store.NotOpenError{State: tree.Waiting, Sealed: true})
 	refuses(ids[7], store.NotOpenError{State: tree.Scheduled, Sealed: true})
 	refuses(1_000_000, store.NotOpenError{})
-	_, err = k.Seal(t.Context(), ids[3])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[3])
 	require.ErrorContains(t, err, "it is in the dead-letter queue; retry it first")
-	require.ErrorContains(t, k.KeepOpen(t.Context(), 1_000_000, time.Hour), "there is no job 1000000")
-	require.ErrorContains(t, k.KeepOpen(t.Context(), ids[0], 0), "must be more than 0")
+	require.ErrorContains(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), 1_000_000, time.Hour), "there is no job 1000000")
+	require.ErrorContains(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), ids[0], 0), "must be more than 0")
 }
 
 func TestStreamOfKeyedChildrenCanRestart(t *testing.T) {
@@ -138,13 +142,13 @@ func TestStreamOfKeyedChildrenCanRestart(t *testing.T) {
 	}
 	require.Equal(t, 500, k.MustAddChildren(id, nodes(0, 500)...).Made)
 	claims := k.MustClaim(w, tree.DefaultQueue, 5)
-	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled),
-		storetest.Outcome(&claims[2], store.EndCompleted))
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], settle.Cancelled),
+		storetest.Outcome(&claims[2], settle.Completed))
 	got := k.MustAddChildren(id, nodes(0, 600)...)
 	require.Equal(t, 100, got.Made, "ready, running, completed and cancelled children already exist")
 	require.Equal(t, 500, got.Found)
 	k.MustSettle(w, storetest.Dead(&claims[3]))
-	_, err := k.AddChildren(t.Context(), id, k.MustFanOut(nodes(0, 700)...))
+	_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(nodes(0, 700)...))
 	var deadChild *store.DeadChildError
 	require.ErrorAs(t, err, &deadChild)
 	require.Equal(t, claims[3].ID, deadChild.ID)
@@ -164,18 +168,18 @@ func TestExistingChildrenCanBeAddedAgainAfterSeal(t *testing.T) {
 		return out
 	}
 	ids := k.MustAddChildren(id, keyed("a", "b")...).IDs
-	_, err := k.Seal(t.Context(), id)
+	_, err := enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err)
-	require.Equal(t, &store.Added{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.MustAddChildren(id, keyed("b", "a")...))
+	require.Equal(t, &enqueue.AddResult{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.MustAddChildren(id, keyed("b", "a")...))
 	for _, more := range [][]*tree.Node{keyed("a", "c"), append(keyed("a"), storetest.Tree()), {storetest.Tree()}, nil} {
 		var notOpen *store.NotOpenError
-		_, err := k.AddChildren(t.Context(), id, k.MustFanOut(more...))
+		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(more...))
 		require.ErrorAs(t, err, &notOpen)
 		require.True(t, notOpen.Sealed)
 	}
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	require.Equal(t, &store.Added{Found: 2, IDs: ids}, k.MustAddChildren(id, keyed("a", "b")...), "one of them has ended")
+	require.Equal(t, &enqueue.AddResult{Found: 2, IDs: ids}, k.MustAddChildren(id, keyed("a", "b")...), "one of them has ended")
 	require.Equal(t, 1, k.MustJob(id).Pending)
 }
 
@@ -214,12 +218,12 @@ func TestDeadRatioIsEvaluatedOnlyOnceSealed(t *testing.T) {
 		for i := range claims[tt.die:] {
 			k.MustSettle(w, storetest.Completed(&claims[tt.die+i]))
 		}
-		_, err := k.Seal(t.Context(), id)
+		_, err := enqueue.Seal(t.Context(), pgdb.Of(k), id)
 		require.NoError(t, err)
 		for i := range claims[:tt.die] {
 			k.MustSettle(w, storetest.Dead(&claims[i]))
 		}
-		_, err = k.Sweep(t.Context(), id)
+		_, err = control.Cascade(t.Context(), pgdb.Of(k), id)
 		require.NoError(t, err)
 		row := k.MustJob(id)
 		require.Equal(t, tt.want, row.State, "%+v", tt)
@@ -240,7 +244,7 @@ func TestSealThatFailsParentStopsRemainingChildren(t *testing.T) {
 	k.MustAddChildren(id, storetest.Tasks(3)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
-	sealed, err := k.Seal(t.Context(), id)
+	sealed, err := enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err)
 	require.True(t, sealed.GivesUp)
 	require.Equal(t, 3, sealed.DeadLettered, "two children and the job")
@@ -261,12 +265,12 @@ func TestChildWithAncestorsDedupKeyReportsCycle(t *testing.T) {
 		plan := k.MustFanOut(tree.New(storetest.Task{}, tree.Dedup(key)))
 		want := &store.DuplicateError{Path: "child[0]", Key: key, ID: ids[i], Waits: key != "other"}
 		var held *store.DuplicateError
-		_, err := s.AddChildren(ctx, ids[1], plan)
+		_, err := enqueue.AddChildren(ctx, pgdb.Of(s), ids[1], plan)
 		require.ErrorAs(t, err, &held)
 		require.Equal(t, want, held)
 		require.Equal(t, want.Waits, strings.Contains(err.Error(), "which waits for them"), err)
 		require.NoError(t, pgx.BeginFunc(ctx, s.Pool(), func(tx pgx.Tx) error {
-			_, err := s.AddChildrenTx(ctx, store.PgxTx(tx), ids[1], plan)
+			_, err := enqueue.AddChildrenTx(ctx, pgdb.Of(s), store.PgxTx(tx), ids[1], plan)
 			require.ErrorAs(t, err, &held)
 			require.Equal(t, want, held)
 			return nil
@@ -281,14 +285,14 @@ func TestUnsealedJobDiesWithItsChildrenAtSealDeadline(t *testing.T) {
 	ids := k.MustInsert(storetest.Tree(storetest.OpenParent(), storetest.Tree()), storetest.OpenParent())
 	k.MustAddChildren(ids[1], tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree(storetest.Tree()))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	require.NoError(t, k.KeepOpen(t.Context(), ids[1], time.Hour))
+	require.NoError(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), ids[1], time.Hour))
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, ids[1])
-	_, err := k.CloseOverdue(t.Context(), 10)
+	_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE reason = 'never_sealed'`))
 	row := k.MustJob(ids[1])
@@ -305,9 +309,9 @@ func TestHeldTreeDoesNotMissSealDeadline(t *testing.T) {
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(6*time.Hour)).Add(storetest.Tree()))[0]
 	reap := func(state tree.State) {
 		t.Helper()
-		_, err := k.CloseOverdue(t.Context(), 10)
+		_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 		require.NoError(t, err)
-		_, err = k.Sweep(t.Context(), id)
+		_, err = control.Cascade(t.Context(), pgdb.Of(k), id)
 		require.NoError(t, err)
 		k.RequireState(state, id)
 	}
@@ -336,7 +340,7 @@ func TestChildrenAddedDuringHoldAreHeld(t *testing.T) {
 	release := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = $1`, id)
 	added := make(chan error, 1)
 	go func() { // it inserts, and waits for its parent
-		_, err := k.AddChildren(t.Context(), id, k.MustFanOut(storetest.Tree(), storetest.Tree(storetest.Tree())))
+		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(storetest.Tree(), storetest.Tree(storetest.Tree())))
 		added <- err
 	}()
 	k.WaitBlocked(1)

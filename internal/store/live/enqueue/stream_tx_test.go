@@ -10,6 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,14 +29,14 @@ func TestChildrenAndSealCommitWithCallersTransaction(t *testing.T) {
 			keyed := in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a")),
 				tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
 			for range 2 { // the second call finds them
-				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
+				_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, id, keyed)
 				require.NoError(t, err, name)
 			}
-			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustFanOut(storetest.Tasks(size)...))
+			got, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, id, in.MustFanOut(storetest.Tasks(size)...))
 			require.NoError(t, err, name)
 			require.Len(t, got.IDs, size)
-			require.Equal(t, &store.Added{Made: size, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
-			woken, err := in.SealTx(t.Context(), tx, id)
+			require.Equal(t, &enqueue.AddResult{Made: size, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
+			woken, err := enqueue.SealTx(t.Context(), pgdb.Of(in), tx, id)
 			require.NoError(t, err, name)
 			require.Empty(t, woken, "it has children")
 			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id),
@@ -61,10 +64,10 @@ func TestRollbackUndoesChildrenAndSeal(t *testing.T) {
 			in.MustFanOut(storetest.Tasks(3)...), in.MustFanOut(storetest.Tasks(450)...),
 			in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d"))),
 		} {
-			_, err := in.AddChildrenTx(t.Context(), tx, id, plan)
+			_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, id, plan)
 			require.NoError(t, err)
 		}
-		_, err := in.SealTx(t.Context(), tx, id)
+		_, err := enqueue.SealTx(t.Context(), pgdb.Of(in), tx, id)
 		require.NoError(t, err)
 	}
 	require.ErrorIs(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -90,7 +93,7 @@ func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 	w := in.Worker()
 	ids := in.Fixture.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(),
 		tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
-	_, err := in.Seal(t.Context(), ids[0])
+	_, err := enqueue.Seal(t.Context(), pgdb.Of(in), ids[0])
 	require.NoError(t, err)
 	in.MustAddChildren(ids[1], tree.New(storetest.Task{}, tree.Priority(-3), tree.Key("dead")))
 	claims := in.MustClaim(w, tree.DefaultQueue, 2)
@@ -99,7 +102,7 @@ func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		refused := func(parent tree.ID, want any, nodes ...*tree.Node) {
 			t.Helper()
-			_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(nodes...))
+			_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, parent, in.MustFanOut(nodes...))
 			require.ErrorAs(t, err, want, name)
 		}
 		var notOpen *store.NotOpenError
@@ -115,13 +118,13 @@ func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 		refused(ids[1], &deadChild, tree.New(storetest.Task{}, tree.Key("dead")), tree.New(storetest.Task{}))
 		var held *store.DuplicateError
 		refused(ids[2], &held, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("held")))
-		_, err := in.SealTx(t.Context(), tx, 1_000_000)
+		_, err := enqueue.SealTx(t.Context(), pgdb.Of(in), tx, 1_000_000)
 		require.ErrorAs(t, err, &notOpen, name)
 		for _, id := range []tree.ID{ids[0], ids[4]} {
-			_, err = in.SealTx(t.Context(), tx, id)
+			_, err = enqueue.SealTx(t.Context(), pgdb.Of(in), tx, id)
 			require.NoError(t, err, "it is already sealed or finished")
 		}
-		_, err = in.AddChildrenTx(t.Context(), tx, ids[2], in.MustFanOut(storetest.Tree()))
+		_, err = enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, ids[2], in.MustFanOut(storetest.Tree()))
 		require.NoError(t, err, name)
 		return exec(`INSERT INTO orders VALUES ('after')`)
 	})
@@ -140,14 +143,14 @@ func TestChildSettleWaitsForTransactionAddingSiblings(t *testing.T) {
 	claims := in.MustClaim(w, tree.DefaultQueue, 1)
 	settled := make(chan error, 1)
 	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		_, err := in.AddChildrenTx(t.Context(), store.PgxTx(tx), id, in.MustFanOut(storetest.Tree()))
+		_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), store.PgxTx(tx), id, in.MustFanOut(storetest.Tree()))
 		require.NoError(t, err)
 		go func() {
-			_, err := in.Settle(context.WithoutCancel(t.Context()), w, []store.Ending{storetest.Completed(&claims[0])})
+			_, err := in.Settle(context.WithoutCancel(t.Context()), w, []settle.Outcome{storetest.Completed(&claims[0])})
 			settled <- err
 		}()
 		in.WaitBlocked(1)
-		woken, err := in.SealTx(t.Context(), store.PgxTx(tx), id)
+		woken, err := enqueue.SealTx(t.Context(), pgdb.Of(in), store.PgxTx(tx), id)
 		require.Empty(t, woken)
 		return err
 	}))
@@ -171,11 +174,11 @@ func TestJobInsertedFilledAndSealedInOneTransactionRuns(t *testing.T) {
 			storetest.PlanOf(t, storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
 		require.NoError(t, err)
 		ids = [2]tree.ID{rows[0].ID, rows[1].ID}
-		_, err = in.AddChildrenTx(t.Context(), on, ids[0], in.MustFanOut(storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))))
+		_, err = enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), on, ids[0], in.MustFanOut(storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))))
 		require.NoError(t, err)
-		_, err = in.SealTx(t.Context(), on, ids[0])
+		_, err = enqueue.SealTx(t.Context(), pgdb.Of(in), on, ids[0])
 		require.NoError(t, err)
-		woken, err := in.SealTx(t.Context(), on, ids[1])
+		woken, err := enqueue.SealTx(t.Context(), pgdb.Of(in), on, ids[1])
 		require.Equal(t, []string{tree.DefaultQueue}, woken, "it has nothing to wait for")
 		return err
 	}))
@@ -190,7 +193,7 @@ func TestRefusedChildLeavesNoLock(t *testing.T) {
 	in := storetest.NewInserter(t)
 	parent := in.Fixture.MustInsert(tree.New(storetest.Task{}))[0]
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
-		_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"))))
+		_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, parent, in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"))))
 		var notOpen *store.NotOpenError
 		require.ErrorAs(t, err, &notOpen, name)
 		_, err = in.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE NOWAIT`, int64(parent))

@@ -10,6 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -202,7 +205,7 @@ func TestDurationsCountFromInsertNotTransactionStart(t *testing.T) {
 		require.NoError(t, err, name)
 		_, err = in.InsertTx(t.Context(), tx, replacing)
 		require.NoError(t, err, name)
-		_, err = in.AddChildrenTx(t.Context(), tx, id, in.MustFanOut(nodes...))
+		_, err = enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, id, in.MustFanOut(nodes...))
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 452
 				OR min(least(run_at, deadline_at - interval '1 minute', seal_by,
@@ -224,7 +227,7 @@ func TestDurationsCountFromRestoreNotTransactionStart(t *testing.T) {
 		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
-		_, err = in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Actor())
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END,
 			age_from + interval '1 minute', seal_by))

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -271,7 +272,7 @@ func TestChildrenOfRetriedJobsStayInTheRetrysShare(t *testing.T) {
 	w.InsertDead(w.id, 9)
 	w.RunBulk(w.MustStartBulk(storetest.RetryAll()).ID)
 	for _, job := range w.MustClaim(w.id, w.queue, 9) {
-		require.NoError(t, storetest.ErrorOf(w.FanOut(t.Context(), w.id, job.Fence, w.MustFanOut(storetest.Tasks(5)...))))
+		require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(w), w.id, job.Fence, w.MustFanOut(storetest.Tasks(5)...))))
 	}
 	w.MustInsert(jobsOf("new", 20)...)
 	require.Equal(t, 10, count(w.fill(20))["new"])

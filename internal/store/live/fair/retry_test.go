@@ -5,7 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -24,7 +26,7 @@ func TestOutcomesOfARetryIncludeNewChildren(t *testing.T) {
 		w.use(w.queue)
 		jobs := w.fill(3)
 		w.complete(jobs[1:]...)
-		require.NoError(t, storetest.ErrorOf(w.FanOut(t.Context(), w.id, jobs[0].Fence, w.MustFanOut(storetest.Tasks(5)...))))
+		require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(w), w.id, jobs[0].Fence, w.MustFanOut(storetest.Tasks(5)...))))
 		w.Kill(w.id, w.queue, 1)
 		b, err := bulk.CountOutcomes(t.Context(), w.db, id)
 		require.NoError(t, err)
@@ -55,7 +57,7 @@ func TestRetryCountsDeadChildrenWhetherOrNotItMonitors(t *testing.T) {
 			id := w.MustStartBulk(spec).ID
 			w.RunBulk(id)
 			parent := w.fill(2)[0]
-			require.NoError(t, storetest.ErrorOf(w.FanOut(t.Context(), w.id, parent.Fence, w.MustFanOut(storetest.Tasks(3)...))))
+			require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(w), w.id, parent.Fence, w.MustFanOut(storetest.Tasks(3)...))))
 			w.Kill(w.id, w.queue, 1)
 			require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), w.db, parent.ID)))
 			require.Equal(t, 4, w.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE root_id = $1`, parent.ID))

@@ -9,6 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -29,7 +32,7 @@ func TestSimultaneousHeartbeatsAllRenewLease(t *testing.T) {
 	require.NoError(t, tx.Rollback(t.Context()))
 	born := k.StartedAt(w)
 	storetest.Concurrently(t, 8, func(int) error {
-		held, err := s.Beat(t.Context(), w, born, time.Hour, false)
+		held, err := lease.Heartbeat(t.Context(), pgdb.Of(s), w, born, time.Hour, false)
 		require.True(t, held)
 		return err
 	})
@@ -67,7 +70,7 @@ func TestHeartbeatOutsideBusyPoolRunsPoolHooks(t *testing.T) {
 		taken, err := pool.Acquire(t.Context())
 		require.NoError(t, err)
 		w := k.Worker()
-		held, err := s.Beat(t.Context(), w, k.StartedAt(w), time.Second, false)
+		held, err := lease.Heartbeat(t.Context(), pgdb.Of(s), w, k.StartedAt(w), time.Second, false)
 		require.NoError(t, err, name)
 		require.True(t, held)
 		taken.Release()
@@ -85,10 +88,10 @@ func TestWorkerDoesNotRenewLeaseOfReusedID(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.workers`)
 	k.Exec(`SELECT setval('coppice.worker_ids', $1, false)`, int64(old))
 	require.Equal(t, old, k.Worker())
-	held, err := k.Beat(t.Context(), old, born, time.Hour, false)
+	held, err := lease.Heartbeat(t.Context(), pgdb.Of(k), old, born, time.Hour, false)
 	require.NoError(t, err)
 	require.False(t, held)
-	held, err = k.Beat(t.Context(), old, k.StartedAt(old), time.Hour, false)
+	held, err = lease.Heartbeat(t.Context(), pgdb.Of(k), old, k.StartedAt(old), time.Hour, false)
 	require.NoError(t, err)
 	require.True(t, held, "the new worker renews its own lease")
 }
@@ -101,7 +104,7 @@ func TestLeaseDoesNotExpireRightAfterServerStart(t *testing.T) {
 	k.Exec(`UPDATE coppice.workers SET beat_at = now() - interval '100 years', expires_at = now() - interval '1 hour'
 		WHERE id = $1`, int64(w))
 	missed := func() int {
-		n, err := k.CountUnrescued(t.Context())
+		n, err := lease.CountUnrescued(t.Context(), pgdb.Of(k))
 		require.NoError(t, err)
 		return n
 	}
@@ -109,7 +112,7 @@ func TestLeaseDoesNotExpireRightAfterServerStart(t *testing.T) {
 	require.Zero(t, missed(), "no reaper would have removed it")
 	k.Exec(`UPDATE coppice.workers SET beat_at = now() WHERE id = $1`, int64(w))
 	require.Equal(t, 1, missed())
-	_, err := k.BeginPass(t.Context(), "rescue", "test", 1)
+	_, err := retention.BeginPass(t.Context(), pgdb.Of(k), "rescue", "test", 1, true)
 	require.NoError(t, err)
 	require.Zero(t, missed(), "a reaper is running and had to skip it")
 	require.Equal(t, 1, k.MustRescue(10).Workers)
@@ -187,8 +190,11 @@ func TestReaperReconnectsWhenServerBecomesStandby(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for name, write := range map[string]func(*store.Store) error{
-		"begin a pass": func(s *store.Store) error { _, err := s.BeginPass(t.Context(), "rescue", "test", 1); return err },
-		"rescue":       func(s *store.Store) error { _, err := s.Rescue(t.Context(), 10); return err },
+		"begin a pass": func(s *store.Store) error {
+			_, err := retention.BeginPass(t.Context(), pgdb.Of(s), "rescue", "test", 1, true)
+			return err
+		},
+		"rescue": func(s *store.Store) error { _, err := lease.Rescue(t.Context(), pgdb.Of(s), 10); return err },
 	} {
 		s := k.WithPoolSize(1)
 		_, err := s.Pool().Exec(t.Context(), `SET default_transaction_read_only = on`)
@@ -207,7 +213,7 @@ func TestOutageDoesNotCountAgainstLease(t *testing.T) {
 			expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), expired)
 		hoursLeft[w] = left
 	}
-	require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return 22 * time.Hour }))
+	require.NoError(t, lease.ExtendLeases(t.Context(), pgdb.Of(k), func() time.Duration { return 22 * time.Hour }))
 	for w, left := range hoursLeft {
 		require.Equal(t, left, k.QueryInt(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers
 			WHERE id = $1`, int64(w)))
@@ -217,13 +223,13 @@ func TestOutageDoesNotCountAgainstLease(t *testing.T) {
 func TestSilentWorkersLeaseIsExtendedForThreeOutages(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	w, born, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
+	w, born, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	require.NoError(t, err)
 	survives := func(outage time.Duration) bool {
 		k.Exec(`UPDATE coppice.workers SET beat_at = beat_at - $1::interval, expires_at = expires_at - $1::interval,
 			outage_at = outage_at - $1::interval`, outage)
 		for range 5 { // reapers
-			require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return outage }))
+			require.NoError(t, lease.ExtendLeases(t.Context(), pgdb.Of(k), func() time.Duration { return outage }))
 		}
 		return k.QueryInt(`SELECT count(*) FROM coppice.workers WHERE expires_at > now()`) == 1
 	}
@@ -232,7 +238,7 @@ func TestSilentWorkersLeaseIsExtendedForThreeOutages(t *testing.T) {
 	}
 	require.False(t, survives(24*time.Hour))
 
-	_, err = k.Beat(t.Context(), w, born, time.Hour, false)
+	_, err = lease.Heartbeat(t.Context(), pgdb.Of(k), w, born, time.Hour, false)
 	require.NoError(t, err)
 	passes := 0
 	for passes < 20 && survives(25*time.Minute) {

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -27,7 +30,7 @@ func TestRejectedJobDoesNotBlockRescue(t *testing.T) {
 		VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[1]))
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 
-	got, err := k.Rescue(t.Context(), 100)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 100)
 	require.True(t, store.IsRefused(err), err)
 	require.ErrorContains(t, err, "dead_jobs_pkey")
 	require.Equal(t, 2, got.DeadLettered)
@@ -36,7 +39,7 @@ func TestRejectedJobDoesNotBlockRescue(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(other[0]).State)
 
 	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[1]))
-	got, err = k.Rescue(t.Context(), 100)
+	got, err = lease.Rescue(t.Context(), pgdb.Of(k), 100)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.DeadLettered)
 	require.Equal(t, 1, got.Workers)
@@ -49,7 +52,7 @@ func TestTakeOverSkipsLockedJob(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))
 	k.MustClaim(k.Worker(), tree.DefaultQueue, 2)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	got, err := k.TakeOver(t.Context(), k.Worker())
+	got, err := lease.TakeOver(t.Context(), pgdb.Of(k), k.Worker())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Retried)
 	require.Equal(t, tree.Ready, k.MustJob(ids[1]).State)
@@ -72,7 +75,7 @@ func TestTakeOverSkipsRejectedJob(t *testing.T) {
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason)
 		VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[0]))
-	got, err := k.TakeOver(t.Context(), k.Worker())
+	got, err := lease.TakeOver(t.Context(), pgdb.Of(k), k.Worker())
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 1}, []int{got.Retried, got.Workers}, "jobs of both workers are rescued, and the first still has one")
 	require.Equal(t, tree.Ready, k.MustJob(other[0]).State)
@@ -93,7 +96,7 @@ func TestLockedJobDoesNotBlockRescue(t *testing.T) {
 	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 2), 1)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) FOR UPDATE`, ids[1:3])
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
-	got, err := k.Rescue(t.Context(), 2)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 2)
 	require.True(t, store.IsLockedOut(err), err)
 	require.True(t, store.IsServerAnswer(err), err)
 	require.Equal(t, 2, got.Retried)
@@ -127,7 +130,7 @@ func TestRescueDoesNotWaitPerWorkerForOneOpenTransaction(t *testing.T) {
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	got, err := k.Rescue(ctx, 1)
+	got, err := lease.Rescue(ctx, pgdb.Of(k), 1)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, 1, got.Retried)
 	require.Equal(t, tree.Ready, k.MustJob(free).State)
@@ -143,10 +146,10 @@ func TestWorkerWithoutLeaseClaimsNothing(t *testing.T) {
 	k := storetest.New(t)
 	k.MustInsert(tree.New(storetest.Task{}))
 	w := k.Worker()
-	claim := func() *store.Claimed {
-		got, err := k.Claim(t.Context(), store.ClaimRequest{
+	claim := func() *storetest.Claimed {
+		got, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
 			WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true,
-		})
+		}})
 		require.NoError(t, err)
 		return got
 	}
@@ -154,13 +157,13 @@ func TestWorkerWithoutLeaseClaimsNothing(t *testing.T) {
 	got := claim()
 	require.Empty(t, got.Jobs, "the lease has expired")
 	require.True(t, got.NoLease)
-	_, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
+	_, err := lease.Heartbeat(t.Context(), pgdb.Of(k), w, k.StartedAt(w), time.Hour, false)
 	require.NoError(t, err)
 	got = claim()
 	require.Len(t, got.Jobs, 1)
 	require.False(t, got.NoLease)
 	k.MustSettle(w, storetest.Completed(&got.Jobs[0]))
-	require.NoError(t, k.Unregister(t.Context(), w))
+	require.NoError(t, lease.Unregister(t.Context(), pgdb.Of(k), w))
 	k.MustInsert(tree.New(storetest.Task{}))
 	got = claim()
 	require.Empty(t, got.Jobs, "its row is gone")
@@ -184,7 +187,7 @@ func TestManyExpiredWorkersAreRescuedInOneCall(t *testing.T) {
 		FROM coppice.workers, generate_series(1, 250) AS n WHERE id = $1`, int64(last))
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * CASE WHEN id = $1 THEN 1 ELSE 100 END
 		WHERE id > 0`, int64(last))
-	got, err := k.Rescue(t.Context(), 100)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 100)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, 251, got.Workers)
 	require.Equal(t, tree.Ready, k.MustJob(job).State)

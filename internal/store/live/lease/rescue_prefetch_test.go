@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -24,12 +27,12 @@ func TestPrefetchedJobKeepsAttemptWhenWorkerIsLost(t *testing.T) {
 			lose := func(free int, begins bool) (must bool, attempt int) {
 				w := k.Worker()
 				r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)
-				r.Free = free
-				got, err := k.Claim(t.Context(), r)
+				r.FreeSlots = free
+				got, err := storetest.Claim(t.Context(), k, r)
 				require.NoError(t, err)
 				require.Len(t, got.Jobs, 1)
 				if begins {
-					_, err := k.Begin(t.Context(), w, []store.Fence{got.Jobs[0].Fence})
+					_, err := claim.Begin(t.Context(), pgdb.Of(k), w, []jobsql.Fence{got.Jobs[0].Fence})
 					require.NoError(t, err)
 				}
 				k.Exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
@@ -75,12 +78,12 @@ func TestJobPrefetchedNextToCrashingJobIsNotSuspected(t *testing.T) {
 	for range store.SuspectAfter {
 		w := k.Worker()
 		r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)
-		r.Free = 1
-		claimed, err := k.Claim(t.Context(), r)
+		r.FreeSlots = 1
+		claimed, err := storetest.Claim(t.Context(), k, r)
 		require.NoError(t, err)
 		require.Len(t, claimed.Jobs, 2)
-		begins := slices.IndexFunc(claimed.Jobs, func(c store.Claim) bool { return c.ID == crashing[0] })
-		_, err = k.Begin(t.Context(), w, []store.Fence{claimed.Jobs[begins].Fence})
+		begins := slices.IndexFunc(claimed.Jobs, func(c claim.Claim) bool { return c.ID == crashing[0] })
+		_, err = claim.Begin(t.Context(), pgdb.Of(k), w, []jobsql.Fence{claimed.Jobs[begins].Fence})
 		require.NoError(t, err)
 		k.ExpireLease(w)
 		got = k.MustRescue(10)

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -56,7 +59,7 @@ func TestConcurrentRescueAndSettleEndEachAttemptOnce(t *testing.T) {
 		claims := k.MustClaim(w, tree.DefaultQueue, 100)
 		require.Len(t, claims, 17)
 		k.ExpireLease(w)
-		batches := [2][]store.Ending{}
+		batches := [2][]settle.Outcome{}
 		for i := range claims {
 			e := storetest.Completed(&claims[i])
 			if i%3 == 0 {
@@ -64,12 +67,12 @@ func TestConcurrentRescueAndSettleEndEachAttemptOnce(t *testing.T) {
 			}
 			batches[i%2] = append(batches[i%2], e)
 		}
-		settled := [2]*store.Settled{}
+		settled := [2]*settle.Result{}
 		rescued := [rescuers]store.Rescued{}
 		storetest.Concurrently(t, rescuers+2, func(i int) (err error) {
 			if i < rescuers {
 				return storetest.RetryOnLockTimeout(func() error {
-					got, err := s.Rescue(t.Context(), 100)
+					got, err := lease.Rescue(t.Context(), pgdb.Of(s), 100)
 					rescued[i].Retried += got.Retried
 					rescued[i].DeadLettered += got.DeadLettered
 					return err
@@ -102,11 +105,11 @@ func TestHeartbeatAfterRescueSelectsWorkerSavesIt(t *testing.T) {
 	k.MustInsert(storetest.Tasks(1)...)
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	k.ExpireLease(w)
-	got, err := k.WithHooks(storetest.Hook{Before: "WITH mine AS", Do: func() {
-		held, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k.WithHooks(storetest.Hook{Before: "WITH mine AS", Do: func() {
+		held, err := lease.Heartbeat(t.Context(), pgdb.Of(k), w, k.StartedAt(w), time.Hour, false)
 		require.NoError(t, err)
 		require.True(t, held)
-	}}).Rescue(t.Context(), 10)
+	}})), 10)
 	require.NoError(t, err)
 	require.Zero(t, got)
 	k.MustSettle(w, storetest.Completed(&c))
@@ -148,7 +151,7 @@ func TestExemptJobsDoNotStarveRescue(t *testing.T) {
 
 	defer k.Lock(`SELECT FROM coppice.jobs WHERE id <= 10000 FOR UPDATE`)()
 	k.ExpireLease(first)
-	got, err := k.Rescue(t.Context(), 1_000)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 1_000)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, 1, got.Retried)
 	require.Equal(t, tree.Ready, k.MustJob(10_001).State)

@@ -54,11 +54,11 @@ func TestSlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
 		return ""
 	})
 	for range 1 + lease.UnregisteredSkips {
-		_, err := s.Rescue(t.Context(), 10)
+		_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 		require.NoError(t, err)
 		require.Equal(t, []tree.State{tree.Ready, tree.Running}, k.States(jobs...))
 	}
-	_, err := s.Rescue(t.Context(), 10)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	k.RequireState(tree.Ready, jobs...)
 }
@@ -86,13 +86,13 @@ func TestSlowSearchesForAWorkersJobsOutlastTheStatementTimeout(t *testing.T) {
 	})
 	s, _ := k.WithConfig(config)
 
-	claims, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
+	claims, err := lease.ListClaims(t.Context(), pgdb.Of(s), workers[0], storetest.Timeout)
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	require.Equal(t, jobs[0], claims[0].ID)
 
 	k.ExpireLease(workers[0])
-	got, err := s.Rescue(t.Context(), 10)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Workers, got.Retried})
 	k.RequireState(tree.Ready, jobs...)
@@ -115,7 +115,7 @@ func TestSlowSearchForOneWorkersJobsDelaysNoOtherRescue(t *testing.T) {
 		}
 		return ""
 	})
-	_, err := s.Rescue(t.Context(), 10)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.ErrorContains(t, err, "the search for its jobs took too long")
 	require.True(t, store.IsServerAnswer(err), "it is not an outage")
 	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
@@ -146,16 +146,16 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 	for pass := 0; k.States(jobs...)[1] == tree.Running; pass++ {
 		require.Less(t, pass, 64)
 		searches = 0
-		_, err := s.Rescue(t.Context(), 10)
+		_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 		require.True(t, store.IsStatementCancelled(err), "%v", err)
 		lease.AwaitSearch(pgdb.Of(s))
 	}
-	_, err := k.WithInterceptor(func(name string, _ []any) string {
+	_, err := lease.ListClaims(t.Context(), pgdb.Of(k.WithInterceptor(func(name string, _ []any) string {
 		if name == "list claims" {
 			return testdb.CutOff
 		}
 		return ""
-	}).ClaimsOf(t.Context(), workers[0], storetest.Timeout)
+	})), workers[0], storetest.Timeout)
 	require.True(t, store.IsStatementCancelled(err), "a listing of claims gives up too: %v", err)
 }
 
@@ -276,7 +276,7 @@ func TestJobClaimedBetweenTwoSearchesIsRescuedWithTheOthers(t *testing.T) {
 		}
 		return ""
 	})
-	_, err := s.Rescue(t.Context(), 10)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	k.RequireState(tree.Ready, jobs...)
 }
@@ -297,7 +297,7 @@ func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 		recorder.Sent = nil
 		return sum
 	}
-	claims, err := s.ClaimsOf(t.Context(), w, storetest.Timeout)
+	claims, err := lease.ListClaims(t.Context(), pgdb.Of(s), w, storetest.Timeout)
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	require.Greater(t, pages(), 500, "a search of the worker's jobs")
@@ -305,15 +305,15 @@ func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 	stale, gone := claims[0], claims[0]
 	stale.Seq--
 	gone.ID--
-	held, err := s.StillHeld(t.Context(), w, []store.Holding{gone, stale, claims[0]})
+	held, err := lease.LookUpClaims(t.Context(), pgdb.Of(s), w, []lease.Claim{gone, stale, claims[0]})
 	require.NoError(t, err)
 	require.Equal(t, claims, held)
-	held, err = s.StillHeld(t.Context(), w+1, claims)
+	held, err = lease.LookUpClaims(t.Context(), pgdb.Of(s), w+1, claims)
 	require.NoError(t, err)
 	require.Empty(t, held)
 	require.Less(t, pages(), 50, "a lookup of claims")
 
-	_, err = s.Rescue(t.Context(), 10)
+	_, err = lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	require.Less(t, pages(), 50, "a rescue")
 }
@@ -337,15 +337,15 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 		return map[string]string{"lost jobs": testdb.CutOff}[name]
 	})
 	s, _ := k.WithConfig(config)
-	claims, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
+	claims, err := lease.ListClaims(t.Context(), pgdb.Of(s), workers[0], storetest.Timeout)
 	require.NoError(t, err)
-	_, err = s.StillHeld(t.Context(), workers[0], claims)
+	_, err = lease.LookUpClaims(t.Context(), pgdb.Of(s), workers[0], claims)
 	require.NoError(t, err)
 	k.ExpireLease(workers[0])
-	_, err = s.Rescue(t.Context(), 10)
+	_, err = lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.Error(t, err)
 	lease.AwaitSearch(pgdb.Of(s))
-	_, err = s.Rescue(t.Context(), 10)
+	_, err = lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 
 	k.SeedDue(2_000, "1 hour")

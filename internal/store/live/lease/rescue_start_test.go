@@ -5,8 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,18 +21,20 @@ func TestJobStartedAfterRescueReadIsLost(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}),
 		tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter))))
 	w := k.Worker()
-	got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
+	got, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
+		WorkerID: w, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"},
+	}})
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, 2)
 	require.True(t, got.Jobs[1].MustBegin)
 	k.ExpireLease(w)
 	fence := got.Jobs[1].Fence
 	s := k.WithHooks(storetest.Hook{Before: "j.id = u.id FOR UPDATE) AS l", Do: func() { // after the read, before the locks
-		holds, err := k.Begin(t.Context(), w, []store.Fence{fence})
+		holds, err := claim.Begin(t.Context(), pgdb.Of(k), w, []jobsql.Fence{fence})
 		require.NoError(t, err)
 		require.True(t, holds[fence], "its handler starts")
 	}})
-	rescued, err := s.Rescue(t.Context(), 10)
+	rescued, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, rescued.DeadLettered)
 	require.Equal(t, 1, rescued.Retried)

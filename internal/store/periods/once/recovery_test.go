@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
@@ -24,7 +25,7 @@ func outage(k *storetest.Fixture) {
 	k.T.Helper()
 	for {
 		w := k.Worker()
-		got, err := k.Claim(k.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, 1))
+		got, err := storetest.Claim(k.T.Context(), k, storetest.ClaimRequest(w, tree.DefaultQueue, 1))
 		require.NoError(k.T, err)
 		if len(got.Jobs) == 0 {
 			sweep(k)
@@ -44,10 +45,10 @@ func outage(k *storetest.Fixture) {
 // sweep ends the parents that fail with their children.
 func sweep(k *storetest.Fixture) {
 	k.T.Helper()
-	roots, _, err := k.ClosingTrees(k.T.Context(), 0, 100)
+	roots, _, err := control.TerminatingTrees(k.T.Context(), pgdb.Of(k), 0, 100)
 	require.NoError(k.T, err)
 	for _, root := range roots {
-		_, err = k.Sweep(k.T.Context(), root)
+		_, err = control.Cascade(k.T.Context(), pgdb.Of(k), root)
 		require.NoError(k.T, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -29,7 +30,7 @@ type payer struct {
 	*storetest.Fixture
 
 	worker tree.WorkerID
-	claim  *store.Claim
+	claim  *claim.Claim
 }
 
 // newPayer inserts and claims a job. Dropping its key, as a retry does, lets the next one in.
@@ -43,7 +44,7 @@ func newPayer(k *storetest.Fixture) payer {
 func claimPayer(k *storetest.Fixture) payer {
 	k.T.Helper()
 	w := k.Worker()
-	got, err := k.Claim(k.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, 1))
+	got, err := storetest.Claim(k.T.Context(), k, storetest.ClaimRequest(w, tree.DefaultQueue, 1))
 	require.NoError(k.T, err)
 	require.Len(k.T, got.Jobs, 1)
 	return payer{k, w, &got.Jobs[0]}

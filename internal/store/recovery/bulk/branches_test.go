@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -68,7 +70,7 @@ func TestBulksOnBranches(t *testing.T) { //nolint:tparallel // the subtests shar
 		parent := k.MustInsert(storetest.OpenParent())[0]
 		id := startJobBulk(k, branches(store.BulkHold, parent))
 		add := func() { k.MustAddChildren(parent, storetest.Tasks(2)...) }
-		got, err := k.WithHooks(storetest.Hook{Before: "hold_below = true", Do: add}).StepBulk(t.Context(), id)
+		got, err := bulk.Step(t.Context(), pgdb.Of(k.WithHooks(storetest.Hook{Before: "hold_below = true", Do: add})), id)
 		require.NoError(t, err)
 		require.Equal(t, []int64{1, 1, 1, 3}, totals(got))
 	})

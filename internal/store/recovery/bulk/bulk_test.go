@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -207,14 +209,14 @@ func TestBulkRejectsInvalidSpec(t *testing.T) {
 		`bad filter: invalid reason "broken":`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},
 		"10001 entries":                        {Kind: store.BulkDelete, IDs: make([]tree.ID, 10_001)},
 	} {
-		_, err := k.StartBulk(t.Context(), spec, storetest.Actor())
+		_, err := bulk.Start(t.Context(), pgdb.Of(k), spec, storetest.Actor())
 		require.ErrorContains(t, err, want)
 	}
-	_, err := k.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete}, storetest.Actor())
+	_, err := bulk.Start(t.Context(), pgdb.Of(k), store.BulkSpec{Kind: store.BulkDelete}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrAll)
-	_, err = k.StartBulk(t.Context(), storetest.RetryAll(), store.By{})
+	_, err = bulk.Start(t.Context(), pgdb.Of(k), storetest.RetryAll(), store.By{})
 	require.ErrorContains(t, err, "actor")
-	_, err = k.StepBulk(t.Context(), 7)
+	_, err = bulk.Step(t.Context(), pgdb.Of(k), 7)
 	require.ErrorIs(t, err, store.ErrNoBulk)
 	_, err = k.Bulk(t.Context(), 7)
 	require.ErrorIs(t, err, store.ErrNoBulk)

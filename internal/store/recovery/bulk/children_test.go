@@ -6,6 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -23,7 +27,7 @@ func fanOutNext(k *storetest.Fixture, w tree.WorkerID, queue string, n int, into
 	}
 	plan, err := tree.NewFanOut(children...)
 	require.NoError(k.T, err)
-	_, err = k.FanOut(k.T.Context(), w, claims[0].Fence, plan)
+	_, err = enqueue.FanOut(k.T.Context(), pgdb.Of(k), w, claims[0].Fence, plan)
 	require.NoError(k.T, err)
 }
 
@@ -35,7 +39,7 @@ func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
 	spec := storetest.RetryAll()
 	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
 	b := k.MustStartBulk(spec)
-	evaluate := func() *store.BulkStep {
+	evaluate := func() *bulk.StepResult {
 		advanceClock(k, b.ID, time.Second)
 		return k.MustStepBulk(b.ID)
 	}
@@ -66,9 +70,9 @@ func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
 	spec.Canary = &store.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
-	_, err = k.AddChildren(t.Context(), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
+	_, err = enqueue.AddChildren(t.Context(), pgdb.Of(k), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
 	require.NoError(t, err)
-	_, err = k.Seal(t.Context(), ids[0])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "top", 1)
@@ -80,8 +84,8 @@ func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for end, want := range map[store.End]store.BulkState{
-		store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped,
+	for end, want := range map[settle.Kind]store.BulkState{
+		settle.Completed: store.BulkDone, settle.Dead: store.BulkStopped, settle.Cancelled: store.BulkStopped,
 	} {
 		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
 		k.Kill(w, tree.DefaultQueue, 1)
@@ -100,7 +104,7 @@ func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
 		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
 		root := &k.MustClaim(w, "top", 1)[0]
 		last := storetest.Outcome(root, end)
-		if end == store.EndDead {
+		if end == settle.Dead {
 			last = storetest.Dead(root)
 		}
 		k.MustSettle(w, last)

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -68,7 +69,7 @@ func TestBulkBacksOffOnlyWhenAllRemainingEntriesAreLocked(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	releaseLong := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
 	releaseShort := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
-	untilLocked := func() *store.BulkStep {
+	untilLocked := func() *bulk.StepResult {
 		for {
 			advanceClock(k, b.ID, time.Second)
 			if got := k.MustStepBulk(b.ID); got.Locked {
@@ -311,7 +312,7 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 					require.NoError(t, locks[i].Rollback(t.Context()))
 					locks = slices.Delete(locks, i, i+1)
 				}
-				got := &store.BulkStep{}
+				got := &bulk.StepResult{}
 				for n := 0; !got.State.Ended(); n++ {
 					if n < 12 && len(locks) < 3 {
 						tx, err := k.DB.Pool.Begin(t.Context())

@@ -13,6 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -31,7 +36,7 @@ func startJobBulk(k *storetest.Fixture, spec store.JobBulkSpec) store.BulkID {
 }
 
 // finishJobBulk steps an operation until it is done, without waiting for its pace.
-func finishJobBulk(k *storetest.Fixture, id store.BulkID) *store.BulkStep {
+func finishJobBulk(k *storetest.Fixture, id store.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for {
 		refillTokens(k)
@@ -51,13 +56,13 @@ func jobsWhere(k *storetest.Fixture, where string) int {
 	return k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE ` + where)
 }
 
-func totals(b *store.BulkStep) []int64 { return []int64{b.Matched, b.Done, b.Entries, b.Jobs} }
+func totals(b *bulk.StepResult) []int64 { return []int64{b.Matched, b.Done, b.Entries, b.Jobs} }
 
 func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	run := func(spec store.JobBulkSpec) *store.BulkStep { return finishJobBulk(k, startJobBulk(k, spec)) }
+	run := func(spec store.JobBulkSpec) *bulk.StepResult { return finishJobBulk(k, startJobBulk(k, spec)) }
 
 	t.Run("every action changes the jobs that matched at the start", func(t *testing.T) {
 		ids := k.MustInsert(storetest.Tasks(3, tree.Queue("a"), tree.At(time.Now().Add(time.Hour)))...)
@@ -145,7 +150,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		id := startJobBulk(k, store.JobBulkSpec{Kind: store.BulkHold, Scope: store.ScopeTree, IDs: []tree.ID{parent}})
 		add := func() { k.MustAddChildren(parent, storetest.Tasks(2, tree.Queue("f"))...) }
 		s := k.WithHooks(storetest.Hook{Before: "hold_below = true", Do: add})
-		got, err := s.StepBulk(t.Context(), id)
+		got, err := bulk.Step(t.Context(), pgdb.Of(s), id)
 		require.NoError(t, err)
 		require.Equal(t, []int64{1, 1, 1, 3}, totals(got))
 		require.Equal(t, 2, jobsWhere(k, `queue = 'f' AND held`))
@@ -186,13 +191,13 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		require.NoError(t, err)
 		require.Equal(t, []store.BulkID{hold, retry, retry - 1}, []store.BulkID{list[0].ID, list[1].ID, list[2].ID})
 		require.Equal(t, []string{"none"}, list[0].Live.Filter.Queues)
-		open, err := k.OpenBulks(t.Context(), 10)
+		open, err := bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
 		require.NoError(t, err)
 		require.Equal(t, []store.BulkID{retry, hold}, open)
 		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
 
 		k.RunBulk(retry)
-		_, err = k.PurgeBulks(t.Context(), time.Microsecond)
+		_, err = bulk.Purge(t.Context(), pgdb.Of(k), time.Microsecond)
 		require.NoError(t, err)
 		require.Equal(t, 1, k.QueryInt(`SELECT (SELECT count(*) FROM coppice.job_bulks) + (SELECT count(*) FROM coppice.bulk_outcomes)`))
 	})
@@ -282,7 +287,7 @@ func TestBulkOnALargeTreeContinuesAfterAKillAndALock(t *testing.T) {
 			PERFORM set_config('lock_timeout', '0', true); PERFORM FROM gate FOR UPDATE; RETURN new; END $$;
 		CREATE TRIGGER wait_at_gate BEFORE UPDATE ON coppice.job_bulks FOR EACH ROW EXECUTE FUNCTION wait_at_gate()`)
 	open, crashing, died := k.Lock(`UPDATE gate SET open = false`), k.WithPoolSize(1), make(chan error, 1)
-	go func() { died <- storetest.ErrorOf(crashing.StepBulk(context.Background(), id)) }()
+	go func() { died <- storetest.ErrorOf(bulk.Step(context.Background(), pgdb.Of(crashing), id)) }()
 	k.WaitBlocked(1)
 	require.True(t, k.MustStepBulk(id).Busy)
 	k.KillBlocked()
@@ -300,7 +305,7 @@ func TestBulkOnALargeTreeContinuesAfterAKillAndALock(t *testing.T) {
 	require.False(t, k.MustJob(large[1]).Held, "a deferred tree continues where it was")
 
 	s, r := k.WithRecorder()
-	got, err := s.StepBulk(t.Context(), id)
+	got, err := bulk.Step(t.Context(), pgdb.Of(s), id)
 	require.NoError(t, err)
 	require.Equal(t, []int64{2, 2, 2, 10_504}, totals(got))
 	lists := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return !strings.Contains(st.SQL, "after_parent") })
@@ -334,7 +339,7 @@ func TestTwoProcessesStepABulkWhileWorkersRun(t *testing.T) {
 						}
 						continue
 					}
-					step, err := stores[i].StepBulk(t.Context(), id)
+					step, err := bulk.Step(t.Context(), pgdb.Of(stores[i]), id)
 					if err != nil || step.State.Ended() {
 						return err
 					}
@@ -350,7 +355,7 @@ func TestTwoProcessesStepABulkWhileWorkersRun(t *testing.T) {
 			roots, err := k.QueryIDs(`SELECT DISTINCT root_id FROM coppice.jobs WHERE closing IS NOT NULL`)
 			require.NoError(t, err)
 			for _, root := range roots { // as a reaper does once running jobs have stopped
-				require.NoError(t, storetest.ErrorOf(k.Sweep(t.Context(), root)))
+				require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), pgdb.Of(k), root)))
 			}
 			require.Zero(t, jobsWhere(k, `NOT held`))
 		})
@@ -362,11 +367,11 @@ func claimAndSettle(k *storetest.Fixture, w tree.WorkerID) error {
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	for i := range claims {
 		if c := &claims[i]; i == 1 && c.Round == 0 {
-			if _, err := k.FanOut(k.T.Context(), w, c.Fence, k.MustFanOut(storetest.Tasks(2)...)); err != nil {
+			if _, err := enqueue.FanOut(k.T.Context(), pgdb.Of(k), w, c.Fence, k.MustFanOut(storetest.Tasks(2)...)); err != nil {
 				return err
 			}
 		}
-		if _, err := k.Settle(k.T.Context(), w, []store.Ending{storetest.Completed(&claims[i])}); err != nil {
+		if _, err := k.Settle(k.T.Context(), w, []settle.Outcome{storetest.Completed(&claims[i])}); err != nil {
 			return err
 		}
 	}

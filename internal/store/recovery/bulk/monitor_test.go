@@ -8,6 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -97,7 +103,7 @@ func TestCanaryTreeCancelledOrDeletedByOperatorFails(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State)
 	k.Kill(w, tree.DefaultQueue, 1)
-	_, err = k.DeleteDead(t.Context(), []tree.ID{ids[1]}, storetest.Actor())
+	_, err = deadletter.DeleteDead(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
@@ -116,9 +122,9 @@ func TestCanaryTreeCancelledAtDeadlineFails(t *testing.T) {
 	k.RunBulk(b.ID)
 	k.RequireState(tree.Ready, ids[1])
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE deadline_at IS NOT NULL`)
-	_, err := k.CloseOverdue(t.Context(), 10)
+	_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids...)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
@@ -135,8 +141,8 @@ func TestCanaryTreeWithSelfCancelledJobFails(t *testing.T) {
 	k.RunBulk(b.ID)
 	claims := k.MustClaim(w, tree.DefaultQueue, 4)
 	require.Len(t, claims, 4)
-	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled),
-		storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3]))
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], settle.Cancelled),
+		storetest.Outcome(&claims[2], settle.Cancelled), storetest.Completed(&claims[3]))
 	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is still to run")
 	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
@@ -264,11 +270,11 @@ func TestBulkCanBePausedResumedAndCancelled(t *testing.T) {
 	require.Equal(t, store.BulkPaused, got.State)
 	require.NotZero(t, got.Wait)
 	require.EqualValues(t, 1000, got.Done)
-	open, err := k.OpenBulks(t.Context(), 10)
+	open, err := bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Empty(t, open)
 	act(true, resume)
-	open, err = k.OpenBulks(t.Context(), 10)
+	open, err = bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Equal(t, []store.BulkID{b.ID}, open)
 	require.EqualValues(t, 3000, k.MustStepBulk(b.ID).Done)
@@ -357,7 +363,7 @@ func TestCanaryWithOnlyDoesNotWaitForJobsLeftDead(t *testing.T) {
 	}
 	ids := k.MustInsert(above(above(tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	_, err := k.Sweep(t.Context(), ids[0])
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids...)
 	spec := storetest.RetryAll()
@@ -438,7 +444,7 @@ func TestCanaryWithOnlyWaitsForRunnableJobs(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, claims, 1)
-	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
+	_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 	require.NoError(t, err)
 	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready, and a job waits for its child")
 	k.CompleteNext(w, "parents", 1)
@@ -467,7 +473,7 @@ func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 	s, r := k.WithRecorder()
 	pages := func() int {
 		r.Sent = nil
-		got, err := s.StepBulk(t.Context(), b.ID)
+		got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 		require.NoError(t, err)
 		require.Equal(t, store.BulkCanary, got.State)
 		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
@@ -497,7 +503,7 @@ func TestCanaryTimesOutWhenEvaluationIsCancelled(t *testing.T) {
 		CREATE FUNCTION slow() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
 			RAISE 'canceling statement due to statement timeout' USING ERRCODE = 'query_canceled'; END $$;
 		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE slow() OFFSET 0`)
-	_, err := k.StepBulk(t.Context(), b.ID)
+	_, err := bulk.Step(t.Context(), pgdb.Of(k), b.ID)
 	require.True(t, store.IsStatementCancelled(err))
 	advanceClock(k, b.ID, canary().Canary.Within)
 	got := k.MustStepBulk(b.ID)
@@ -521,10 +527,10 @@ func TestCanaryTimesOutWhenEvaluationExceedsTransactionTimeout(t *testing.T) {
 	k.Exec(`ALTER TABLE coppice.history RENAME TO past;
 		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE pg_sleep(60) IS NOT NULL OFFSET 0`)
 	s := k.WithSetting("transaction_timeout", "1s")
-	_, err := s.StepBulk(t.Context(), b.ID)
+	_, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.True(t, store.IsStatementCancelled(err), err)
 	advanceClock(k, b.ID, canary().Canary.Within)
-	got, err := s.StepBulk(t.Context(), b.ID)
+	got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, store.BulkStopped, got.State)
 	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)

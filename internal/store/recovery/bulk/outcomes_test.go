@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -98,7 +99,7 @@ func TestBulkRetryReportsOutcomes(t *testing.T) { //nolint:tparallel // the subt
 			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "b"}, Pace: 0.001, Stop: &store.BulkStop{Share: 0.9},
 		}).ID
 		require.EqualValues(t, 1, k.MustStepBulk(id).Jobs)
-		_, err := k.FanOut(t.Context(), w, k.MustClaim(w, "b", 1)[0].Fence, k.MustFanOut(storetest.Tasks(3, tree.Queue("c"))...))
+		_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, "b", 1)[0].Fence, k.MustFanOut(storetest.Tasks(3, tree.Queue("c"))...))
 		require.NoError(t, err)
 		require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(id)))
 		require.Equal(t, store.BulkOutcomes{Live: 4}, count(id))

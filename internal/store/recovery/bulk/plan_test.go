@@ -10,6 +10,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -51,9 +53,9 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			s, r := k.WithRecorder()
 			require.NoError(t, cluster.Check(t.Context(), pgdb.Of(s))) // or the first step would ask whether this is a cluster
 			r.Sent = nil
-			step := func(id store.BulkID) *store.BulkStep {
+			step := func(id store.BulkID) *bulk.StepResult {
 				advanceClock(k, id, time.Second)
-				got, err := s.StepBulk(t.Context(), id)
+				got, err := bulk.Step(t.Context(), pgdb.Of(s), id)
 				require.NoError(t, err)
 				return got
 			}
@@ -84,7 +86,7 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			})
 			require.EqualValues(t, 2, step(only.ID).Jobs)
 			from := len(r.Sent)
-			_, err := s.FanOut(t.Context(), w, k.MustClaim(w, "few", 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
+			_, err := enqueue.FanOut(t.Context(), pgdb.Of(s), w, k.MustClaim(w, "few", 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 			require.NoError(t, err)
 			r.Sent = append(r.Sent[:from], slices.DeleteFunc(r.Sent[from:],
 				func(st storetest.Statement) bool { // its insert cannot be repeated
@@ -95,7 +97,7 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			require.NoError(t, err)
 			_, err = s.Bulks(t.Context(), 0, 10)
 			require.NoError(t, err)
-			_, err = s.OpenBulks(t.Context(), 10)
+			_, err = bulk.ListOpen(t.Context(), pgdb.Of(s), 10)
 			require.NoError(t, err)
 			sent := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
 				return strings.Contains(strings.ToLower(st.SQL), "savepoint")
@@ -124,7 +126,7 @@ func TestBulkStepDoesNotRereadDetachedOrphans(t *testing.T) {
 	require.Equal(t, 1_000, k.MustStepBulk(b.ID).Taken)
 	require.Equal(t, 2_000, k.MustStepBulk(b.ID).Taken)
 	s, r := k.WithRecorder()
-	_, err := s.StepBulk(t.Context(), b.ID)
+	_, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, 3_100, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	reads := 0

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -18,20 +20,20 @@ func TestFinishedBulksArePurgedAfterRetention(t *testing.T) {
 	k.MustInsert(tree.New(storetest.Task{}))
 	k.Kill(w, tree.DefaultQueue, 1)
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "none"}}
-	ended, err := k.StartBulk(t.Context(), spec, storetest.Actor())
+	ended, err := bulk.Start(t.Context(), pgdb.Of(k), spec, storetest.Actor())
 	require.NoError(t, err)
 	_, err = k.CancelBulk(t.Context(), ended.ID, storetest.Actor())
 	require.NoError(t, err)
 	spec.Filter.Queue = tree.DefaultQueue
-	open, err := k.StartBulk(t.Context(), spec, storetest.Actor())
+	open, err := bulk.Start(t.Context(), pgdb.Of(k), spec, storetest.Actor())
 	require.NoError(t, err)
 	for keep, want := range map[time.Duration]int{0: 0, time.Hour: 0} {
-		n, err := k.PurgeBulks(t.Context(), keep)
+		n, err := bulk.Purge(t.Context(), pgdb.Of(k), keep)
 		require.NoError(t, err)
 		require.Equal(t, want, n)
 	}
 	k.Exec(`UPDATE coppice.bulks SET finished_at = finished_at - interval '2 hours', started_at = started_at - interval '2 hours'`)
-	n, err := k.PurgeBulks(t.Context(), time.Hour)
+	n, err := bulk.Purge(t.Context(), pgdb.Of(k), time.Hour)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	_, err = k.Bulk(t.Context(), ended.ID)

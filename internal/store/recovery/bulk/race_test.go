@@ -13,6 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -53,7 +58,7 @@ func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 		s := k.WithPoolSize(1)
 		wg.Go(func() {
 			for {
-				got, err := s.StepBulk(t.Context(), b.ID)
+				got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 				if err != nil {
 					t.Error(err)
 					return
@@ -93,7 +98,7 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	crashing := k.WithPoolSize(1)
 	died := make(chan error, 1)
 	go func() {
-		_, err := crashing.StepBulk(context.Background(), b.ID)
+		_, err := bulk.Step(context.Background(), pgdb.Of(crashing), b.ID)
 		died <- err
 	}()
 	k.WaitBlocked(1)
@@ -120,7 +125,7 @@ func TestInterruptedStepIsRolledBack(t *testing.T) {
 	b := k.MustStartBulk(storetest.RetryAll())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := k.StepBulk(ctx, b.ID)
+	_, err := bulk.Step(ctx, pgdb.Of(k), b.ID)
 	require.ErrorIs(t, err, context.Canceled)
 	require.EqualValues(t, 10, k.RunBulk(b.ID).Jobs)
 }
@@ -138,7 +143,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	ids = append(ids, single...)
 	k.AgeDead("2 hours")
 	keep := k.InsertDead(w, 5)
-	_, err := k.KeepDead(t.Context(), keep, true, storetest.Actor())
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), keep, true, storetest.Actor())
 	require.NoError(t, err)
 	spec := storetest.RetryAll()
 	spec.Pace, spec.Filter = 5000, store.DeadFilter{Kept: new(false)}
@@ -148,7 +153,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	each := func(do func(i int) error) {
 		wg.Go(func() {
 			for i := range len(ids) / 5 {
-				if err := do(i * 5); err != nil && !errors.Is(err, store.ErrNotDead) {
+				if err := do(i * 5); err != nil && !errors.Is(err, deadletter.ErrNotDead) {
 					t.Error(err)
 					return
 				}
@@ -156,25 +161,25 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 		})
 	}
 	each(func(i int) error {
-		_, err := k.Restore(t.Context(), ids[i:i+1], store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[i:i+1], store.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	each(func(i int) error {
-		_, err := k.DeleteDead(t.Context(), ids[i+1:i+2], storetest.Actor())
+		_, err := deadletter.DeleteDead(t.Context(), pgdb.Of(k), ids[i+1:i+2], storetest.Actor())
 		return err
 	})
 	each(func(i int) error {
-		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
+		return deadletter.EditDead(t.Context(), pgdb.Of(k), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
 	})
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	each(func(int) error {
-		_, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 3)
+		_, err := deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, 3)
 		return err
 	})
 	for range 2 {
 		wg.Go(func() {
 			for {
-				got, err := k.StepBulk(t.Context(), b.ID)
+				got, err := bulk.Step(t.Context(), pgdb.Of(k), b.ID)
 				if err != nil || got.State.Ended() {
 					if err != nil {
 						t.Error(err)
@@ -187,14 +192,14 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	}
 	wg.Go(func() {
 		for range 100 {
-			got, err := k.Claim(t.Context(), store.ClaimRequest{
+			got, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
 				WorkerID: w, Queue: tree.DefaultQueue, Limit: 5, WorkKinds: []string{"task"}, Promote: true,
-			})
+			}})
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			var ends []store.Ending
+			var ends []settle.Outcome
 			for i := range got.Jobs {
 				e := storetest.Dead(&got.Jobs[i])
 				if i%2 == 0 {
@@ -251,7 +256,7 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 		}
 		for range 2 {
 			spawn(func() error {
-				got, err := k.StepBulk(t.Context(), b.ID)
+				got, err := bulk.Step(t.Context(), pgdb.Of(k), b.ID)
 				if err == nil && got.State.Ended() {
 					ended.Store(true)
 				}
@@ -274,11 +279,11 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 		}
 		spawn(func() error {
 			for _, queue := range []string{tree.DefaultQueue, "parents"} {
-				got, err := k.Claim(t.Context(), storetest.ClaimRequest(w, queue, 20))
+				got, err := storetest.Claim(t.Context(), k, storetest.ClaimRequest(w, queue, 20))
 				if err != nil {
 					return err
 				}
-				var ends []store.Ending
+				var ends []settle.Outcome
 				for i := range got.Jobs {
 					ends = append(ends, storetest.Completed(&got.Jobs[i]))
 				}
@@ -319,7 +324,7 @@ func TestBulkSkipsEntryThatDiedAgainWhileLocked(t *testing.T) {
 	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as used by the command line, and behind an older PgBouncer
 	s, _ := k.WithConfig(config)
 	dies := k.Lock(`UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`, int64(ids[1]))
-	ended := make(chan *store.BulkStep, 1)
+	ended := make(chan *bulk.StepResult, 1)
 	go func() { ended <- runToEnd((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
 	k.WaitBlocked(1)
 	dies()
@@ -351,8 +356,8 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 				now, err := k.Now(t.Context())
 				require.NoError(t, err)
 				act = func() int {
-					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,
-						storetest.Actor(), &store.PassedBy{})
+					got, err := deadletter.DeleteStillMatching(t.Context(), pgdb.Of(k), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,
+						storetest.Actor(), &deadletter.Skipped{})
 					require.NoError(t, err)
 					require.Empty(t, got.Refused)
 					return got.Entries
@@ -389,7 +394,7 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 			return int(runToEnd(k, k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
 		},
 		"page": func(k *storetest.Fixture, ids []tree.ID) int { // of dlq.Letters.RetryMatching
-			got, err := k.RestoreMatching(k.T.Context(), f, ids, store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})
+			got, err := deadletter.RestoreMatching(k.T.Context(), pgdb.Of(k), f, ids, store.RestoreOptions{}, storetest.Actor(), &deadletter.Skipped{})
 			require.NoError(k.T, err)
 			return got.Jobs
 		},
@@ -407,7 +412,7 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 				tx, err := k.DB.Pool.Begin(t.Context())
 				require.NoError(t, err)
 				defer func() { _ = tx.Rollback(context.Background()) }()
-				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i],
+				require.NoError(t, deadletter.EditDeadTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[1+i],
 					store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Actor()))
 				ended := make(chan int, 1)
 				go func() { ended <- act(k, ids) }()
@@ -441,7 +446,7 @@ func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	g, ctx := errgroup.WithContext(t.Context())
 	for i := range 10 * len(entries) {
 		g.Go(func() error {
-			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
+			got, err := deadletter.Restore(ctx, pgdb.Of(s), []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
 			back.Add(int64(got.Jobs))
 			return err
 		})

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -21,7 +24,7 @@ func advanceClock(k *storetest.Fixture, id store.BulkID, d time.Duration) {
 }
 
 // runToEnd steps a bulk operation until it ends, advancing its clock.
-func runToEnd(k *storetest.Fixture, id store.BulkID) *store.BulkStep {
+func runToEnd(k *storetest.Fixture, id store.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for range 1000 {
 		advanceClock(k, id, time.Second)
@@ -111,7 +114,7 @@ func TestEqualFailureTimesAreOrderedByID(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, len(ids))
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
-	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 10)
+	got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, 10)
 	require.NoError(t, err)
 	require.Equal(t, 10, got.Entries)
 	k.RequireState(tree.Dead, ids[10:]...)
@@ -200,7 +203,7 @@ func TestEntryJoiningBulkStepIsMatchedAgain(t *testing.T) {
 		k.MustRestore(only, ids[3])
 		k.Kill(w, tree.DefaultQueue, 1)
 	}})
-	_, err := s.StepBulk(t.Context(), b.ID)
+	_, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead}, k.States(ids...))
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -95,7 +97,7 @@ func TestOutcomesCountLaterRoundsWithoutHistoryBelowATolerantFinalizer(t *testin
 	fanOutNext(p.Fixture, p.w, "rows", 2, "cells")
 	p.requireOutcomes(id, store.BulkOutcomes{Completed: 1, Live: 6})
 	p.Kill(p.w, "rows", 1)
-	p.MustSettle(p.w, storetest.Outcome(&p.MustClaim(p.w, "rows", 1)[0], store.EndCancelled))
+	p.MustSettle(p.w, storetest.Outcome(&p.MustClaim(p.w, "rows", 1)[0], settle.Cancelled))
 	p.CompleteNext(p.w, "cells", 2)
 	p.CompleteNext(p.w, "rows", 1)
 	p.CompleteNext(p.w, "pages", 1)
@@ -125,6 +127,6 @@ func TestOutcomesCountJobsThatAreAddedToAnOpenParent(t *testing.T) {
 	p := newPager(t, 1, tree.Open(time.Hour))
 	id := p.RunBulk(p.MustStartBulk(storetest.RetryAll()).ID).ID
 	root := tree.ID(p.QueryInt(`SELECT min(id) FROM coppice.jobs`))
-	require.NoError(t, storetest.ErrorOf(p.AddChildren(t.Context(), root, p.MustFanOut(storetest.Tasks(2)...))))
+	require.NoError(t, storetest.ErrorOf(enqueue.AddChildren(t.Context(), pgdb.Of(p), root, p.MustFanOut(storetest.Tasks(2)...))))
 	p.requireOutcomes(id, store.BulkOutcomes{Live: 3})
 }

@@ -36,7 +36,7 @@ func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
 			{"DISTINCT ON", causes, 0, group},
 			{"array_agg", causes, 3 * deadletter.CauseEntries, sampleScans()}, // the ids of the group, and the sampled rows
 			{"AS dead_for", func() {
-				require.Equal(t, 50, f.CountListed(store.DeadFilter{Causes: []string{list.Causes[1].ID}}, store.DeadPage{}))
+				require.Equal(t, 50, f.CountListed(store.DeadFilter{Causes: []string{list.Causes[1].ID}}, deadletter.DeadPage{}))
 			}, 50, group},
 		} {
 			f.Watch = step.statement
@@ -61,7 +61,7 @@ func TestCausesFindLargestAmongManyChangedGroups(t *testing.T) {
 	f.Exec(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, fingerprint, error, args)
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', CASE WHEN i <= 12000 THEN 'a' || i % 4000 WHEN i <= 12002 THEN 'm' ELSE 'b' || i END,
 			CASE WHEN i IN (12001, 12002) THEN 'disk full' ELSE 'refused' END, '1' FROM generate_series(1, 18000) i`)
-	_, err := f.FoldTallies(t.Context())
+	_, err := deadletter.FoldTallies(t.Context(), pgdb.Of(f))
 	require.NoError(t, err)
 	f.Exec(`DELETE FROM {s}.dead_jobs WHERE id <= 12000`)
 	list, err := deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -72,17 +74,17 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 				{o: store.RestoreOptions{Reopen: true}, ids: orphans[2:3]},
 				{o: store.RestoreOptions{Detach: true}, ids: orphans[3:4]},
 			} {
-				_, err := s.PlanRestore(ctx, c.ids, c.o)
+				_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), c.ids, c.o)
 				require.NoError(t, err)
-				_, err = s.Restore(ctx, c.ids, c.o, storetest.Actor())
+				_, err = deadletter.Restore(ctx, pgdb.Of(s), c.ids, c.o, storetest.Actor())
 				require.ErrorContains(t, err, "not now")
 			}
-			_, err := s.DeleteDead(ctx, []tree.ID{old[1], orphans[2], live[3], whole[0]}, storetest.Actor())
+			_, err := deadletter.DeleteDead(ctx, pgdb.Of(s), []tree.ID{old[1], orphans[2], live[3], whole[0]}, storetest.Actor())
 			require.ErrorContains(t, err, "not now")
-			_, err = s.PurgeDead(ctx, "old", 10)
+			_, err = deadletter.PurgeDead(ctx, pgdb.Of(s), "old", 10)
 			require.ErrorContains(t, err, "not now")
-			require.ErrorContains(t, s.EditDead(ctx, whole[1], store.DeadEdit{Priority: new(3)}, storetest.Actor()), "not now")
-			_, err = s.KeepDead(ctx, whole, true, storetest.Actor())
+			require.ErrorContains(t, deadletter.EditDead(ctx, pgdb.Of(s), whole[1], store.DeadEdit{Priority: new(3)}, storetest.Actor()), "not now")
+			_, err = deadletter.KeepDead(ctx, pgdb.Of(s), whole, true, storetest.Actor())
 			require.ErrorContains(t, err, "not now")
 			r.Sent = slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.EqualFold(st.SQL, "rollback") })
 			pages := k.PagesOf(r.Sent)

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -54,7 +57,7 @@ func TestDeletedParentLeavesOrphans(t *testing.T) {
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 2)
 	k.MustDeleteDead(ids[0])
-	got, err := k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, store.RefusedGone, got.Refused[0].Because)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[1]).Jobs)
@@ -117,7 +120,7 @@ func TestKeptAndLockedDeadLettersDoNotStarvePurge(t *testing.T) {
 	require.Equal(t, 500, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, 10_000, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	ids := []tree.ID{1, 2, 2, 12_345}
-	n, err := k.KeepDead(t.Context(), ids, false, storetest.Actor())
+	n, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids, false, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 2, n)
 	require.Equal(t, 2, k.MustPurgeDead(tree.DefaultQueue))
@@ -132,7 +135,7 @@ func TestDeletePlanOfManyEntriesInspectsOnlySome(t *testing.T) {
 	root := k.MustInsert(storetest.Tree(storetest.Tree()))[0]
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 	plan := func(f store.DeadFilter) store.DeletePlan {
-		plan, err := k.PlanDelete(t.Context(), f)
+		plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k), f)
 		require.NoError(t, err)
 		return plan
 	}
@@ -167,20 +170,20 @@ func TestPurgeRespectsQueueFloor(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.AgeDead("2 hours")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Minute)
-	_, err := k.SetDeadFloor(t.Context(), tree.DefaultQueue, new(3*time.Hour), storetest.Actor())
+	_, err := deadletter.SetDeadFloor(t.Context(), pgdb.Of(k), tree.DefaultQueue, new(3*time.Hour), storetest.Actor())
 	require.NoError(t, err)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
-	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(2*time.Hour), storetest.Actor())
+	_, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, new(2*time.Hour), storetest.Actor())
 	var floor *store.FloorError
 	require.ErrorAs(t, err, &floor)
 	require.Equal(t, store.FloorError{Queue: tree.DefaultQueue, Keep: 2 * time.Hour, Floor: 3 * time.Hour}, *floor)
 	for _, d := range []time.Duration{0, -1, time.Millisecond, 1 << 62} {
-		_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, &d, storetest.Actor())
+		_, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, &d, storetest.Actor())
 		require.ErrorContains(t, err, "set none", d)
 	}
-	_, err = k.SetDeadFloor(t.Context(), tree.DefaultQueue, nil, storetest.Actor())
+	_, err = deadletter.SetDeadFloor(t.Context(), pgdb.Of(k), tree.DefaultQueue, nil, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, nil, storetest.Actor())
+	_, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, nil, storetest.Actor())
 	require.NoError(t, err)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "no retention means forever")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
@@ -203,13 +206,13 @@ func TestEditIsValidatedAndAudited(t *testing.T) {
 		{MaxAttempts: new(tree.MaxAttemptLimit + 1)},
 	}
 	good := store.DeadEdit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
-	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()), store.ErrNotDead, "the job is live")
+	require.ErrorIs(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], good, storetest.Actor()), deadletter.ErrNotDead, "the job is live")
 	k.Kill(w, tree.DefaultQueue, 1)
 	for _, edit := range bad {
-		require.Error(t, k.EditDead(t.Context(), ids[0], edit, storetest.Actor()))
+		require.Error(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], edit, storetest.Actor()))
 	}
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
-	require.NoError(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()))
+	require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], good, storetest.Actor()))
 	require.JSONEq(t, `{"before": {"args": {}, "tags": ["old"], "priority": 0, "max_attempts": 10},
 		"after": {"args": {"b": 1.0, "a": 2}, "tags": ["x", "y"], "priority": 4, "max_attempts": 2}}`,
 		k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'edit'`))
@@ -234,7 +237,7 @@ func TestAnyLiveJobCanBeDeadLetteredManually(t *testing.T) {
 	require.Equal(t, 1, got.Stopping)
 	settled := k.MustSettle(w, storetest.Failed(&claims[0]))
 	require.NotEmpty(t, settled.Closing)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	for _, id := range ids {
 		row := k.MustJob(id)
@@ -257,7 +260,7 @@ func TestManualDeadLettersShareFingerprintWithOrWithoutReason(t *testing.T) {
 	const defaultError = "it was sent to the dead-letter queue by hand"
 	require.Equal(t, defaultError, k.MustJob(ids[0]).Error)
 	require.Equal(t, "maintenance", k.MustJob(ids[1]).Error)
-	alike, _, err := k.DeadLetters(t.Context(), store.DeadFilter{Fingerprint: tree.Fingerprint(defaultError)}, store.DeadPage{})
+	alike, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(k), store.DeadFilter{Fingerprint: tree.Fingerprint(defaultError)}, deadletter.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, alike, 2)
 }
@@ -268,9 +271,9 @@ func TestJobAuditListsOperationsThatNamedIt(t *testing.T) {
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 3)[1:]
 	by := store.By{Actor: "ann"}
-	_, err := k.KeepDead(t.Context(), ids[1:], true, by)
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids[1:], true, by)
 	require.NoError(t, err)
-	_, err = k.DeleteDead(t.Context(), ids[:2], by)
+	_, err = deadletter.DeleteDead(t.Context(), pgdb.Of(k), ids[:2], by)
 	require.NoError(t, err)
 	actions := func(id tree.ID) (out []string) {
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{JobID: id})

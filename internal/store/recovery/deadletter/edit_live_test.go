@@ -77,9 +77,9 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 		hook.text, hook.call = c.at, func() {
 			request := storetest.ClaimRequest(w, queue, 1)
 			if c.prefetch {
-				request.Limit, request.Free = 2, 1
+				request.Limit, request.FreeSlots = 2, 1
 			}
-			got, err := k.Claim(t.Context(), request)
+			got, err := storetest.Claim(t.Context(), k, request)
 			require.NoError(t, err)
 			claimed = len(got.Jobs)
 		}

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -67,7 +69,7 @@ func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 					for _, i := range indexes {
 						want = slices.Concat(want, ids[i])
 					}
-					got, _, err := s.DeadIDs(t.Context(), store.DeadFilter{Text: text}, nil, 100)
+					got, _, err := deadletter.DeadIDs(t.Context(), pgdb.Of(s), store.DeadFilter{Text: text}, nil, 100)
 					assert.NoError(t, err, text)
 					assert.ElementsMatch(t, want, got, "%q, plain URL: %t", text, s == plain)
 				}

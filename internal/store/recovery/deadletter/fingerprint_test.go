@@ -7,6 +7,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -24,10 +29,10 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
-	_, err := k.Sweep(t.Context(), settled.Closing[0])
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), settled.Closing[0])
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Dead(&claims[1]))
-	_, err = k.Sweep(t.Context(), settled.Closing[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), settled.Closing[0])
 	require.NoError(t, err)
 
 	// An error without a text.
@@ -39,15 +44,15 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 	// A finalizer that fails when it is sealed.
 	few := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.TolerateRatio(0.5), tree.Open(0)).Add(storetest.Tree()))
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
-	_, err = k.Seal(t.Context(), few[0])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), few[0])
 	require.NoError(t, err)
-	_, err = k.Sweep(t.Context(), few[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), few[0])
 	require.NoError(t, err)
 
 	// A parent that is not sealed in time.
 	ids := k.MustInsert(storetest.OpenParent())
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, ids[0])
-	_, err = k.CloseOverdue(t.Context(), 10)
+	_, err = control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 
 	// A worker's death.
@@ -56,7 +61,7 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 		k.MustInsert(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter)))
 		require.Len(t, k.MustClaim(crashing, tree.DefaultQueue, 1), 1)
 		k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, crashing)
-		_, err = k.Rescue(t.Context(), 10)
+		_, err = lease.Rescue(t.Context(), pgdb.Of(k), 10)
 		require.NoError(t, err)
 	}
 
@@ -75,7 +80,7 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 		tree.ReasonFatal: 3, tree.ReasonFailFast: 4, tree.ReasonNeverSealed: 1, tree.ReasonLost: 2,
 	}, reasons)
 
-	groups, _, err := k.DeadGroups(t.Context(), store.DeadFilter{Reason: tree.ReasonLost})
+	groups, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(k), store.DeadFilter{Reason: tree.ReasonLost})
 	require.NoError(t, err)
 	require.Len(t, groups, 1, "lost workers share one fingerprint")
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -17,34 +19,34 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newDeadTables(t)
-	middle := &store.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
+	middle := &deadletter.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
 	few := store.DeadFilter{Fingerprint: "few"}
 	check := func(statistics string) {
 		for name, query := range map[string]func() int{
 			"all groups": func() int {
-				got, more, err := f.DeadGroups(t.Context(), store.DeadFilter{})
+				got, more, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), store.DeadFilter{})
 				require.NoError(t, err)
 				require.False(t, more)
 				return len(got)
 			},
 			"the groups of a kind": func() int {
-				got, _, err := f.DeadGroups(t.Context(), store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal})
+				got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal})
 				require.NoError(t, err)
 				return len(got)
 			},
-			"few, newest first":    func() int { return f.CountListed(few, store.DeadPage{}) },
-			"few, oldest first":    func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
-			"few, from the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
+			"few, newest first":    func() int { return f.CountListed(few, deadletter.DeadPage{}) },
+			"few, oldest first":    func() int { return f.CountListed(few, deadletter.DeadPage{OldestFirst: true}) },
+			"few, from the middle": func() int { return f.CountListed(few, deadletter.DeadPage{After: middle}) },
 			"few of one group": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal},
-					store.DeadPage{})
+					deadletter.DeadPage{})
 			},
 			"many, from the middle": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
+				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, deadletter.DeadPage{After: middle})
 			},
 			"many, in a time range": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt},
-					store.DeadPage{OldestFirst: true})
+					deadletter.DeadPage{OldestFirst: true})
 			},
 		} {
 			want := map[string]int{
@@ -67,7 +69,7 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 		}
 	}
 	check("never analyzed")
-	_, err := f.FoldTallies(t.Context())
+	_, err := deadletter.FoldTallies(t.Context(), pgdb.Of(f))
 	require.NoError(t, err)
 	check("folded")
 	f.Exec(analyzeAll)
@@ -89,13 +91,13 @@ func TestCountOfShortTimeRangeReadsOnlyItsRows(t *testing.T) {
 	} {
 		for what, query := range map[string]func() (int64, error){
 			"groups": func() (n int64, err error) {
-				got, _, err := f.DeadGroups(t.Context(), filter)
+				got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), filter)
 				for _, g := range got {
 					n += g.Count
 				}
 				return n, err
 			},
-			"count": func() (int64, error) { return f.CountDead(t.Context(), filter) },
+			"count": func() (int64, error) { return deadletter.CountDead(t.Context(), pgdb.Of(f), filter) },
 		} {
 			f.Watch = "dead_jobs d"
 			n, err := query()
@@ -118,17 +120,17 @@ func TestCountOfGroupsUsesTallies(t *testing.T) {
 			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true},
 			"few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},
 		} {
-			got, err := f.CountDead(t.Context(), filter)
+			got, err := deadletter.CountDead(t.Context(), pgdb.Of(f), filter)
 			require.NoError(t, err)
 			custom, _ := f.AnalyzeLast()
 			require.Empty(t, custom.DeadScans(), name)
 			narrow := filter
 			narrow.FailedAfter = deadBase().Add(-1e9)
-			one, err := f.CountDead(t.Context(), narrow)
+			one, err := deadletter.CountDead(t.Context(), pgdb.Of(f), narrow)
 			require.NoError(t, err)
 			require.Equal(t, one, got, name)
 		}
-		_, err := f.FoldTallies(t.Context())
+		_, err := deadletter.FoldTallies(t.Context(), pgdb.Of(f))
 		require.NoError(t, err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -16,29 +18,29 @@ import (
 // planAndPurge measures restore plans and purges on n seeded dead letters.
 func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string, int, func() (int, error)), sameError store.DeadFilter) {
 	t.Helper()
-	const entries = store.MaxDeadIDs
+	const entries = deadletter.MaxDeadIDs
 	for name, filter := range map[string]store.DeadFilter{"all": {All: true}, "a queue": {Queue: "queue-1"}, "one fingerprint": sameError} {
 		var ids []tree.ID
 		measure("plan: ids of "+name, entries, func() (_ int, err error) {
-			ids, _, err = f.DeadIDs(t.Context(), filter, nil, entries)
+			ids, _, err = deadletter.DeadIDs(t.Context(), pgdb.Of(f), filter, nil, entries)
 			return len(ids), err
 		})
 		measure("plan: ten thousand of "+name, 0, func() (int, error) {
-			got, err := f.PlanRestore(t.Context(), ids, store.RestoreOptions{})
+			got, err := deadletter.PlanRestore(t.Context(), pgdb.Of(f), ids, store.RestoreOptions{})
 			if err == nil && got.Jobs+len(got.Refused) < entries {
 				err = fmt.Errorf("%d jobs and %d refusals of %d entries", got.Jobs, len(got.Refused), entries)
 			}
 			return 0, err
 		})
 		measure("plan: count of "+name, 0, func() (int, error) {
-			got, err := f.CountDead(t.Context(), filter)
+			got, err := deadletter.CountDead(t.Context(), pgdb.Of(f), filter)
 			if err == nil && got < int64(n/20) {
 				err = fmt.Errorf("only %d", got)
 			}
 			return 0, err
 		})
 		measure("plan: a delete of "+name, 0, func() (int, error) {
-			got, err := f.PlanDelete(t.Context(), filter)
+			got, err := deadletter.PlanDelete(t.Context(), pgdb.Of(f), filter)
 			if err == nil && got.Matched < int64(n/20) {
 				err = fmt.Errorf("only %d", got.Matched)
 			}
@@ -51,26 +53,26 @@ func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string,
 		queues = append(queues, fmt.Sprintf("queue-%d", i))
 	}
 	for _, queue := range queues {
-		_, err := f.SetDeadRetention(t.Context(), queue, &week, storetest.Actor())
+		_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(f), queue, &week, storetest.Actor())
 		require.NoError(t, err)
 	}
 	purged := 0
 	measure("purge: a queue", store.PurgeLimit, func() (int, error) {
-		got, err := f.PurgeDead(t.Context(), "queue-3", store.PurgeLimit)
+		got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "queue-3", store.PurgeLimit)
 		purged += got.Entries
 		return got.Entries, err
 	})
 	measure("purge: a pass over all queues", 0, func() (int, error) {
-		due, err := f.PurgeableQueues(t.Context())
+		due, err := deadletter.PurgeableQueues(t.Context(), pgdb.Of(f))
 		require.Len(t, due, len(queues))
 		for _, queue := range due {
-			got, failed := f.PurgeDead(t.Context(), queue, store.PurgeLimit)
+			got, failed := deadletter.PurgeDead(t.Context(), pgdb.Of(f), queue, store.PurgeLimit)
 			purged, err = purged+got.Entries, errors.Join(err, failed)
 		}
 		return 0, err
 	})
 	require.Equal(t, 3*store.PurgeLimit+1+3*10*store.PurgeLimit, purged)
-	left, err := f.CountDead(t.Context(), store.DeadFilter{})
+	left, err := deadletter.CountDead(t.Context(), pgdb.Of(f), store.DeadFilter{})
 	require.NoError(t, err)
 	require.EqualValues(t, n-purged, left)
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -41,30 +43,30 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 		t.Logf("%-34s %v", name, fastest.Round(10*time.Microsecond))
 		require.Less(t, fastest, time.Second, name)
 	}
-	list := func(name string, filter store.DeadFilter, page store.DeadPage) {
+	list := func(name string, filter store.DeadFilter, page deadletter.DeadPage) {
 		t.Helper()
 		requireFast("list: "+name, 100, func() (int, error) {
-			got, _, err := f.DeadLetters(t.Context(), filter, page)
+			got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), filter, page)
 			return len(got), err
 		})
 	}
 	common := f.Fingerprint(`queue = 'queue-1' ORDER BY failed_at LIMIT 1`)
-	from := &store.DeadKey{FailedAt: middle, ID: 1}
-	list("the newest", store.DeadFilter{}, store.DeadPage{})
-	list("the oldest", store.DeadFilter{}, store.DeadPage{OldestFirst: true})
-	list("from the middle", store.DeadFilter{}, store.DeadPage{After: from})
-	list("a queue", store.DeadFilter{Queue: "queue-2"}, store.DeadPage{After: from})
-	list("a time range", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, store.DeadPage{})
+	from := &deadletter.DeadKey{FailedAt: middle, ID: 1}
+	list("the newest", store.DeadFilter{}, deadletter.DeadPage{})
+	list("the oldest", store.DeadFilter{}, deadletter.DeadPage{OldestFirst: true})
+	list("from the middle", store.DeadFilter{}, deadletter.DeadPage{After: from})
+	list("a queue", store.DeadFilter{Queue: "queue-2"}, deadletter.DeadPage{After: from})
+	list("a time range", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, deadletter.DeadPage{})
 	list("a queue in a short time range", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(
-		200 * time.Millisecond)}, store.DeadPage{})
-	list("a tree", store.DeadFilter{RootID: 5000}, store.DeadPage{})
-	list("a common fingerprint", store.DeadFilter{Fingerprint: common}, store.DeadPage{})
-	list("the same, from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, store.DeadPage{After: from})
-	list("a word in the error", store.DeadFilter{Text: "refused"}, store.DeadPage{})
-	list("args", store.DeadFilter{Args: []byte(`{"retry": true}`)}, store.DeadPage{})
+		200 * time.Millisecond)}, deadletter.DeadPage{})
+	list("a tree", store.DeadFilter{RootID: 5000}, deadletter.DeadPage{})
+	list("a common fingerprint", store.DeadFilter{Fingerprint: common}, deadletter.DeadPage{})
+	list("the same, from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, deadletter.DeadPage{After: from})
+	list("a word in the error", store.DeadFilter{Text: "refused"}, deadletter.DeadPage{})
+	list("args", store.DeadFilter{Args: []byte(`{"retry": true}`)}, deadletter.DeadPage{})
 	few := store.DeadFilter{Fingerprint: f.Fingerprint(`queue = 'first'`)}
 	requireFast("list: a unique fingerprint", 1, func() (int, error) {
-		got, _, err := f.DeadLetters(t.Context(), few, store.DeadPage{})
+		got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), few, deadletter.DeadPage{})
 		return len(got), err
 	})
 	requireFast("args of one of ten thousand", 1, func() (int, error) {
@@ -72,13 +74,13 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 		for i := range ids {
 			ids[i] = tree.ID(1000 + i*(n/len(ids)))
 		}
-		got, _, err := f.DeadLetters(t.Context(), store.DeadFilter{IDs: ids, Args: []byte(`{"user": 1000}`)}, store.DeadPage{})
+		got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), store.DeadFilter{IDs: ids, Args: []byte(`{"user": 1000}`)}, deadletter.DeadPage{})
 		return len(got), err
 	})
 	group := func(name string, rows int, filter store.DeadFilter) {
 		t.Helper()
 		requireFast("groups: "+name, rows, func() (int, error) {
-			got, _, err := f.DeadGroups(t.Context(), filter)
+			got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), filter)
 			return len(got), err
 		})
 	}

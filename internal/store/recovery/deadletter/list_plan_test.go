@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -45,63 +47,63 @@ func TestDeadLetterPagesUseIndex(t *testing.T) {
 	t.Parallel()
 	f := newDeadTables(t)
 	at := func(seconds int) time.Time { return deadBase().Add(time.Duration(seconds) * time.Second) }
-	middle := &store.DeadKey{FailedAt: at(2500), ID: 26005}
+	middle := &deadletter.DeadKey{FailedAt: at(2500), ID: 26005}
 	lists := []struct {
 		name   string
 		filter store.DeadFilter
-		page   store.DeadPage
+		page   deadletter.DeadPage
 		index  string
 		rows   int
 		read   int // at most
 	}{
-		{"the newest of all", store.DeadFilter{}, store.DeadPage{}, "dead_jobs_failed", 100, 101},
-		{"the oldest of all", store.DeadFilter{}, store.DeadPage{OldestFirst: true}, "dead_jobs_failed", 100, 101},
-		{"a page from the middle", store.DeadFilter{}, store.DeadPage{After: middle}, "dead_jobs_failed", 100, 101},
-		{"and the other way", store.DeadFilter{}, store.DeadPage{After: middle, OldestFirst: true}, "dead_jobs_failed", 100, 101},
+		{"the newest of all", store.DeadFilter{}, deadletter.DeadPage{}, "dead_jobs_failed", 100, 101},
+		{"the oldest of all", store.DeadFilter{}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_failed", 100, 101},
+		{"a page from the middle", store.DeadFilter{}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 101},
+		{"and the other way", store.DeadFilter{}, deadletter.DeadPage{After: middle, OldestFirst: true}, "dead_jobs_failed", 100, 101},
 		{
 			"by kind",
 			store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal, Text: "ERROR"},
-			store.DeadPage{After: middle},
+			deadletter.DeadPage{After: middle},
 			"dead_jobs_failed", 100, 101,
 		},
-		{"roots", store.DeadFilter{RootsOnly: true}, store.DeadPage{After: middle}, "dead_jobs_failed", 100, 250},
-		{"before a time", store.DeadFilter{FailedBefore: at(50)}, store.DeadPage{Limit: 10}, "dead_jobs_failed", 10, 11},
+		{"roots", store.DeadFilter{RootsOnly: true}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 250},
+		{"before a time", store.DeadFilter{FailedBefore: at(50)}, deadletter.DeadPage{Limit: 10}, "dead_jobs_failed", 10, 11},
 		{
 			"before a time, from the middle",
 			store.DeadFilter{FailedBefore: at(4000)},
-			store.DeadPage{After: middle},
+			deadletter.DeadPage{After: middle},
 			"dead_jobs_failed", 100, 101,
 		},
 		{
 			"after a time, from the middle",
 			store.DeadFilter{FailedAfter: at(10)},
-			store.DeadPage{After: middle, OldestFirst: true},
+			deadletter.DeadPage{After: middle, OldestFirst: true},
 			"dead_jobs_failed", 100, 101,
 		},
-		{"between times", store.DeadFilter{FailedAfter: at(10), FailedBefore: at(12)}, store.DeadPage{}, "dead_jobs_failed", 20, 20},
-		{"a small queue", store.DeadFilter{Queue: "rare"}, store.DeadPage{}, "dead_jobs_queue", 50, 101},
-		{"a small queue, oldest first", store.DeadFilter{Queue: "rare"}, store.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
-		{"a large queue, from the middle", store.DeadFilter{Queue: "bulk"}, store.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
+		{"between times", store.DeadFilter{FailedAfter: at(10), FailedBefore: at(12)}, deadletter.DeadPage{}, "dead_jobs_failed", 20, 20},
+		{"a small queue", store.DeadFilter{Queue: "rare"}, deadletter.DeadPage{}, "dead_jobs_queue", 50, 101},
+		{"a small queue, oldest first", store.DeadFilter{Queue: "rare"}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
+		{"a large queue, from the middle", store.DeadFilter{Queue: "bulk"}, deadletter.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
 		{
 			"a large queue, oldest first",
 			store.DeadFilter{Queue: "bulk", FailedAfter: at(10)},
-			store.DeadPage{After: middle, OldestFirst: true},
+			deadletter.DeadPage{After: middle, OldestFirst: true},
 			"dead_jobs_queue", 100, 101,
 		},
 		{
 			"a queue between times",
 			store.DeadFilter{Queue: "bulk", FailedAfter: at(3000), FailedBefore: at(3002)},
-			store.DeadPage{},
+			deadletter.DeadPage{},
 			"dead_jobs_queue", 20, 101,
 		},
-		{"a tree", store.DeadFilter{RootID: 3000}, store.DeadPage{}, "dead_jobs_tree", 100, 100},
-		{"a tree in a queue", store.DeadFilter{RootID: 3000, Queue: "bulk"}, store.DeadPage{}, "dead_jobs_tree", 100, 100},
-		{"a parent", store.DeadFilter{ParentID: 3000}, store.DeadPage{}, "dead_jobs_tree", 99, 99},
+		{"a tree", store.DeadFilter{RootID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
+		{"a tree in a queue", store.DeadFilter{RootID: 3000, Queue: "bulk"}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
+		{"a parent", store.DeadFilter{ParentID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 99, 99},
 	}
 	check := func(statistics string) {
 		for _, l := range lists {
 			f.Watch = "dead_for" // skip the preceding lookup of the parent's tree
-			got, _, err := f.DeadLetters(t.Context(), l.filter, l.page)
+			got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), l.filter, l.page)
 			f.Watch = ""
 			require.NoError(t, err)
 			require.Len(t, got, l.rows, l.name)

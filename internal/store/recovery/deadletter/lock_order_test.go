@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -20,12 +23,12 @@ func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 	operations := map[string]func(*storetest.Fixture, []tree.ID) error{
 		"keep": func(k *storetest.Fixture, ids []tree.ID) error {
 			return storetest.RetryOnLockTimeout(func() error {
-				_, err := k.KeepDead(k.T.Context(), ids, true, storetest.Actor())
+				_, err := deadletter.KeepDead(k.T.Context(), pgdb.Of(k), ids, true, storetest.Actor())
 				return err
 			})
 		},
 		"delete": func(k *storetest.Fixture, ids []tree.ID) error {
-			_, err := k.DeleteDead(k.T.Context(), ids, storetest.Actor())
+			_, err := deadletter.DeleteDead(k.T.Context(), pgdb.Of(k), ids, storetest.Actor())
 			return err
 		},
 	}
@@ -60,7 +63,7 @@ func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 				release := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(middle))
 				done := make(chan error, 2)
 				go func() {
-					got, err := k.Restore(t.Context(), entries, o, storetest.Actor())
+					got, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, o, storetest.Actor())
 					if err == nil && got.Trees == 0 {
 						err = errors.New("nothing was restored")
 					}
@@ -94,10 +97,10 @@ func TestReopenSerializesWithDeleteOfDeadFinalizer(t *testing.T) {
 		k.Kill(w, "parents", 1)
 		k.CompleteNext(w, "past", 1)
 		ended = d.interleave(h, at, func() error {
-			_, err := first.Restore(t.Context(), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			_, err := deadletter.Restore(t.Context(), pgdb.Of(first), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Actor())
 			return err
 		}, func() error {
-			_, err := second.DeleteDead(t.Context(), ids[2:3], storetest.Actor())
+			_, err := deadletter.DeleteDead(t.Context(), pgdb.Of(second), ids[2:3], storetest.Actor())
 			return err
 		})
 		k.RequireState(tree.Waiting, ids[0])
@@ -118,7 +121,7 @@ func TestRestoreFindsEntryMovedToAnotherTree(t *testing.T) {
 	o := store.RestoreOptions{Only: true, Detach: true}
 	restore := func(s *store.Store, id tree.ID) func() error {
 		return func() error {
-			got, err := s.Restore(t.Context(), []tree.ID{id}, o, storetest.Actor())
+			got, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{id}, o, storetest.Actor())
 			if err == nil && got.Entries != 1 {
 				err = errors.New("the entry was not restored")
 			}
@@ -148,12 +151,12 @@ func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 	detach := store.RestoreOptions{Detach: true}
 	for name, restore := range map[string]func(*storetest.Fixture, *store.Store, []tree.ID) error{
 		"direct": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
-			_, err := s.Restore(k.T.Context(), ids, detach, storetest.Actor())
+			_, err := deadletter.Restore(k.T.Context(), pgdb.Of(s), ids, detach, storetest.Actor())
 			return err
 		},
 		"bulk": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
 			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids, Options: store.RestoreOptions{Detach: true, Only: true}})
-			got, err := s.StepBulk(k.T.Context(), b.ID)
+			got, err := bulk.Step(k.T.Context(), pgdb.Of(s), b.ID)
 			if err == nil && got.Failed > 0 {
 				err = errors.New(got.Failures[0].Error)
 			}
@@ -176,7 +179,7 @@ func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 				k.Kill(w, "top", 1)
 				k.CompleteNext(w, "past", 1)
 				ended = d.interleave(h, at, func() error { return restore(k, first, []tree.ID{ids[1], ids[4]}) }, func() error {
-					_, err := second.Restore(t.Context(), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
+					_, err := deadletter.Restore(t.Context(), pgdb.Of(second), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
 					return err
 				})
 				if !ended {
@@ -207,7 +210,7 @@ func TestDetachedOrphanIsLockedInIDOrder(t *testing.T) {
 	}()
 	k.WaitBlocked(1)
 	go func() {
-		_, err := k.Restore(t.Context(), []tree.ID{ids[0], orphan}, store.RestoreOptions{Detach: true}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[0], orphan}, store.RestoreOptions{Detach: true}, storetest.Actor())
 		done <- err
 	}()
 	k.WaitBlocked(2)

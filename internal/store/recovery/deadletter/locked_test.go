@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -52,29 +54,29 @@ func TestOperationsReportLockHolderAndContinue(t *testing.T) {
 		SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
 		int64(below[0]), int64(dead[3]), int64(singles[3]))
 
-	gone, err := s.DeleteDead(t.Context(), []tree.ID{singles[0], below[2], singles[3]}, storetest.Actor())
+	gone, err := deadletter.DeleteDead(t.Context(), pgdb.Of(s), []tree.ID{singles[0], below[2], singles[3]}, storetest.Actor())
 	require.ErrorContains(t, err, "delete dead letters: dead letter "+below[2].String()+": job "+below[0].String()+" is locked by the transaction that ")
 	require.ErrorContains(t, err, "; and 1 more")
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, 1, gone.Entries)
 
-	back, err := s.Restore(t.Context(), []tree.ID{singles[1], dead[1], singles[2], below[1]}, store.RestoreOptions{}, storetest.Actor())
+	back, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{singles[1], dead[1], singles[2], below[1]}, store.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, []int{2, 2}, []int{back.Trees, back.Jobs})
 	k.RequireState(tree.Ready, singles[1], singles[2])
-	back, err = s.Restore(t.Context(), dead[1:2], store.RestoreOptions{}, storetest.Actor())
+	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], store.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, dead[3], pid)
 	require.Zero(t, back.Jobs)
-	back, err = s.Restore(t.Context(), dead[1:2], store.RestoreOptions{Only: true}, storetest.Actor())
+	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], store.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err, "its sibling is not in the way")
 	require.Equal(t, 2, back.Jobs)
 
 	edit := store.DeadEdit{Priority: new(5)}
-	requireLocked(t, s.EditDead(t.Context(), singles[3], edit, storetest.Actor()), singles[3], pid)
-	_, err = s.EditAndRestore(t.Context(), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
+	requireLocked(t, deadletter.EditDead(t.Context(), pgdb.Of(s), singles[3], edit, storetest.Actor()), singles[3], pid)
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, singles[3], pid)
 	release()
-	_, err = s.EditAndRestore(t.Context(), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 5, k.MustJob(singles[3]).Priority)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, below[1]).Jobs)
@@ -92,8 +94,8 @@ func TestOperationsTimeOutOnLockedTable(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs IN SHARE MODE`)
 	require.NoError(t, err)
 	s := k.WithoutLockWait()
-	_, err = s.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), ids, store.RestoreOptions{}, storetest.Actor())
 	require.True(t, store.IsLockedOut(err), err)
-	_, err = s.DeleteDead(t.Context(), ids, storetest.Actor())
+	_, err = deadletter.DeleteDead(t.Context(), pgdb.Of(s), ids, storetest.Actor())
 	require.True(t, store.IsLockedOut(err), err)
 }

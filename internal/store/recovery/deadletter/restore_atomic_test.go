@@ -9,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -34,7 +36,7 @@ func TestInvalidRestoreWritesNothing(t *testing.T) {
 		"NUL actor": {ids: ids, by: store.By{Actor: "a\x00b"}},
 		"reason":    {ids: ids, by: store.By{Actor: "a", Reason: "\xff"}},
 	} {
-		_, err := k.Restore(t.Context(), c.ids, c.o, c.by)
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), c.ids, c.o, c.by)
 		require.Error(t, err, what)
 		require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids...))
 	}
@@ -54,16 +56,16 @@ func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 		FROM pg_settings WHERE context = 'user' AND name NOT LIKE '%.%'`
 	do := func(tx store.Tx, query func(string) string) {
 		was := query(settings)
-		got, err := in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Actor())
+		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 3, got.Jobs)
 		require.Equal(t, was, query(settings), "the caller's settings are as before")
 		require.Equal(t, tree.Dead, k.MustJob(first[0]).State, "it is invisible before the commit")
-		got, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Actor())
+		got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Len(t, got.Refused, 2)
 		require.Zero(t, got.Jobs)
-		_, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Actor())
 		require.Error(t, err)
 		require.Equal(t, "on", query(`SELECT 'on'::text`), "the transaction is usable")
 	}
@@ -91,11 +93,11 @@ func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 	}
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		ids := k.InsertDeadTree(w, 1)
-		got, err := in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)},
+		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)},
 			storetest.Actor())
 		require.NoError(t, err, name)
 		require.Equal(t, 2, got.Jobs)
-		return in.AfterRestore(t.Context(), got)
+		return deadletter.AfterRestore(t.Context(), pgdb.Of(in), got)
 	})
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled' AND priority = 3`))
 }
@@ -108,7 +110,7 @@ func TestRejectedRestoreLeavesTransactionUsable(t *testing.T) {
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.DB.Pool, func(tx pgx.Tx) error {
-		_, err := k.RestoreTx(t.Context(), store.PgxTx(tx), ids, store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids, store.RestoreOptions{}, storetest.Actor())
 		require.ErrorContains(t, err, "not this one")
 		_, err = tx.Exec(t.Context(), `CREATE TABLE usable ()`)
 		return err
@@ -129,13 +131,13 @@ func TestRejectedTreeDoesNotBlockRestore(t *testing.T) {
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF new.id = TG_ARGV[0]::bigint THEN RAISE EXCEPTION 'not this one'; END IF; RETURN new; END $$`)
 	k.Exec(fmt.Sprintf(`CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse(%d)`, ids[2]))
-	got, err := k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, "not this one")
 	require.ErrorContains(t, err, ids[2].String())
 	require.Equal(t, [2]int{3, 6}, [2]int{got.Entries, got.Jobs})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Dead, tree.Waiting}, k.States(ids...))
 	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
-	got, err = k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Actor())
+	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries, "a rerun finishes")
 	require.Len(t, got.Refused, 3)

@@ -6,6 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -83,7 +90,7 @@ func TestFinalizerSeesOnlyChildsLatestOutcome(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, c, 1)
-	k.MustSettle(w, storetest.Outcome(&c[0], store.EndCompleted)) // without a result
+	k.MustSettle(w, storetest.Outcome(&c[0], settle.Completed)) // without a result
 	parent := k.MustClaim(w, "parents", 1)
 	require.Len(t, parent, 1)
 	require.Equal(t, [4]int{0, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])), "pending, completed, dead, cancelled")
@@ -105,7 +112,7 @@ func TestDeadFinalizerKeepsResultsOfOldChildren(t *testing.T) {
 	require.NoError(t, err)
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '400 days'`)
 	for range 3 {
-		_, err := k.PurgeHistory(t.Context(), store.HistoryPages)
+		_, err := retention.PurgeHistory(t.Context(), pgdb.Of(k), retention.DefaultPurgePages)
 		require.NoError(t, err)
 	}
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history`))
@@ -138,13 +145,13 @@ func TestOldClaimCannotSettleRestoredJob(t *testing.T) {
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter)))[0]
 	old := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
-	_, err := k.Rescue(t.Context(), 10)
+	_, err := lease.Rescue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Equal(t, tree.ReasonLost, k.MustJob(id).Reason)
 	late := func() {
 		t.Helper()
-		for _, end := range []func(*store.Claim) store.Ending{storetest.Completed, storetest.Dead, storetest.Failed} {
-			got, err := k.Settle(t.Context(), w, []store.Ending{end(&old[0])})
+		for _, end := range []func(*claim.Claim) settle.Outcome{storetest.Completed, storetest.Dead, storetest.Failed} {
+			got, err := k.Settle(t.Context(), w, []settle.Outcome{end(&old[0])})
 			require.NoError(t, err)
 			require.Len(t, got.Lost, 1)
 		}
@@ -243,7 +250,7 @@ func TestDeletedChildIsNotRecreatedByItsKey(t *testing.T) {
 	k.AgeDead("2 hours")
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, 0, k.MustAddChildren(id, children...).Made)
-	_, err = k.Seal(t.Context(), id)
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), id)
 	require.NoError(t, err)
 	k.CompleteNext(w, "parents", 1)
 }
@@ -255,8 +262,8 @@ func TestBulkSkipsEntriesThatStopMatching(t *testing.T) {
 	w := k.Worker()
 	ids := k.InsertDead(w, 3, tree.Tags("a"))
 	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
-	require.NoError(t, k.EditDead(t.Context(), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Actor()))
-	_, err := k.KeepDead(t.Context(), ids[1:2], true, storetest.Actor())
+	require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Actor()))
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids[1:2], true, storetest.Actor())
 	require.NoError(t, err)
 	got := k.RunBulk(b.ID)
 	require.Equal(t, []int64{3, 1, 1}, []int64{got.Matched, got.Done, got.Jobs})
@@ -284,7 +291,7 @@ func TestPlanCountsGroupsBlockedByDelayedRestore(t *testing.T) {
 		o    store.RestoreOptions
 		want int
 	}{{store.RestoreOptions{}, 0}, {store.RestoreOptions{Delay: time.Hour}, 2}, {store.RestoreOptions{Spread: time.Hour}, 2}} {
-		plan, err := k.PlanRestore(t.Context(), ids, c.o)
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids, c.o)
 		require.NoError(t, err)
 		require.Equal(t, c.want, plan.Groups)
 	}

@@ -5,6 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -17,15 +22,15 @@ func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	run := func(checkpoint string) store.Claim {
+	run := func(checkpoint string) claim.Claim {
 		c := k.MustClaim(w, "top", 1)[0]
-		_, err := k.SaveProgress(t.Context(), w, c.Fence, 0.5, []byte(checkpoint))
+		_, err := attempt.SaveProgress(t.Context(), pgdb.Of(k), w, c.Fence, 0.5, []byte(checkpoint))
 		require.NoError(t, err)
 		return c
 	}
 	leaf := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("leaves")) }
 	want, got := map[string]string{}, map[string]string{}
-	for state, end := range map[string]func(*store.Claim) store.Ending{
+	for state, end := range map[string]func(*claim.Claim) settle.Outcome{
 		"running": nil, "ready": storetest.Failed, "dead": storetest.Dead, "completed": storetest.Completed,
 	} {
 		for how, child := range map[string]*tree.Node{
@@ -34,7 +39,7 @@ func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 			k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)))
 			plan, err := tree.NewFanOut(child)
 			require.NoError(t, err)
-			_, err = k.FanOut(t.Context(), w, run(`"listed"`).Fence, plan)
+			_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, run(`"listed"`).Fence, plan)
 			require.NoError(t, err)
 			lost := k.MustClaim(w, "leaves", 1)[0]
 			k.MustSettle(w, storetest.Dead(&lost))

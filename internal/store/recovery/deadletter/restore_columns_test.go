@@ -10,6 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -74,7 +77,7 @@ func TestJobIsUnchangedAfterFiveRestores(t *testing.T) {
 			claims := k.MustClaim(w, tree.DefaultQueue, 1)
 			require.Len(t, claims, 1, name)
 			require.Equal(t, id, claims[0].ID)
-			_, err := k.SaveProgress(t.Context(), w, claims[0].Fence, 0.5, fmt.Appendf(nil, `{"n":  %d}`, 7))
+			_, err := attempt.SaveProgress(t.Context(), pgdb.Of(k), w, claims[0].Fence, 0.5, fmt.Appendf(nil, `{"n":  %d}`, 7))
 			require.NoError(t, err)
 			running := allColumns(k, id)
 			k.MustSettle(w, storetest.Dead(&claims[0]))
@@ -151,7 +154,7 @@ func TestRestoreDropsDedupKeyHeldByNewerJob(t *testing.T) {
 	old := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
 	k.Kill(w, tree.DefaultQueue, 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{old}, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{old}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HeldKey{{ID: old, Key: "k", By: newer}}, plan.HeldKeys)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, old).Keys)
@@ -174,7 +177,7 @@ func TestDeadLettersWithSameKeyAreBothRestored(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, 1)
 	}
 	ids = append(ids, k.InsertDead(w, 1, tree.Dedup("another"))...)
-	plan, err := k.PlanRestore(t.Context(), ids, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 2}, []int{plan.Keys, plan.KeysShared}, "the plan shows that both will run")
 	ids = ids[:2]

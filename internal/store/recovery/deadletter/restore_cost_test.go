@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -54,7 +56,7 @@ func TestRestoreTxCostIsIndependentOfTableSize(t *testing.T) {
 				tx, err := s.Pool().Begin(t.Context())
 				require.NoError(t, err)
 				r.Sent = nil
-				got, err := s.RestoreTx(t.Context(), store.PgxTx(tx), how.ids, how.o, storetest.Actor())
+				got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), how.ids, how.o, storetest.Actor())
 				require.NoError(t, err)
 				require.Equal(t, name == "refused", len(got.Refused) > 0, name)
 				require.NoError(t, tx.Rollback(t.Context()))
@@ -88,7 +90,7 @@ func TestRestoreMovesRowsByLocation(t *testing.T) {
 		tx, err := s.Pool().Begin(t.Context())
 		require.NoError(t, err)
 		r.Sent = nil
-		_, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Actor())
 		require.NoError(t, err)
 		require.NoError(t, tx.Rollback(t.Context()))
 		moves := 0
@@ -134,7 +136,7 @@ func TestNoRestorePlanScansWholeIndex(t *testing.T) {
 			k.Kill(w, tree.DefaultQueue, 1)
 			s, r := k.WithRecorder()
 			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {
-				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, storetest.Actor())
+				_, err := deadletter.Restore(t.Context(), pgdb.Of(s), entries, store.RestoreOptions{}, storetest.Actor())
 				require.NoError(t, err)
 			}
 			checked := 0

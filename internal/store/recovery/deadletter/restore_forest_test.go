@@ -11,6 +11,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -33,7 +40,7 @@ import (
 type forest struct {
 	*storetest.Fixture
 	id     map[string]tree.ID
-	claims map[string]*store.Claim
+	claims map[string]*claim.Claim
 	worker tree.WorkerID
 }
 
@@ -44,7 +51,7 @@ func forestTables() []string {
 
 func newForest(k *storetest.Fixture) *forest {
 	k.T.Helper()
-	d := &forest{Fixture: k, id: map[string]tree.ID{}, claims: map[string]*store.Claim{}, worker: k.Worker()}
+	d := &forest{Fixture: k, id: map[string]tree.ID{}, claims: map[string]*claim.Claim{}, worker: k.Worker()}
 	n := func(name string, options ...tree.Option) *tree.Node {
 		return tree.New(storetest.Task{}, append(options, tree.Queue(name))...)
 	}
@@ -67,7 +74,7 @@ func newForest(k *storetest.Fixture) *forest {
 	for _, id := range ids {
 		d.id[k.MustJob(id).Queue] = id
 	}
-	end := func(f func(*store.Claim) store.Ending, names ...string) {
+	end := func(f func(*claim.Claim) settle.Outcome, names ...string) {
 		for _, name := range names {
 			c := k.MustClaim(d.worker, name, 1)
 			require.Len(k.T, c, 1, name)
@@ -130,7 +137,7 @@ func restores() map[string]operation {
 			for _, name := range names {
 				ids = append(ids, d.id[name])
 			}
-			_, err := s.Restore(ctx, ids, o, storetest.Actor())
+			_, err := deadletter.Restore(ctx, pgdb.Of(s), ids, o, storetest.Actor())
 			return err
 		}
 	}
@@ -158,9 +165,9 @@ func restores() map[string]operation {
 		"skip stump":           restore(store.RestoreOptions{SkipSuperseded: true, Only: true}, "stump.mid.dead"),
 		"restore and release":  restore(store.RestoreOptions{Release: true, Only: true}, "open.dead"),
 		"edit and restore": func(ctx context.Context, d *forest, s *store.Store) error {
-			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)},
+			_, err := deadletter.EditAndRestore(ctx, pgdb.Of(s), d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)},
 				store.RestoreOptions{}, storetest.Actor())
-			if errors.Is(err, store.ErrNotDead) {
+			if errors.Is(err, deadletter.ErrNotDead) {
 				err = nil
 			}
 			return err
@@ -176,14 +183,14 @@ func removals() map[string]operation {
 			for _, name := range names {
 				ids = append(ids, d.id[name])
 			}
-			_, err := s.DeleteDead(ctx, ids, storetest.Actor())
+			_, err := deadletter.DeleteDead(ctx, pgdb.Of(s), ids, storetest.Actor())
 			return err
 		}
 	}
 	purge := func(names ...string) operation {
 		return func(ctx context.Context, _ *forest, s *store.Store) error {
 			for _, name := range names {
-				if _, err := s.PurgeDead(ctx, name, 10); err != nil {
+				if _, err := deadletter.PurgeDead(ctx, pgdb.Of(s), name, 10); err != nil {
 					return err
 				}
 			}
@@ -211,14 +218,14 @@ func removals() map[string]operation {
 
 // rivalOperations returns everything else that can race with restores and removals.
 func rivalOperations() map[string]operation {
-	settle := func(name string, f func(*store.Claim) store.Ending) operation {
+	settle := func(name string, f func(*claim.Claim) settle.Outcome) operation {
 		return func(ctx context.Context, d *forest, s *store.Store) error {
-			got, err := s.Settle(ctx, d.worker, []store.Ending{f(d.claims[name])})
+			got, err := settle.Settle(ctx, pgdb.Of(s), d.worker, []settle.Outcome{f(d.claims[name])})
 			if err != nil {
 				return err
 			}
 			for _, root := range got.Closing {
-				if _, err := s.Sweep(ctx, root); err != nil {
+				if _, err := control.Cascade(ctx, pgdb.Of(s), root); err != nil {
 					return err
 				}
 			}
@@ -245,23 +252,25 @@ func rivalOperations() map[string]operation {
 		"kill leaf":           settle("leaf", storetest.Dead),
 		"fail fast":           settle("fails.live", storetest.Dead),
 		"claim ready": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
-			return s.Claim(ctx, storetest.ClaimRequest(d.worker, "ready", 1))
+			return storetest.Claim(ctx, s, storetest.ClaimRequest(d.worker, "ready", 1))
 		}),
 		"fan out runs": func(ctx context.Context, d *forest, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
-				_, err = s.FanOut(ctx, d.worker, d.claims["runs"].Fence, plan)
+				_, err = enqueue.FanOut(ctx, pgdb.Of(s), d.worker, d.claims["runs"].Fence, plan)
 			}
 			return err
 		},
 		"add child": func(ctx context.Context, d *forest, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree())
 			if err == nil {
-				_, err = s.AddChildren(ctx, d.id["open"], plan)
+				_, err = enqueue.AddChildren(ctx, pgdb.Of(s), d.id["open"], plan)
 			}
 			return err
 		},
-		"seal": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) { return s.Seal(ctx, d.id["open"]) }),
+		"seal": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
+			return enqueue.Seal(ctx, pgdb.Of(s), d.id["open"])
+		}),
 		"cancel tree": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Cancel(ctx, d.id["root"], store.ScopeTree, storetest.Actor())
 		}),
@@ -289,19 +298,19 @@ func rivalOperations() map[string]operation {
 		"rescue": func(ctx context.Context, _ *forest, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
 			if err == nil {
-				_, err = s.Rescue(ctx, 10)
+				_, err = lease.Rescue(ctx, pgdb.Of(s), 10)
 			}
 			return err
 		},
 		"edit": func(ctx context.Context, d *forest, s *store.Store) error {
-			err := s.EditDead(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
-			if errors.Is(err, store.ErrNotDead) {
+			err := deadletter.EditDead(ctx, pgdb.Of(s), d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
+			if errors.Is(err, deadletter.ErrNotDead) {
 				err = nil
 			}
 			return err
 		},
 		"keep": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
-			return s.KeepDead(ctx, []tree.ID{
+			return deadletter.KeepDead(ctx, pgdb.Of(s), []tree.ID{
 				d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"],
 			}, true, storetest.Actor())
 		}),
@@ -312,10 +321,10 @@ func rivalOperations() map[string]operation {
 func (d *forest) finalState() string {
 	d.T.Helper()
 	ctx := d.T.Context()
-	roots, _, err := d.ClosingTrees(ctx, 0, 10)
+	roots, _, err := control.TerminatingTrees(ctx, pgdb.Of(d), 0, 10)
 	require.NoError(d.T, err)
 	for _, root := range roots {
-		_, err := d.Sweep(ctx, root)
+		_, err := control.Cascade(ctx, pgdb.Of(d), root)
 		require.NoError(d.T, err)
 	}
 	report, err := d.Check(ctx, store.CheckOptions{History: true})

@@ -5,6 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -15,8 +18,8 @@ func TestPageWithOnlyIncludesMatchingRestorableSiblings(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 4)
 	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), store.MaxRestores)
-	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
-		storetest.Actor(), &store.PassedBy{})
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(k), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused, "an entry at the restore limit is refused on its own page")
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead, tree.Dead}, k.States(ids...))
@@ -44,8 +47,8 @@ func TestNoEntryJoinsPageBelowTerminatingParent(t *testing.T) {
 	require.NoError(t, err)
 	joined := false
 	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { joined = true }})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
-		storetest.Actor(), &store.PassedBy{})
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
 	require.False(t, joined)
@@ -64,12 +67,12 @@ func TestEntriesJoinPageWhenTerminatingParentEndsMeanwhile(t *testing.T) {
 	require.NoError(t, err)
 	s := k.WithHooks(storetest.Hook{Before: "in_table = 'terminating'", Do: func() {}}, storetest.Hook{Before: "", Do: func() {
 		k.MustSettle(w, storetest.Completed(&last))
-		_, err := k.Sweep(t.Context(), ids[0])
+		_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 		require.NoError(t, err)
 		k.RequireState(tree.Dead, ids[0])
 	}})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
-		storetest.Actor(), &store.PassedBy{})
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.States(ids[:4]...))

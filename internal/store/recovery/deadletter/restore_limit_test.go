@@ -6,6 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -18,11 +23,11 @@ func TestRestoreLimitRefusesUnlessAgainIsSet(t *testing.T) {
 	ids := k.InsertDead(k.Worker(), 2)
 	k.ExhaustRestores(ids...)
 	refused := []store.Refusal{{ID: ids[0], Because: store.RefusedOften}}
-	plan, err := k.PlanRestore(t.Context(), ids[:1], store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[:1], store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, refused, plan.Refused)
 	require.Zero(t, plan.Jobs)
-	got, err := k.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, &store.Restored{Refused: refused}, got)
 	require.Contains(t, got.Refused[0].String(), "was retried 5 times or more, and died again each time")
@@ -33,7 +38,7 @@ func TestRestoreLimitRefusesUnlessAgainIsSet(t *testing.T) {
 	require.Equal(t, store.MaxRestores+1, k.MustJob(ids[0]).Restores)
 
 	priority := 3
-	require.NoError(t, k.EditDead(t.Context(), ids[1], store.DeadEdit{Priority: &priority}, storetest.Actor()))
+	require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[1], store.DeadEdit{Priority: &priority}, storetest.Actor()))
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	require.Equal(t, 1, k.MustJob(ids[1]).Restores, "an edit resets the count")
 }
@@ -84,7 +89,7 @@ func TestFailFastJobsStayDeadWhileCauseIsAtRestoreLimit(t *testing.T) {
 	w := k.Worker()
 	for name, fix := range map[string]func(culprit tree.ID){
 		"edited": func(culprit tree.ID) {
-			require.NoError(t, k.EditDead(t.Context(), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Actor()))
+			require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Actor()))
 		},
 		"deleted": func(culprit tree.ID) { k.MustDeleteDead(culprit) },
 	} {
@@ -96,11 +101,11 @@ func TestFailFastJobsStayDeadWhileCauseIsAtRestoreLimit(t *testing.T) {
 				k.MustRestore(store.RestoreOptions{}, root)
 			}
 			k.Kill(w, tree.DefaultQueue, 1)
-			_, err := k.Sweep(t.Context(), root)
+			_, err := control.Cascade(t.Context(), pgdb.Of(k), root)
 			require.NoError(t, err)
 		}
 		for _, only := range []bool{false, true} {
-			got, err := k.Restore(t.Context(), ids, store.RestoreOptions{Only: only}, storetest.Actor())
+			got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{Only: only}, storetest.Actor())
 			require.NoError(t, err)
 			require.Zero(t, got.Jobs)
 			require.Equal(t, []store.Refusal{
@@ -127,8 +132,8 @@ func TestProgressResetsRestoreCount(t *testing.T) {
 	k.ExhaustRestores(ids...)
 	k.MustRestore(store.RestoreOptions{Again: true}, ids...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndSnoozed))
-	_, err := k.FanOut(t.Context(), w, claims[1].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("slow"))))
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Snoozed))
+	_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[1].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("slow"))))
 	require.NoError(t, err)
 	k.CompleteNext(w, "slow", 1)
 	k.Kill(w, tree.DefaultQueue, 2)
@@ -137,7 +142,7 @@ func TestProgressResetsRestoreCount(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.MustRestore(store.RestoreOptions{}, ids...)
 	claims = k.MustClaim(w, tree.DefaultQueue, 2)
-	deferred := storetest.Outcome(&claims[0], store.EndSnoozed)
+	deferred := storetest.Outcome(&claims[0], settle.Snoozed)
 	deferred.Circuit = "smtp"
 	k.MustSettle(w, deferred)
 	require.Equal(t, 2, k.MustJob(claims[0].ID).Restores, "its handler did not run")
@@ -150,7 +155,7 @@ func TestJobsAtRestoreLimitAreFoundByIndex(t *testing.T) {
 	_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 	require.NoError(t, err)
 	s, r := k.WithRecorder()
-	_, err = s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	found := false
 	for _, st := range r.Sent {
@@ -166,7 +171,7 @@ func TestEditAndRestoreOverridesRestoreLimit(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 1)
 	k.ExhaustRestores(ids...)
-	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Jobs)
 	require.Zero(t, k.MustJob(ids[0]).Restores)
@@ -182,7 +187,7 @@ func TestJobAtRestoreLimitIsRestoredWithItsTree(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.ExhaustRestores(ids[1])
 	k.Kill(w, "slow", 1)
-	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], store.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)
 	require.Equal(t, 1, got.Jobs)
@@ -204,14 +209,14 @@ func TestRefusedEntryDoesNotRestoreJobAtRestoreLimit(t *testing.T) {
 	k.Kill(w, "slow", 1)
 	k.CompleteNext(w, "middle", 1)
 	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: exhausted, Because: store.RefusedOften}}
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{orphan, exhausted}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, want, plan.Refused)
-	got, err := k.Restore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{orphan, exhausted}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want, got.Refused)
 	require.Zero(t, got.Jobs)
-	got, err = k.Restore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{Detach: true}, storetest.Actor())
+	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{orphan, exhausted}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want[1:], got.Refused)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Detached})
@@ -255,8 +260,8 @@ func TestJobAtRestoreLimitStaysDeadWhenSiblingStopsMatching(t *testing.T) {
 	s := k.WithHooks(storetest.Hook{
 		Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) },
 	})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{},
-		storetest.Actor(), &store.PassedBy{})
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{},
+		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Zero(t, got.Jobs)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)

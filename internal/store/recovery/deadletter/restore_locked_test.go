@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -21,7 +23,7 @@ func restoreAfterLock(k *storetest.Fixture, commit func(), ids ...tree.ID) *stor
 	}
 	done := make(chan result, 1)
 	go func() {
-		got, err := k.Restore(k.T.Context(), ids, store.RestoreOptions{}, storetest.Actor())
+		got, err := deadletter.Restore(k.T.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
 		done <- result{got, err}
 	}()
 	k.WaitBlocked(1)
@@ -82,7 +84,7 @@ func TestRestoreRefusesEntryRemovedWhileItWaits(t *testing.T) {
 	ids := k.InsertDead(w, 2)
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	got := restoreAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
 	require.Equal(t, []store.Refusal{{ID: ids[0], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
@@ -119,9 +121,9 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 		id := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)))[0]
 		k.Kill(w, tree.DefaultQueue, 1)
 		s := k.WithHooks(storetest.Hook{Before: "lock_timeout", Do: func() { // the transaction begins
-			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 			require.NoError(t, err)
-			_, err = k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence,
+			_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence,
 				storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
 			require.NoError(t, err)
 			child := k.MustClaim(w, "child", 1)[0]
@@ -129,7 +131,7 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 			k.MustSettle(w, storetest.Dead(&child))
 			k.Kill(w, tree.DefaultQueue, 1)
 		}})
-		got, err := s.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Actor())
 		require.NoError(t, err)
 		require.Zero(t, got.Jobs, "only: %v", only)
 		require.Len(t, got.Refused, 1)

@@ -7,6 +7,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -32,7 +37,7 @@ func TestNestedOrphansAreEachDetachedAsRoot(t *testing.T) {
 			k.CompleteNext(w, "old", 1)
 			entries := []tree.ID{ids[order[0]], ids[order[1]]}
 			o := store.RestoreOptions{Detach: true, Only: only}
-			plan, err := k.PlanRestore(t.Context(), entries, o)
+			plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), entries, o)
 			require.NoError(t, err)
 			got := k.MustRestore(o, entries...)
 			require.Equal(t, [4]int{2, 2, 2, 2}, [4]int{got.Detached, got.Trees, got.Entries, got.Jobs})
@@ -57,7 +62,7 @@ func TestPlanCountsKeysOfReopenedAncestors(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("night")))[0]
 	o := store.RestoreOptions{Reopen: true}
-	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 	require.NoError(t, err)
 	got := k.MustRestore(o, ids[1])
 	require.Equal(t, 2, got.Keys)
@@ -77,7 +82,7 @@ func TestTreeWithWrongCountersDoesNotBlockOthers(t *testing.T) {
 		roots = append(roots, k.InsertDeadTree(w, 2)[0])
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(roots[1]))
-	got, err := k.Restore(t.Context(), roots, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), roots, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, roots[1].String())
 	require.ErrorContains(t, err, "coppice doctor")
 	require.Equal(t, 2, got.Trees)
@@ -100,7 +105,7 @@ func TestRestoreUnderSnapshotIsolationFailsIfTreeChanged(t *testing.T) {
 				_, err := tx.Exec(t.Context(), `SELECT FROM coppice.dead_jobs`)
 				require.NoError(t, err)
 				meanwhile()
-				if got, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Actor()); err != nil {
+				if got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Actor()); err != nil {
 					_, usable := tx.Exec(t.Context(), `SELECT 1`)
 					require.NoError(t, usable)
 				}
@@ -204,15 +209,15 @@ func TestRestoredParentGetsItsOriginalTimeToSeal(t *testing.T) {
 	plan, err := tree.NewFanOut(storetest.Tree())
 	require.NoError(t, err)
 	plan.SealBy = time.Hour
-	_, err = k.FanOut(t.Context(), w, k.MustClaim(w, "old", 1)[0].Fence, plan)
+	_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, "old", 1)[0].Fence, plan)
 	require.NoError(t, err)
 	for _, id := range []tree.ID{old, k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)))[0]} {
 		for range 3 {
 			k.Exec(`UPDATE coppice.jobs SET seal_by = seal_by - interval '61 minutes', created_at = created_at - interval '61 minutes',
 				age_from = age_from - interval '61 minutes', started_at = started_at - interval '61 minutes' WHERE id = $1`, int64(id))
-			_, err := k.CloseOverdue(t.Context(), 10)
+			_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 			require.NoError(t, err)
-			_, err = k.Sweep(t.Context(), id)
+			_, err = control.Cascade(t.Context(), pgdb.Of(k), id)
 			require.NoError(t, err)
 			require.Equal(t, tree.ReasonNeverSealed, k.MustJob(id).Reason)
 			k.MustRestore(store.RestoreOptions{}, id)
@@ -231,7 +236,7 @@ func TestBulkRetriesTreeAfterTransientCounterMismatch(t *testing.T) {
 	s := k.WithHooks(storetest.Hook{Before: "d.bulk_id IS DISTINCT FROM $3::bigint", Do: func() { // the entries are read again
 		k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(ids[0]))
 	}})
-	got, err := s.StepBulk(t.Context(), k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
+	got, err := bulk.Step(t.Context(), pgdb.Of(s), k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
 	require.NoError(t, err)
 	require.Zero(t, got.Failed)
 	require.EqualValues(t, 3, got.Jobs)

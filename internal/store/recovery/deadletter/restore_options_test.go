@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,7 +28,7 @@ func TestSkippingSupersededJobsLetsTheirTreeFinish(t *testing.T) {
 	k.CompleteNext(w, "new", 1)
 	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("new"), tree.Dedup("b")))[0]
 
-	plan, err := k.PlanRestore(t.Context(), ids[1:2], store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:2], store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HeldKey{{ID: ids[1], Key: "a", By: done}}, plan.CompletedKeys)
 	require.Equal(t, []store.HeldKey{{ID: ids[2], Key: "b", By: live}}, plan.HeldKeys)

@@ -11,6 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -90,14 +94,14 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 		return err
 	}
 	work := func(worker tree.WorkerID, r *rand.Rand, queue string, fails bool) error {
-		claims, err := s.Claim(ctx, storetest.ClaimRequest(worker, queue, 20))
+		claims, err := storetest.Claim(ctx, s, storetest.ClaimRequest(worker, queue, 20))
 		if store.IsLockedOut(err) { // like a worker, try again later
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		var ends []store.Ending
+		var ends []settle.Outcome
 		for i := range claims.Jobs {
 			c := &claims.Jobs[i]
 			if e := storetest.Completed(c); fails && r.IntN(2) == 0 {
@@ -114,7 +118,7 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 			return err
 		}
 		for _, root := range got.Closing {
-			if _, err := s.Sweep(ctx, root); err != nil {
+			if _, err := control.Cascade(ctx, pgdb.Of(s), root); err != nil {
 				return err
 			}
 		}
@@ -134,7 +138,7 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	for i := range 2 {
 		spawn(uint64(4+i), n, func(r *rand.Rand) error {
 			o := store.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
-			got, err := s.Restore(ctx, known(r, 1+r.IntN(6)), o, storetest.Actor())
+			got, err := deadletter.Restore(ctx, pgdb.Of(s), known(r, 1+r.IntN(6)), o, storetest.Actor())
 			if err != nil {
 				return fmt.Errorf("%+v: %w", o, err)
 			}
@@ -145,10 +149,10 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 		})
 	}
 	spawn(6, n/2, func(r *rand.Rand) error {
-		if _, err := s.DeleteDead(ctx, known(r, 3), storetest.Actor()); err != nil {
+		if _, err := deadletter.DeleteDead(ctx, pgdb.Of(s), known(r, 3), storetest.Actor()); err != nil {
 			return err
 		}
-		_, err := s.PurgeDead(ctx, queues[r.IntN(2)], 3)
+		_, err := deadletter.PurgeDead(ctx, pgdb.Of(s), queues[r.IntN(2)], 3)
 		return err
 	})
 	spawn(7, n/2, func(r *rand.Rand) error {
@@ -177,10 +181,10 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	for turn := 0; k.QueryInt(`SELECT count(*) FROM coppice.jobs
 		WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
 		require.Less(t, turn, len(all), "some job can neither run nor end")
-		closing, _, err := s.ClosingTrees(ctx, 0, 100)
+		closing, _, err := control.TerminatingTrees(ctx, pgdb.Of(s), 0, 100)
 		require.NoError(t, err)
 		for _, root := range closing {
-			_, err := s.Sweep(ctx, root)
+			_, err := control.Cascade(ctx, pgdb.Of(s), root)
 			require.NoError(t, err)
 		}
 		for i := range w {

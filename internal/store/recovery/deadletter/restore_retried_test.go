@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -26,7 +28,7 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 		return older, newer
 	}
 	plan := func(o store.RestoreOptions, id tree.ID) *store.RestorePlan {
-		p, err := k.PlanRestore(t.Context(), []tree.ID{id}, o)
+		p, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, o)
 		require.NoError(t, err)
 		return p
 	}
@@ -89,7 +91,7 @@ func TestNoFinalizerIsReopenedBelowASupersededJob(t *testing.T) {
 			VALUES (2, 1, 1, 'completed', 'k', 'q', '{}', 1, 1, 'proceed');
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args, round, completed, dropped_key)
 			VALUES (1, 1, NULL, 'dead', 'fatal', 'k', 'q', '{}', 1, 1, 'key'), (3, 1, 2, 'dead', 'fatal', 'k', 'q', '{}', 0, 0, NULL)`)
-	got, err := k.Restore(t.Context(), []tree.ID{3}, store.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{3}, store.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []dlq.Refusal{{ID: 3, Because: dlq.RefusedSuperseded, Ancestor: 1}}, got.Refused)
 	got = k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)

@@ -6,6 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -154,26 +159,26 @@ func TestOrphansAreRefusedWithReasons(t *testing.T) {
 	}
 	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
 		before := k.QueryInt(`SELECT count(*) FROM coppice.audit`)
-		got, err := k.Restore(t.Context(), entries, o, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, o, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, want, got.Refused)
 		require.Zero(t, got.Jobs)
 		require.Equal(t, before, k.QueryInt(`SELECT count(*) FROM coppice.audit`), "nothing was touched")
-		plan, err := k.PlanRestore(t.Context(), entries, o)
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), entries, o)
 		require.NoError(t, err)
 		require.Equal(t, want, plan.Refused)
 	}
-	got, err := k.Restore(t.Context(), []tree.ID{forgotten[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{forgotten[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: forgotten[1], Because: store.RefusedResultsGone, Ancestor: forgotten[0]}}, got.Refused)
 	for _, r := range append(want, got.Refused...) {
 		require.Contains(t, r.String(), r.ID.String())
 	}
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
-	_, err = k.Sweep(t.Context(), closing[0])
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), closing[0])
 	require.NoError(t, err)
 
-	again, err := k.Restore(t.Context(), entries, store.RestoreOptions{Detach: true}, storetest.Actor())
+	again, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [3]int{6, 6, 6}, [3]int{again.Detached, again.Jobs, again.Entries})
 	require.Len(t, again.Refused, 3)
@@ -196,7 +201,7 @@ func TestReopenCrossesCompletedAndDeadAncestors(t *testing.T) {
 	k.CompleteNext(w, "mid", 1)
 	k.Kill(w, "top", 1)
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Completed, tree.Dead, tree.Completed, tree.Completed}, k.States(ids...))
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true})
 	require.NoError(t, err)
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{plan.Reopened, plan.Jobs, plan.Entries, plan.Waiting})
 	got := k.MustRestore(store.RestoreOptions{Reopen: true}, ids[3])
@@ -300,20 +305,20 @@ func TestUnsealedParentIsRestoredOpen(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)).Add(storetest.Tree()))
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, int64(ids[0]))
-	_, err := k.CloseOverdue(t.Context(), 10)
+	_, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, tree.ReasonNeverSealed, k.MustJob(ids[0]).Reason)
 	k.MustRestore(store.RestoreOptions{}, ids[0])
-	got, err := k.CloseOverdue(t.Context(), 10)
+	got, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Zero(t, got.DeadLettered, "its time to seal starts over")
 	k.RequireState(tree.Waiting, ids[0])
 	require.Equal(t, 1, k.MustAddChildren(ids[0], storetest.Tree()).Made)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Waiting, ids[0])
-	_, err = k.Seal(t.Context(), ids[0])
+	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
@@ -329,7 +334,7 @@ func TestOneRetryRestoresTreeThatFailedFast(t *testing.T) {
 				tree.Queue("parents")).Add(storetest.Tree())))
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		require.NotEmpty(t, k.MustSettle(w, storetest.Dead(&claims[0])).Closing)
-		_, err := k.Sweep(t.Context(), ids[0])
+		_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 		require.NoError(t, err)
 		for _, id := range ids {
 			require.Equal(t, tree.Dead, k.MustJob(id).State)
@@ -424,7 +429,7 @@ func TestChildOfEarlierRoundIsRestoredToItsParent(t *testing.T) {
 	claims := k.MustClaim(w, "parents", 1)
 	plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree())
 	require.NoError(t, err)
-	_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
+	_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, plan)
 	require.NoError(t, err)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Ready, ids[0])
@@ -442,11 +447,11 @@ func TestUnknownIDsChangeNothing(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 1)
-	got, err := k.Restore(t.Context(), []tree.ID{999_999, 999_999, ids[1], ids[1]}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{999_999, 999_999, ids[1], ids[1]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
 	require.Equal(t, 1, got.Entries)
-	got, err = k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{}, storetest.Actor())
+	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "ready")
@@ -464,8 +469,8 @@ func TestRestoreLeavesDeadLettersBelowTerminatingBranch(t *testing.T) {
 	got := k.MustRestore(store.RestoreOptions{}, ids[5])
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Left})
 	require.Equal(t, []tree.State{tree.Dead, tree.Ready}, k.States(ids[2], ids[5]))
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
-	_, err := k.Sweep(t.Context(), ids[0])
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids[1])
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -35,7 +37,7 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 		r.Sent = nil
-		got, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids, o, storetest.Actor())
+		got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), ids, o, storetest.Actor())
 		require.NoError(t, err)
 		general := slices.ContainsFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(st.SQL, "suspended_finalizers") })
 		require.Equal(t, slices.Contains(ids, root), general)
@@ -67,12 +69,12 @@ func TestSingleJobsAreRestoredThroughEveryDriverAndProtocol(t *testing.T) {
 		return two
 	}
 	in.InEachTx(func(_ string, tx store.Tx, _ func(string) error) error {
-		_, err := in.RestoreTx(t.Context(), tx, next(), store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, next(), store.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
 		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
-		_, err := s.Restore(t.Context(), next(), store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(s), next(), store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err, mode)
 	}
 	require.Equal(t, 10, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
@@ -89,7 +91,7 @@ func TestRestoreIgnoresOtherRowAtEntrysLocation(t *testing.T) {
 		k.Exec(`CREATE TEMP TABLE old ON COMMIT DROP AS SELECT * FROM coppice.dead_jobs ORDER BY ctid DESC;
 			TRUNCATE coppice.dead_jobs; INSERT INTO coppice.dead_jobs SELECT * FROM old; ` + sameVersions)
 	}})
-	_, err := s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(s), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, int(ids[0]), k.QueryInt(`SELECT sum(id)::bigint FROM coppice.jobs`))
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -78,11 +81,11 @@ func TestRunningFinalizerWaitsAgainAndLosesItsClaim(t *testing.T) {
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, row.State)
 	require.Zero(t, row.Attempt, "the attempt is refunded")
-	for _, e := range []store.Ending{
+	for _, e := range []settle.Outcome{
 		storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]),
-		storetest.Outcome(&claims[0], store.EndReleased),
+		storetest.Outcome(&claims[0], settle.Released),
 	} {
-		settled, err := k.Settle(t.Context(), w, []store.Ending{e})
+		settled, err := k.Settle(t.Context(), w, []settle.Outcome{e})
 		require.NoError(t, err)
 		require.Len(t, settled.Lost, 1, "its claim is invalid")
 	}
@@ -102,7 +105,7 @@ func TestOrphanIsRefusedUnlessAncestorsAreReopened(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 	k.CompleteNext(w, "top", 1)
-	got, err := k.Restore(t.Context(), []tree.ID{ids[2]}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[2]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedOrphan, Ancestor: ids[1]}}, got.Refused)
 	require.Zero(t, got.Jobs)

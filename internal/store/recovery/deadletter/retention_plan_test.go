@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -36,7 +38,7 @@ func TestPurgeDoesNotScanKeptDeadLetters(t *testing.T) {
 			s, r := k.WithRecorder()
 			for _, left := range []int{2_990, 0} {
 				r.Sent = nil
-				got, err := s.PurgeDead(t.Context(), tree.DefaultQueue, 10)
+				got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(s), tree.DefaultQueue, 10)
 				require.NoError(t, err)
 				require.Equal(t, min(left, 10), got.Entries)
 				for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {

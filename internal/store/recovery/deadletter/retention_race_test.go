@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -24,10 +25,13 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restore
 	var restored *store.Restored
 	var failed [2]error
 	start := make(chan struct{})
-	wg.Go(func() { <-start; purged, failed[0] = k.PurgeDead(k.T.Context(), tree.DefaultQueue, store.PurgeLimit) })
 	wg.Go(func() {
 		<-start
-		restored, failed[1] = k.Restore(k.T.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+		purged, failed[0] = deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), tree.DefaultQueue, store.PurgeLimit)
+	})
+	wg.Go(func() {
+		<-start
+		restored, failed[1] = deadletter.Restore(k.T.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 	})
 	close(start)
 	wg.Wait()
@@ -108,11 +112,14 @@ func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 		var failed [3]error
 		start := make(chan struct{})
 		for i := range 2 {
-			wg.Go(func() { <-start; _, failed[i] = k.PurgeHistory(t.Context(), store.HistoryPages) })
+			wg.Go(func() {
+				<-start
+				_, failed[i] = retention.PurgeHistory(t.Context(), pgdb.Of(k), retention.DefaultPurgePages)
+			})
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = k.Restore(t.Context(), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
@@ -148,7 +155,7 @@ func TestPurgeDeletesDeadParentAfterItsLastChild(t *testing.T) {
 		return ids
 	}
 	plain, held, longer := build(tree.DefaultQueue), build(tree.DefaultQueue), build("slow")
-	_, err := k.KeepDead(t.Context(), held[2:3], true, storetest.Actor())
+	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), held[2:3], true, storetest.Actor())
 	require.NoError(t, err)
 	k.AgeDead("2 hours")
 	younger := build(tree.DefaultQueue)
@@ -163,7 +170,7 @@ func TestPurgeDeletesDeadParentAfterItsLastChild(t *testing.T) {
 	_, err = k.Job(t.Context(), plain[0])
 	require.ErrorIs(t, err, store.ErrNotFound)
 
-	_, err = k.KeepDead(t.Context(), held[2:3], false, storetest.Actor())
+	_, err = deadletter.KeepDead(t.Context(), pgdb.Of(k), held[2:3], false, storetest.Actor())
 	require.NoError(t, err)
 	k.AgeDead("2 hours")
 	require.Equal(t, 1, k.MustPurgeDead("slow"))
@@ -196,12 +203,12 @@ func TestRejectedEntryDoesNotBlockDeleteOrPurge(t *testing.T) {
 	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW
 		WHEN (old.id = ` + ids[40].String() + ` OR old.id = ` + ids[90].String() + `)
 		EXECUTE FUNCTION refuse()`)
-	got, err := k.DeleteDead(t.Context(), ids[:60], storetest.Actor())
+	got, err := deadletter.DeleteDead(t.Context(), pgdb.Of(k), ids[:60], storetest.Actor())
 	require.ErrorContains(t, err, "dead letter "+ids[40].String()+": ERROR: not this one")
 	require.Equal(t, 59, got.Entries)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.AgeDead("2 hours")
-	got, err = k.PurgeDead(t.Context(), tree.DefaultQueue, store.PurgeLimit)
+	got, err = deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, store.PurgeLimit)
 	require.ErrorContains(t, err, "not this one (SQLSTATE P0001); and 1 more")
 	require.Equal(t, 39, got.Entries)
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids[40], ids[90]))
@@ -224,9 +231,9 @@ func TestRetainedTreesDoNotStarvePurge(t *testing.T) {
 	last := die(tree.New(storetest.Task{}))
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours'`)
 	hour := time.Hour
-	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, &hour, storetest.Actor())
+	_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, &hour, storetest.Actor())
 	require.NoError(t, err)
-	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 1)
+	got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, 1)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries)
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE id = $1`, int64(last)))

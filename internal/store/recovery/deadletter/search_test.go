@@ -37,7 +37,7 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 		require.NoError(t, err)
 		for _, oldest := range []bool{false, true} {
 			var got []tree.ID
-			for page := (store.DeadPage{Limit: 300, OldestFirst: oldest}); ; {
+			for page := (deadletter.DeadPage{Limit: 300, OldestFirst: oldest}); ; {
 				found, next, err := deadletter.Search(ctx, db, c.filter, page)
 				require.NoError(t, err, name)
 				if page.After == nil && !oldest {

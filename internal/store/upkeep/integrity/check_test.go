@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -271,7 +273,7 @@ func TestCheckAcceptsPartitionDroppedByConcurrentPurge(t *testing.T) {
 	k := storetest.New(t)
 	k.SeedHistory(9, 1, 10, "a")
 	purger := k.WithHooks(storetest.Hook{Before: "history_parts (name)", Do: func() { require.Equal(t, 1, k.MustPurgeHistory().Dropped) }})
-	_, err := purger.PurgeHistory(t.Context(), store.HistoryPages)
+	_, err := retention.PurgeHistory(t.Context(), pgdb.Of(purger), retention.DefaultPurgePages)
 	require.NoError(t, err)
 }
 

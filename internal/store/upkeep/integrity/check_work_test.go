@@ -7,6 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/store"
@@ -26,7 +30,7 @@ func TestCheckPassesWhileTreesRun(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	ctx := t.Context()
-	worker, _, err := f.Register(ctx, store.WorkerInfo{Name: "w", Lease: time.Hour, Queues: []string{"default"}, Kinds: []string{"work", "roll"}})
+	worker, _, err := lease.Register(ctx, pgdb.Of(f), lease.WorkerInfo{Name: "w", Lease: time.Hour, Queues: []string{"default"}, Kinds: []string{"work", "roll"}})
 	require.NoError(t, err)
 	var forest []*tree.Node
 	for i := range 6 {
@@ -48,29 +52,29 @@ func TestCheckPassesWhileTreesRun(t *testing.T) {
 
 	settled := 0
 	for size := 1; ; size++ {
-		got, err := f.Claim(ctx, store.ClaimRequest{
+		got, err := storetest.Claim(ctx, f, storetest.Request{Request: claim.Request{
 			WorkerID: worker, Queue: "default", Limit: size,
 			WorkKinds: []string{"work", "roll"}, FinalizeKinds: []string{"roll"}, Promote: true,
-		})
+		}})
 		require.NoError(t, err)
 		if len(got.Jobs) == 0 {
 			break
 		}
 		testcheck.AssertInvariants(t, f.Store)
-		var outcomes []store.Ending
+		var outcomes []settle.Outcome
 		for _, c := range got.Jobs {
-			e := store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Keep: true, Result: []byte(`1`)}
+			e := settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Keep: true, Result: []byte(`1`)}
 			switch settled++; {
 			case c.Round == 0 && settled%5 == 1:
-				e.End, e.Reason, e.Outcome, e.Error, e.Result = store.EndDead, tree.ReasonFatal, tree.OutcomeError, "no", nil
+				e.End, e.Reason, e.Outcome, e.Error, e.Result = settle.Dead, tree.ReasonFatal, tree.OutcomeError, "no", nil
 			case settled%5 == 2:
-				e.End, e.Outcome, e.Error, e.Result = store.EndRetry, tree.OutcomeError, "not yet", nil
+				e.End, e.Outcome, e.Error, e.Result = settle.Retry, tree.OutcomeError, "not yet", nil
 			case c.Round == 0 && settled%5 == 3:
-				e.End, e.Error, e.Result = store.EndCancelled, "no need", nil
+				e.End, e.Error, e.Result = settle.Cancelled, "no need", nil
 			}
 			outcomes = append(outcomes, e)
 		}
-		done, err := f.Settle(ctx, worker, outcomes)
+		done, err := settle.Settle(ctx, pgdb.Of(f), worker, outcomes)
 		require.NoError(t, err)
 		require.Empty(t, done.Lost)
 		testcheck.AssertInvariants(t, f.Store)

@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -52,7 +55,7 @@ func TestRepairIsSafeBesideWorkers(t *testing.T) {
 			for n := 0; ctx.Err() == nil; n++ {
 				k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 				var died []tree.ID
-				var outcomes []store.Ending
+				var outcomes []settle.Outcome
 				for _, c := range k.MustClaim(w, tree.DefaultQueue, 5) {
 					if c.Round == 0 && (n+int(c.ID))%3 == 0 {
 						outcomes, died = append(outcomes, storetest.Dead(&c)), append(died, c.ID)
@@ -62,7 +65,7 @@ func TestRepairIsSafeBesideWorkers(t *testing.T) {
 				}
 				_, err := k.Settle(t.Context(), w, outcomes)
 				if err == nil {
-					_, err = k.Restore(t.Context(), died, store.RestoreOptions{}, store.By{Actor: "test"})
+					_, err = deadletter.Restore(t.Context(), pgdb.Of(k), died, store.RestoreOptions{}, store.By{Actor: "test"})
 				}
 				if err != nil {
 					t.Error(err)

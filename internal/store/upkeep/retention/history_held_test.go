@@ -8,6 +8,9 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -29,7 +32,7 @@ func runTenDaysAgo(k *storetest.Fixture) {
 	w := k.Worker()
 	for ran := true; ran; {
 		ran = false
-		for queue, end := range map[string]func(*store.Claim) store.Ending{tree.DefaultQueue: storetest.Completed, "bad": storetest.Dead} {
+		for queue, end := range map[string]func(*claim.Claim) settle.Outcome{tree.DefaultQueue: storetest.Completed, "bad": storetest.Dead} {
 			ready := k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = $1 AND state = 'ready'`, queue)
 			if ready == 0 {
 				continue
@@ -72,7 +75,7 @@ func TestHeldHistoryIsReportedAndBoundedOnRequest(t *testing.T) {
 	require.Equal(t, 3, purgeHeldFor(k, 9))
 	require.Equal(t, "child grandchild parent unexpired", k.QueryText(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM coppice.history`))
 
-	got, err := k.Restore(t.Context(), []tree.ID{dead}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{dead}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, store.RefusedResultsGone, got.Refused[0].Because)
 	for _, from := range []tree.ID{0, dead} {
@@ -98,7 +101,7 @@ func TestLimitOnHeldHistorySparesTreesThatAreInUse(t *testing.T) {
 
 	purged := -1
 	reopener := k.WithHooks(storetest.Hook{Before: "AS inherited_hold", Do: func() { purged = purgeHeldFor(k, 1) }})
-	got, err := reopener.Restore(t.Context(), reopened[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(reopener), reopened[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Reopened)
 	require.Zero(t, purged, "during the reopening")

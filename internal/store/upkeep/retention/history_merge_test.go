@@ -9,6 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -44,7 +47,7 @@ func TestOldSparsePartitionsAreMerged(t *testing.T) {
 	require.Equal(t, 5*2, k.QueryInt(`SELECT count(*) FROM coppice.history_default`))
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "recent and large partitions stay")
 	for _, ids := range trees {
-		got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 1, got.Reopened, got.Refused)
 	}
@@ -59,16 +62,19 @@ func TestPartitionMergeLosesNothingToRacingReopen(t *testing.T) {
 	for n := range storetest.Rounds(t, 15) {
 		ids := treeWithOrphan(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
 		var wg sync.WaitGroup
-		var purged [2]*store.HistoryPurged
+		var purged [2]*retention.PurgeResult
 		var restored *store.Restored
 		var failed [3]error
 		start := make(chan struct{})
 		for i := range purged {
-			wg.Go(func() { <-start; purged[i], failed[i] = k.PurgeHistory(t.Context(), store.HistoryPages) })
+			wg.Go(func() {
+				<-start
+				purged[i], failed[i] = retention.PurgeHistory(t.Context(), pgdb.Of(k), retention.DefaultPurgePages)
+			})
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
@@ -104,7 +110,7 @@ func TestMergeFindsTheRemainingRowsByIndex(t *testing.T) {
 	f.Exec(`INSERT INTO {s}.history (id, root_id, state, kind, queue, args, finished_at, keep_ms)
 		SELECT i, i, 'completed', 'k', 'q', '1', '2020-01-01Z', 1e13 FROM generate_series(1, 5001) i`) // too many, so the day stays
 	f.Watch = "SELECT h.ctid::text"
-	_, err := f.PurgeHistory(t.Context(), 1)
+	_, err := retention.PurgeHistory(t.Context(), pgdb.Of(f), 1)
 	require.NoError(t, err)
 	f.Watch = ""
 	sent := *f.Last.Load()
@@ -133,7 +139,7 @@ func TestAFewKeptRowsDoNotMakeADayBeDeletedRowByRow(t *testing.T) {
 	require.Equal(t, 1, merged.Dropped)
 	require.Zero(t, merged.Rows)
 	require.Equal(t, 2+1000, k.HistoryCount())
-	got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Reopened, got.Refused)
 }

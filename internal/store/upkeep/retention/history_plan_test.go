@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -32,18 +34,18 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 		scans       []string
 	}{
 		{
-			"history", "h.ctid < $2", func() error { _, err := f.PurgeHistory(t.Context(), 32); return err },
+			"history", "h.ctid < $2", func() error { _, err := retention.PurgeHistory(t.Context(), pgdb.Of(f), 32); return err },
 			[]string{
 				"tid range scan of history_default", "tid scan of history_default", "jobs_pkey", "jobs_tree", "dead_jobs_tree", "queues_pkey",
 				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey", "period_runs_pkey", "period_runs_period", "dead_jobs_pkey",
 			},
 		},
 		{
-			"errors", "FROM {s}.job_errors e WHERE e.job_id >", func() error { _, _, err := f.PurgeErrors(t.Context(), time.Hour, 0); return err },
+			"errors", "FROM {s}.job_errors e WHERE e.job_id >", func() error { _, _, err := retention.PurgeErrors(t.Context(), pgdb.Of(f), time.Hour, 0); return err },
 			[]string{"job_errors_job", "tid scan of job_errors", "jobs_pkey", "dead_jobs_pkey", "history_id", "history_parts_pkey"},
 		},
 		{
-			"audit", "DELETE FROM {s}.audit a", func() error { _, err := f.PurgeAudit(t.Context(), time.Hour); return err },
+			"audit", "DELETE FROM {s}.audit a", func() error { _, err := retention.PurgeAudit(t.Context(), pgdb.Of(f), time.Hour); return err },
 			[]string{
 				"audit_pkey", "jobs_pkey", "dead_jobs_pkey", "bulks_open", "rerun_bulks_open",
 				"queues_pkey", "schedules_pkey", "bulks_pkey", "job_bulks_pkey", "rerun_bulks_pkey",

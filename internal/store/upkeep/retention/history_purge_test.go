@@ -9,6 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -72,16 +77,16 @@ func TestHistoryOfLiveOrDeadTreesIsKept(t *testing.T) {
 	for range 4 {
 		trees = append(trees, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
 	}
-	claims := map[tree.ID]store.Claim{}
+	claims := map[tree.ID]claim.Claim{}
 	for _, c := range k.MustClaim(w, tree.DefaultQueue, 8) {
 		claims[c.ID] = c
 	}
-	end := func(id tree.ID, how func(*store.Claim) store.Ending) { c := claims[id]; k.MustSettle(w, how(&c)) }
+	end := func(id tree.ID, how func(*claim.Claim) settle.Outcome) { c := claims[id]; k.MustSettle(w, how(&c)) }
 	for i, ids := range trees {
 		end(ids[1], storetest.Completed)
 		switch i {
 		case 0:
-			end(ids[2], func(c *store.Claim) store.Ending {
+			end(ids[2], func(c *claim.Claim) settle.Outcome {
 				e := storetest.Failed(c)
 				e.Delay = 24 * time.Hour
 				return e
@@ -99,7 +104,7 @@ func TestHistoryOfLiveOrDeadTreesIsKept(t *testing.T) {
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
 	require.Equal(t, int64(3), k.MustPurgeHistory().Rows, "the finished tree")
 	require.Equal(t, 4, k.HistoryCount())
-	got, err := k.Restore(t.Context(), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Detached)
 	k.MustSetHistoryRetention("q", new(time.Hour)) // forces a rescan
@@ -150,7 +155,7 @@ func TestOnlyOneReaperScansPartition(t *testing.T) {
 	k.DB.PastMidnight(t)
 	unlock := k.AdvisoryLock(`coppice look "coppice"."` + k.SeedHistory(9, 1, 10, "a") + `"`)
 	k.SeedHistory(8, 101, 10, "a")
-	require.Equal(t, &store.HistoryPurged{Dropped: 1, Pages: 32}, k.MustPurgeHistory(), "and the default partition's pages")
+	require.Equal(t, &retention.PurgeResult{Dropped: 1, Pages: 32}, k.MustPurgeHistory(), "and the default partition's pages")
 	require.Equal(t, 10, k.HistoryCount())
 	unlock()
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
@@ -208,7 +213,7 @@ func TestManyHistoryPurgesRaceWithInserts(t *testing.T) {
 	for range 5 {
 		wg.Go(func() {
 			for {
-				got, err := k.PurgeHistory(t.Context(), 100)
+				got, err := retention.PurgeHistory(t.Context(), pgdb.Of(k), 100)
 				if err != nil {
 					t.Error(err)
 				}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -78,7 +79,7 @@ func TestSettleSucceedsWhilePartitionIsAttached(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&c)})
+		_, err := k.Settle(t.Context(), w, []settle.Outcome{storetest.Completed(&c)})
 		done <- err
 	}()
 	k.WaitBlocked(1) // on its way to the default partition

@@ -5,19 +5,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
 // inBatches processes rows in batches of up to a thousand, where batches larger than allowed time out, and counts both outcomes.
-func inBatches(s *store.BatchSize, rows, allowed int) (succeeded, timedOut int) {
+func inBatches(s *pgdb.BatchSize, rows, allowed int) (succeeded, timedOut int) {
 	for rows > 0 {
-		n := s.Of(min(rows, 1_000))
+		n := s.Limit(min(rows, 1_000))
 		if n > allowed {
-			s.CutOff(n)
+			s.Shrink(n)
 			timedOut++
 			continue
 		}
-		s.Through(n)
+		s.Grow(n)
 		succeeded++
 		rows -= n
 	}
@@ -26,7 +26,7 @@ func inBatches(s *store.BatchSize, rows, allowed int) (succeeded, timedOut int) 
 
 func TestBatchSizeIsUnlimitedUntilTimeout(t *testing.T) {
 	t.Parallel()
-	var s store.BatchSize
+	var s pgdb.BatchSize
 	succeeded, timedOut := inBatches(&s, 100_000, 1_000)
 	require.Equal(t, [2]int{100, 0}, [2]int{succeeded, timedOut})
 }
@@ -34,7 +34,7 @@ func TestBatchSizeIsUnlimitedUntilTimeout(t *testing.T) {
 func TestFewBatchesTimeOut(t *testing.T) {
 	t.Parallel()
 	for _, allowed := range []int{1, 2, 3, 10, 250, 999} {
-		var s store.BatchSize
+		var s pgdb.BatchSize
 		succeeded, timedOut := inBatches(&s, 1_000*allowed, allowed)
 		require.Less(t, succeeded, 1_600, "batches are too small where %d rows are allowed", allowed)
 		require.Less(t, timedOut, 10+succeeded/8, "where %d rows are allowed", allowed)
@@ -43,24 +43,24 @@ func TestFewBatchesTimeOut(t *testing.T) {
 
 func TestBatchSizeGrowsAgain(t *testing.T) {
 	t.Parallel()
-	var s store.BatchSize
+	var s pgdb.BatchSize
 	inBatches(&s, 100, 1)
 	succeeded, timedOut := inBatches(&s, 20_000, 1_000)
 	require.Less(t, succeeded, 130)
 	require.Zero(t, timedOut)
-	require.Equal(t, 1_000, s.Of(1_000))
+	require.Equal(t, 1_000, s.Limit(1_000))
 }
 
 func TestSmallBatchesDoNotGrowBatchSize(t *testing.T) {
 	t.Parallel()
-	var s store.BatchSize
+	var s pgdb.BatchSize
 	for range 3 { // concurrent batches that share the size
-		s.CutOff(1_000)
+		s.Shrink(1_000)
 	}
 	for range 100 {
-		s.Through(499)
+		s.Grow(499)
 	}
-	require.Equal(t, 500, s.Of(1_000))
-	s.CutOff(1)
-	require.Equal(t, 1, s.Of(1_000))
+	require.Equal(t, 500, s.Limit(1_000))
+	s.Shrink(1)
+	require.Equal(t, 1, s.Limit(1_000))
 }

@@ -7,7 +7,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -38,7 +43,7 @@ func TestErrorsAndReasonsAreReadAsUTF8(t *testing.T) {
 		require.NoError(t, storetest.ErrorOf(k.Cancel(ctx, stopped.ID, store.ScopeJob, by)))
 		require.NoError(t, storetest.ErrorOf(k.PauseQueue(ctx, tree.DefaultQueue, by)))
 
-		ends, err := reader.Await(ctx, []store.Awaited{{ID: died.ID}})
+		ends, err := notify.Await(ctx, pgdb.Of(reader), []notify.Awaited{{ID: died.ID}})
 		require.NoError(t, err)
 		assert.Equal(t, text, ends.Ended[0].Error, "Await")
 		children, _, err := reader.Children(ctx, ids[0], ids[0], 0, 1)
@@ -51,16 +56,16 @@ func TestErrorsAndReasonsAreReadAsUTF8(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, by.Actor, queues[0].PausedBy, "Queues")
 
-		want := store.Directive{Fence: stopped, Closing: "cancelled", Actor: by.Actor, Why: by.Reason}
-		directives, _, err := reader.Directives(ctx, w, []store.Fence{stopped})
+		want := control.Directive{Fence: stopped, Closing: "cancelled", Actor: by.Actor, Why: by.Reason}
+		directives, _, err := control.Directives(ctx, pgdb.Of(reader), w, []jobsql.Fence{stopped})
 		require.NoError(t, err)
-		assert.Equal(t, []store.Directive{want}, directives, "Directives")
-		begun, err := reader.BeginStep(ctx, w, stopped, "step", "step")
+		assert.Equal(t, []control.Directive{want}, directives, "Directives")
+		begun, err := attempt.BeginStep(ctx, pgdb.Of(reader), w, stopped, "step", "step")
 		require.NoError(t, err)
 		assert.Equal(t, &want, begun.Asked, "BeginStep")
 
-		k.MustSettle(w, storetest.Outcome(&claims[1], store.EndStopped))
-		ends, err = reader.Await(ctx, []store.Awaited{{ID: stopped.ID}})
+		k.MustSettle(w, storetest.Outcome(&claims[1], settle.Stopped))
+		ends, err = notify.Await(ctx, pgdb.Of(reader), []notify.Awaited{{ID: stopped.ID}})
 		require.NoError(t, err)
 		awaited := store.By{Actor: ends.Ended[0].Actor, Reason: ends.Ended[0].Error}
 		assert.Equal(t, by, awaited, "Await")

@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,17 +26,17 @@ func TestStoreSurvivesLostOrStalePreparedStatements(t *testing.T) {
 		_, err := s.Insert(t.Context(), plan)
 		require.NoError(t, err)
 		for range 2 { // the children, and then their parent
-			got, err := s.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
+			got, err := storetest.Claim(t.Context(), s, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 			require.NoError(t, err)
-			var outcomes []store.Ending
+			var outcomes []settle.Outcome
 			for i := range got.Jobs {
 				outcomes = append(outcomes, storetest.Completed(&got.Jobs[i]))
 			}
-			settled, err := s.Settle(t.Context(), w, outcomes)
+			settled, err := settle.Settle(t.Context(), pgdb.Of(s), w, outcomes)
 			require.NoError(t, err)
 			require.Empty(t, settled.Lost)
 		}
-		held, err := s.Beat(t.Context(), w, k.StartedAt(w), time.Minute, false)
+		held, err := lease.Heartbeat(t.Context(), pgdb.Of(s), w, k.StartedAt(w), time.Minute, false)
 		require.NoError(t, err)
 		require.True(t, held)
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))

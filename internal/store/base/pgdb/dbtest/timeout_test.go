@@ -9,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -20,15 +22,15 @@ func TestWithPatienceLimitsEachTransactionSeparately(t *testing.T) {
 	st, err := store.New(pool, "")
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		ctx, stop := st.WithPatience(t.Context(), 2*time.Second)
+		ctx, stop := pgdb.Of(st).WithTxTimeout(t.Context(), 2*time.Second)
 		defer stop()
 		for range 5 {
 			time.Sleep(time.Second)
-			_, err := st.BeginPass(ctx, "rescue", "host", 1)
+			_, err := retention.BeginPass(ctx, pgdb.Of(st), "rescue", "host", 1, true)
 			require.True(t, store.IsPoolClosed(err), err)
 		}
 		require.NoError(t, ctx.Err())
 		<-ctx.Done()
-		require.ErrorIs(t, context.Cause(ctx), store.ErrUnanswered)
+		require.ErrorIs(t, context.Cause(ctx), pgdb.ErrNoResponse)
 	})
 }

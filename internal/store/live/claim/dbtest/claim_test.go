@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -67,8 +66,8 @@ func TestReleasedClaimUsesTheBuffer(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tasks(1)...)
 	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 1)
-	r.Buffer = make([]store.Claim, 1)
-	got, err := k.Claim(t.Context(), r)
+	r.Buffer = make([]claim.Claim, 1)
+	got, err := storetest.Claim(t.Context(), k, r)
 	require.NoError(t, err)
 	require.Equal(t, ids, storetest.IDsOf(got.Jobs))
 	require.Same(t, &r.Buffer[0], &got.Jobs[0])

@@ -10,6 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -55,7 +59,7 @@ func TestParentAndChildrenInOneGroupDoNotBlockEachOther(t *testing.T) {
 		require.Len(t, claims, 1)
 		order = append(order, claims[0].ID)
 		if claims[0].ID == ids[4] { // a leaf that fans out into its own group
-			got, err := k.FanOut(t.Context(), w, claims[0].Fence, k.MustFanOut(storetest.Grouped("g")))
+			got, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, k.MustFanOut(storetest.Grouped("g")))
 			require.NoError(t, err)
 			require.Equal(t, []string{tree.DefaultQueue, tree.DefaultQueue}, got.Woken)
 			claims = k.MustClaim(w, tree.DefaultQueue, 10)
@@ -106,8 +110,8 @@ func TestLimitCapacityPassesAJobThatItsGroupBlocks(t *testing.T) {
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, ids[2:3], storetest.IDsOf(first))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	noHandlers := store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1} // it claims nothing
-	_, err := k.Claim(t.Context(), noHandlers)
+	noHandlers := storetest.Request{Request: claim.Request{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1}} // it claims nothing
+	_, err := storetest.Claim(t.Context(), k, noHandlers)
 	require.NoError(t, err)
 	require.Equal(t, []int{0, 1}, []int{parked(k, ids[3]), parked(k, ids[4])}, "there is capacity for the first job only")
 	k.MustSettle(w, storetest.Completed(&child[0])) // now the first is behind its group's finalizer
@@ -124,7 +128,9 @@ func TestLimitCapacityPassesAHeldJob(t *testing.T) {
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, ids[:1], storetest.IDsOf(first))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	_, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1}) // no handlers
+	_, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
+		WorkerID: w, Queue: tree.DefaultQueue, Limit: 1,
+	}}) // no handlers
 	require.NoError(t, err)
 	require.Equal(t, []int{0, 1}, []int{parked(k, ids[1]), parked(k, ids[2])}, "there is capacity for the first job only")
 	_, err = k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
@@ -166,10 +172,10 @@ func TestClaimDoesNotSpinOnLockedJobs(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b"))
 	commit := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = ANY ($1)`, ids)
-	got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
+	got, err := storetest.Claim(t.Context(), k, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Empty(t, got.Jobs)
-	require.True(t, got.Careful)
+	require.True(t, got.Contended)
 	require.False(t, got.More, "an immediate retry would find nothing")
 	commit()
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 2)
@@ -181,17 +187,17 @@ func TestGroupedJobsArePrefetchedButLimitedJobsAreNot(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"),
 		storetest.Tree(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
-	claim := func(limit, free int) *store.Claimed {
+	claim := func(limit, free int) *storetest.Claimed {
 		r := storetest.RandomClaimRequest(w, tree.DefaultQueue, limit)
-		r.Free, r.Keyed = free, true
-		got, err := k.Claim(t.Context(), r)
+		r.FreeSlots, r.Keyed = free, true
+		got, err := storetest.Claim(t.Context(), k, r)
 		require.NoError(t, err)
 		return got
 	}
 	got := claim(4, 3)
 	require.Equal(t, []tree.ID{ids[0], ids[1], ids[2], ids[4]}, storetest.IDsOf(got.Jobs),
 		"the second with a limit would have to wait for a slot")
-	require.True(t, got.Keyed && got.Careful, "it gets one if nothing is prefetched")
+	require.True(t, got.Keyed && got.Contended, "it gets one if nothing is prefetched")
 	require.Equal(t, 3, got.Asked)
 	got = claim(1, -1)
 	require.Equal(t, ids[5:6], storetest.IDsOf(got.Jobs))
@@ -199,10 +205,10 @@ func TestGroupedJobsArePrefetchedButLimitedJobsAreNot(t *testing.T) {
 	require.Equal(t, ids[3:4], storetest.IDsOf(claim(1, 1).Jobs))
 	got = claim(1, -1)
 	require.Equal(t, ids[6:7], storetest.IDsOf(got.Jobs))
-	require.True(t, got.Keyed && !got.Careful, "there are as many groups as are asked for")
+	require.True(t, got.Keyed && !got.Contended, "there are as many groups as are asked for")
 	got = claim(1, -1)
 	require.Empty(t, got.Jobs)
-	require.True(t, got.Careful, "the next job goes to a worker with a free slot")
+	require.True(t, got.Contended, "the next job goes to a worker with a free slot")
 }
 
 func TestQueueLimitSpansWorkersAndRescuesFreeCapacity(t *testing.T) {
@@ -282,10 +288,10 @@ func TestRateLimitAllowsItsBurstThenOneJobPerToken(t *testing.T) {
 		nodes[i] = storetest.Limited("api")
 	}
 	k.MustInsert(nodes...)
-	got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
+	got, err := storetest.Claim(t.Context(), k, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, 3)
-	require.True(t, got.Careful)
+	require.True(t, got.Contended)
 	require.InDelta(t, 100*time.Second, got.NextDue, float64(50*time.Second))
 	for i := range got.Jobs {
 		k.MustSettle(w, storetest.Completed(&got.Jobs[i]))
@@ -307,16 +313,16 @@ func TestParkedJobWithAnUnparkRequestIsNotStuck(t *testing.T) {
 	require.Len(t, first, 1)
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	stuck, err := k.Unpark(t.Context(), 10)
+	stuck, err := claim.Unpark(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Empty(t, stuck)
 	k.Exec(`DELETE FROM coppice.marks`)
 	searched := k.AdvisoryLock("coppice unpark coppice")
-	stuck, err = k.Unpark(t.Context(), 10)
+	stuck, err = claim.Unpark(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Empty(t, stuck, "another reaper searches")
 	searched()
-	stuck, err = k.Unpark(t.Context(), 10)
+	stuck, err = claim.Unpark(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Equal(t, []string{tree.DefaultQueue}, stuck)
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
@@ -336,7 +342,7 @@ func TestRateLimitSurvivesTheClockBeingSetBack(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, rows[0].Tokens, 0.0, "the bucket does not go negative")
 	k.Exec(`UPDATE coppice.limits SET refilled_at = refilled_at + interval '1 hour', retry_at = retry_at + interval '1 hour'`)
-	_, err = k.Unpark(t.Context(), 100)
+	_, err = claim.Unpark(t.Context(), pgdb.Of(k), 100)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return len(k.MustClaim(w, tree.DefaultQueue, 10)) > 0 }, storetest.Timeout, 20*time.Millisecond)
 }
@@ -393,17 +399,17 @@ func TestKeyedClaimPlansDoNotDependOnStatistics(t *testing.T) {
 			k.Exec(when[1])
 			s, r := k.WithRecorder()
 			request := storetest.ClaimRequest(w, "large", 20)
-			request.Keyed, request.Flowing, request.PastBlocked = false, true, true
-			got, err := s.Claim(t.Context(), request)
+			request.Keyed, request.Saturated, request.SkipBlocked = false, true, true
+			got, err := storetest.Claim(t.Context(), s, request)
 			require.NoError(t, err)
 			require.Len(t, got.Jobs, 20)
 			for i := range got.Jobs {
-				_, err = s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&got.Jobs[i])})
+				_, err = settle.Settle(t.Context(), pgdb.Of(s), w, []settle.Outcome{storetest.Completed(&got.Jobs[i])})
 				require.NoError(t, err)
 			}
-			request.Within, request.UnparkedFor = append(storetest.PointRanges(got.Jobs[0].Position),
-				store.Range{After: got.Jobs[0].Position}), time.Second
-			_, err = s.Claim(t.Context(), request)
+			request.Ranges, request.UnparkedWithin = append(storetest.PointRanges(got.Jobs[0].Position),
+				claim.Range{After: got.Jobs[0].Position}), time.Second
+			_, err = storetest.Claim(t.Context(), s, request)
 			require.NoError(t, err)
 			seen := map[string]bool{}
 			for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
@@ -470,7 +476,7 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 			idle := 0
 			for idle < 200 {
 				queue := []string{"q", "r"}[random.IntN(2)]
-				got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, queue, 1+random.IntN(4)))
+				got, err := storetest.Claim(t.Context(), k, storetest.RandomClaimRequest(w, queue, 1+random.IntN(4)))
 				if err != nil {
 					t.Error(err)
 					return
@@ -485,11 +491,11 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 				idle = 0
 				for i := range got.Jobs {
 					c := &got.Jobs[i]
-					e := storetest.Outcome(c, []store.End{
-						store.EndCompleted, store.EndCompleted, store.EndReleased,
-						store.EndRetry,
+					e := storetest.Outcome(c, []settle.Kind{
+						settle.Completed, settle.Completed, settle.Released,
+						settle.Retry,
 					}[random.IntN(4)])
-					if e.End == store.EndRetry {
+					if e.End == settle.Retry {
 						e = storetest.Failed(c)
 					}
 					if c.Keys.Limit == "bucket" { // so that each job takes one token
@@ -497,14 +503,14 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 					}
 					e.Keys = c.Keys
 					mu.Lock()
-					if e.End == store.EndCompleted && c.Keys.Group != "" {
+					if e.End == settle.Completed && c.Keys.Group != "" {
 						if last[c.Keys.Group] > c.ID {
 							t.Errorf("group %s: %d ended after %d", c.Keys.Group, c.ID, last[c.Keys.Group])
 						}
 						last[c.Keys.Group] = c.ID
 					}
 					mu.Unlock()
-					if _, err := k.Settle(t.Context(), w, []store.Ending{e}); err != nil {
+					if _, err := k.Settle(t.Context(), w, []settle.Outcome{e}); err != nil {
 						t.Error(err)
 						return
 					}
@@ -526,8 +532,8 @@ func TestSaturatedClaimDoesNotOvertakeALimitedJob(t *testing.T) {
 	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 1, Rate: 1. / 86_400, Burst: 4}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("api"), tree.New(storetest.Task{}, tree.Group("g")))
 	r := storetest.RandomClaimRequest(w, tree.DefaultQueue, 11)
-	r.Keyed, r.Flowing, r.Free = true, true, 1
-	got, err := k.Claim(t.Context(), r)
+	r.Keyed, r.Saturated, r.FreeSlots = true, true, 1
+	got, err := storetest.Claim(t.Context(), k, r)
 	require.NoError(t, err)
 	require.Equal(t, ids, storetest.IDsOf(got.Jobs))
 }

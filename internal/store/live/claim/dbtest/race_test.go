@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -31,13 +33,13 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 	taken := map[tree.ID]int{}
 	storetest.Concurrently(t, workers, func(i int) error {
 		limit := 1 + 17*i
-		var last *store.Position
+		var last *jobsql.Position
 		for {
 			r := storetest.ClaimRequest(ws[i], tree.DefaultQueue, limit)
 			if last != nil {
-				r.Within = []store.Range{{After: *last, Until: store.Position{Priority: tree.MaxPriority}}}
+				r.Ranges = []claim.Range{{After: *last, Until: jobsql.Position{Priority: tree.MaxPriority}}}
 			}
-			got, err := s.Claim(t.Context(), r)
+			got, err := storetest.Claim(t.Context(), s, r)
 			if err != nil {
 				return err
 			}
@@ -85,11 +87,11 @@ func TestJobIsNeverHeldByTwoWorkers(t *testing.T) {
 	holder, seq := map[tree.ID]tree.WorkerID{}, map[tree.ID]int64{}
 	storetest.Concurrently(t, workers, func(i int) error {
 		for turn := range turns {
-			got, err := s.Claim(t.Context(), storetest.ClaimRequest(ws[i], tree.DefaultQueue, 1+(turn+i)%7))
+			got, err := storetest.Claim(t.Context(), s, storetest.ClaimRequest(ws[i], tree.DefaultQueue, 1+(turn+i)%7))
 			if err != nil {
 				return err
 			}
-			back := make([]store.Ending, len(got.Jobs))
+			back := make([]settle.Outcome, len(got.Jobs))
 			mu.Lock()
 			for n := range got.Jobs {
 				c := &got.Jobs[n]
@@ -100,7 +102,7 @@ func TestJobIsNeverHeldByTwoWorkers(t *testing.T) {
 					t.Errorf("the fence of job %d went from %d to %d", c.ID, seq[c.ID], c.Seq)
 				}
 				holder[c.ID], seq[c.ID] = ws[i], c.Seq
-				back[n] = storetest.Outcome(c, store.EndReleased)
+				back[n] = storetest.Outcome(c, settle.Released)
 				if turn%2 == 0 {
 					back[n] = storetest.Failed(c)
 				}
@@ -138,17 +140,17 @@ func TestDueJobsArePromotedAndClaimedOnce(t *testing.T) {
 		for range 10 * jobs {
 			r := storetest.ClaimRequest(ws[i], tree.DefaultQueue, 40)
 			r.Promote = true
-			got, err := s.Claim(t.Context(), r)
+			got, err := storetest.Claim(t.Context(), s, r)
 			if err != nil {
 				return err
 			}
-			if got.Due > 100 {
-				t.Errorf("one claim promoted %d jobs", got.Due)
+			if got.Promoted > 100 {
+				t.Errorf("one claim promoted %d jobs", got.Promoted)
 			}
 			for _, c := range got.Jobs {
 				taken[i] = append(taken[i], c.ID)
 			}
-			if len(got.Jobs) == 0 && got.Due == 0 {
+			if len(got.Jobs) == 0 && got.Promoted == 0 {
 				return nil
 			}
 		}
@@ -160,7 +162,7 @@ func TestDueJobsArePromotedAndClaimedOnce(t *testing.T) {
 	// Workers that saw the last rows locked by others may have given up before those were ready.
 	last := storetest.ClaimRequest(ws[0], tree.DefaultQueue, jobs)
 	last.Promote = true
-	got, err := s.Claim(t.Context(), last)
+	got, err := storetest.Claim(t.Context(), s, last)
 	require.NoError(t, err)
 	require.Equal(t, jobs, len(all)+len(got.Jobs))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -13,11 +14,11 @@ import (
 )
 
 // claimWithin claims up to n jobs from ranges of a queue.
-func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ranges ...store.Range) *store.Claimed {
+func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ranges ...claim.Range) *storetest.Claimed {
 	k.T.Helper()
 	r := storetest.ClaimRequest(w, queue, n)
-	r.Within, r.UnparkedFor = ranges, time.Hour
-	got, err := k.Claim(k.T.Context(), r)
+	r.Ranges, r.UnparkedWithin = ranges, time.Hour
+	got, err := storetest.Claim(k.T.Context(), k, r)
 	require.NoError(k.T, err)
 	return got
 }
@@ -39,9 +40,9 @@ func TestKeyedClaimWithRangesReadsNoFinishedJobs(t *testing.T) {
 
 	s, r := k.WithRecorder()
 	request := storetest.ClaimRequest(w, "large", 10)
-	request.Flowing, request.UnparkedFor = true, time.Minute
-	for _, request.Within = range [][]store.Range{{{Only: positions[1]}, {After: positions[finished-1]}}, nil} {
-		got, err := s.Claim(t.Context(), request)
+	request.Saturated, request.UnparkedWithin = true, time.Minute
+	for _, request.Ranges = range [][]claim.Range{{{Only: positions[1]}, {After: positions[finished-1]}}, nil} {
+		got, err := storetest.Claim(t.Context(), s, request)
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 2)
 		k.Exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL`)
@@ -68,7 +69,7 @@ func TestClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) 
 		storetest.Grouped("g", tree.Queue("b")), storetest.Grouped("h", tree.Queue("b")))
 	first := k.MustClaim(w, "a", 2)
 	require.Empty(t, k.MustClaim(w, "b", 1))
-	tail := store.Range{After: k.Positions(`parked`)[1]}
+	tail := claim.Range{After: k.Positions(`parked`)[1]}
 	k.MustSettle(w, storetest.Completed(&first[0]), storetest.Completed(&first[1]))
 	require.Empty(t, k.MustClaim(w, "a", 1))
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = unparked_at - interval '2 hours' + id * interval '1 second'`)
@@ -77,10 +78,10 @@ func TestClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) 
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = unparked_at + interval '90 minutes'`)
 	got := claimWithin(k, w, "b", 1, tail)
 	require.Equal(t, ids[2:3], storetest.IDsOf(got.Jobs))
-	require.InDelta(t, 30, got.UnparkedFor.Minutes(), storetest.Timeout.Minutes()+1, "the other one is left")
+	require.InDelta(t, 30, got.UnparkedAgo.Minutes(), storetest.Timeout.Minutes()+1, "the other one is left")
 	got = claimWithin(k, w, "b", 1, tail)
 	require.Equal(t, ids[3:], storetest.IDsOf(got.Jobs))
-	require.Zero(t, got.UnparkedFor)
+	require.Zero(t, got.UnparkedAgo)
 }
 
 func TestNewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.T) {
@@ -90,7 +91,7 @@ func TestNewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.T
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 2)
-	tail := store.Range{After: k.Positions(`parked`)[0]}
+	tail := claim.Range{After: k.Positions(`parked`)[0]}
 	k.MustInsert(storetest.Limited("l"))
 	k.MustSettle(w, storetest.Completed(&first[0]))
 	require.Equal(t, ids[1:], storetest.IDsOf(claimWithin(k, w, tree.DefaultQueue, 2, tail).Jobs))
@@ -106,7 +107,7 @@ func TestJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	was := k.Positions(`true`)[0]
 	k.Exec(`UPDATE coppice.jobs SET run_at = now(), unparked_at = now()`)
 	k.MustInsert(storetest.Limited("l"))
-	require.Len(t, claimWithin(k, w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
+	require.Len(t, claimWithin(k, w, tree.DefaultQueue, 10, claim.Range{Only: was}, claim.Range{After: was}).Jobs, 2)
 }
 
 func TestUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
@@ -114,7 +115,7 @@ func TestUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(append(storetest.Tasks(2), storetest.Grouped("g"))...)
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = now()`)
-	require.Equal(t, ids[:2], storetest.IDsOf(claimWithin(k, k.Worker(), tree.DefaultQueue, 2, store.Range{}).Jobs))
+	require.Equal(t, ids[:2], storetest.IDsOf(claimWithin(k, k.Worker(), tree.DefaultQueue, 2, claim.Range{}).Jobs))
 }
 
 func TestKeyedClaimReportsAJobThatItHasOvertaken(t *testing.T) {
@@ -122,8 +123,8 @@ func TestKeyedClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"))
 	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 10)
-	r.Free = 1
-	got, err := k.Claim(t.Context(), r)
+	r.FreeSlots = 1
+	got, err := storetest.Claim(t.Context(), k, r)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0], ids[2]}, storetest.IDsOf(got.Jobs), "a job with a limit is not prefetched")
 	require.Equal(t, k.Positions(`state = 'ready'`)[0], got.Left)
@@ -135,9 +136,9 @@ func TestKeyedClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	w := k.Worker()
 	k.MustInsert(storetest.Grouped("a"))
 	done := k.AdvisoryLock("coppice claim coppice")
-	claimed := make(chan *store.Claimed, 1)
+	claimed := make(chan *storetest.Claimed, 1)
 	go func() {
-		got, _ := k.Claim(t.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, 1))
+		got, _ := storetest.Claim(t.Context(), k, storetest.ClaimRequest(w, tree.DefaultQueue, 1))
 		claimed <- got
 	}()
 	k.WaitBlocked(1)
@@ -153,12 +154,12 @@ func TestLaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 2)
-	r.Keyed, r.Flowing, r.Within, r.UnparkedFor = true, true, []store.Range{{}}, time.Second
+	r.Keyed, r.Saturated, r.Ranges, r.UnparkedWithin = true, true, []claim.Range{{}}, time.Second
 	s, recorded := k.WithRecorder()
 	done := k.AdvisoryLock("coppice claim coppice")
 	claimed := make(chan error, 1)
 	go func() {
-		_, err := s.Claim(t.Context(), r)
+		_, err := storetest.Claim(t.Context(), s, r)
 		claimed <- err
 	}()
 	k.WaitBlocked(1)
@@ -179,7 +180,7 @@ func TestLaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
 // More jobs than a claim parks follow the blocked ones, so it has to detect its progress.
 func TestKeyedClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 	t.Parallel()
-	for name, within := range map[string][]store.Range{"from the front": nil, "with ranges": {{}}} {
+	for name, within := range map[string][]claim.Range{"from the front": nil, "with ranges": {{}}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
@@ -192,8 +193,8 @@ func TestKeyedClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 			defer k.Lock(`SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))()
 
 			r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
-			r.Within, r.PastBlocked, r.Most = within, true, 40
-			got, err := k.Claim(t.Context(), r)
+			r.Ranges, r.SkipBlocked, r.MaxRows = within, true, 40
+			got, err := storetest.Claim(t.Context(), k, r)
 			require.NoError(t, err)
 			require.Empty(t, got.Jobs)
 			require.True(t, got.More)
@@ -201,13 +202,13 @@ func TestKeyedClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 			require.Equal(t, unparked[0], got.Blocked)
 			require.Equal(t, unparked[2], got.Left)
 
-			got, err = k.Claim(t.Context(), r)
+			got, err = storetest.Claim(t.Context(), k, r)
 			require.NoError(t, err)
 			require.Equal(t, last, storetest.IDsOf(got.Jobs))
 			require.Equal(t, blocked[0], got.Blocked.ID)
 			require.Zero(t, got.Left.ID)
 
-			got, err = k.Claim(t.Context(), r)
+			got, err = storetest.Claim(t.Context(), k, r)
 			require.NoError(t, err)
 			require.Empty(t, got.Jobs)
 			require.True(t, got.Keyed)
@@ -226,8 +227,8 @@ func TestKeyedClaimExaminesMoreJobsWhileAllAreBlocked(t *testing.T) {
 	last := k.MustInsert(storetest.Grouped("last"))
 	defer k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(running[0]))()
 	r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
-	r.PastBlocked = true
-	got, err := k.Claim(t.Context(), r)
+	r.SkipBlocked = true
+	got, err := storetest.Claim(t.Context(), k, r)
 	require.NoError(t, err)
 	require.Equal(t, last, storetest.IDsOf(got.Jobs))
 }

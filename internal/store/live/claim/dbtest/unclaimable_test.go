@@ -7,6 +7,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -31,7 +33,7 @@ func TestJobThatWaitsForItsGroupIsNotUnclaimable(t *testing.T) {
 	defer pool.Close()
 	s, err := store.New(pool, k.DB.Schema)
 	require.NoError(t, err)
-	found, err := s.Unclaimable(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, WorkKinds: []string{"task"}})
+	found, err := claim.Unclaimable(t.Context(), pgdb.Of(s), claim.Request{WorkerID: w, Queue: tree.DefaultQueue, WorkKinds: []string{"task"}})
 	require.NoError(t, err)
 	require.ElementsMatch(t, ids[3:], found)
 }

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -64,7 +67,9 @@ func TestClaimsDoNotSpinWhileAGroupsRunningJobIsLocked(t *testing.T) {
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	second := k.MustInsert(storetest.Grouped("a", tree.Limit("l")))
 	commit := k.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(first[0].ID))
-	got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"task"}})
+	got, err := storetest.Claim(t.Context(), k, storetest.Request{Request: claim.Request{
+		WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"task"},
+	}})
 	require.NoError(t, err)
 	require.Empty(t, got.Jobs)
 	require.False(t, got.More)
@@ -112,7 +117,7 @@ func TestLimitCapacityPassesJobsWithoutAHandler(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	register := func(kinds ...string) tree.WorkerID {
-		id, _, err := k.Register(t.Context(), store.WorkerInfo{
+		id, _, err := lease.Register(t.Context(), pgdb.Of(k), lease.WorkerInfo{
 			Name: "w", Host: "h", PID: 1, Queues: []string{"a", "b"}, Kinds: kinds, Lease: time.Hour,
 		})
 		require.NoError(t, err)
@@ -124,11 +129,11 @@ func TestLimitCapacityPassesJobsWithoutAHandler(t *testing.T) {
 	ids := k.MustInsert(storetest.Limited("l", tree.Queue("a")), gone("a"), gone("b"), gone("b"), storetest.Limited("l", tree.Queue("b")))
 	request := storetest.RandomClaimRequest(before, "a", 10)
 	request.WorkKinds = []string{"task", "rare"}
-	got, err := k.Claim(t.Context(), request)
+	got, err := storetest.Claim(t.Context(), k, request)
 	require.NoError(t, err)
 	require.Equal(t, ids[:1], storetest.IDsOf(got.Jobs))
 	request.Queue = "b"
-	more, err := k.Claim(t.Context(), request)
+	more, err := storetest.Claim(t.Context(), k, request)
 	require.NoError(t, err)
 	require.Empty(t, more.Jobs)
 	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
@@ -158,7 +163,7 @@ func TestUnparkingForALimitSkipsJobsThatTheirGroupBlocks(t *testing.T) {
 	require.Equal(t, 3_001, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	k.MustSettle(w, storetest.Completed(&first[0]))
 	s, r := k.WithRecorder()
-	got, err := s.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
+	got, err := storetest.Claim(t.Context(), s, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Equal(t, ids[1:], storetest.IDsOf(got.Jobs))
 	k.MustSettle(w, storetest.Completed(&got.Jobs[0])) // another unpark request, for the statements to find
@@ -184,7 +189,7 @@ func TestLockedParkedJobBlocksNoClaim(t *testing.T) {
 	more := k.MustInsert(storetest.Tree(), storetest.Grouped("g"), storetest.Limited("other"))
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	got, err := k.Claim(ctx, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
+	got, err := storetest.Claim(ctx, k, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err, "it does not wait for the lock")
 	require.Equal(t, more, storetest.IDsOf(got.Jobs))
 	require.False(t, got.More, "an immediate retry would find nothing")

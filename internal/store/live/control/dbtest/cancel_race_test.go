@@ -5,6 +5,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -35,14 +39,14 @@ func TestCancelStopsJobRestoredAndClaimedMeanwhile(t *testing.T) {
 
 	first := k.MustClaim(worker, tree.DefaultQueue, 1)
 	k.MustSettle(worker, storetest.Dead(&first[0]))
-	_, err = k.Restore(ctx, []tree.ID{leaf}, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{leaf}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	claiming := k.Lock(`SELECT pg_advisory_xact_lock(42)`)
 	claimed := make(chan error, 1)
-	var second *store.Claimed
+	var second *storetest.Claimed
 	go func() {
 		var err error
-		second, err = claims.Claim(ctx, storetest.ClaimRequest(worker, tree.DefaultQueue, 1))
+		second, err = storetest.Claim(ctx, claims, storetest.ClaimRequest(worker, tree.DefaultQueue, 1))
 		claimed <- err
 	}()
 	ended, err = k.WaitDoneOr(claimed, func() bool { return k.IsBlocked("first", "advisory") })
@@ -58,7 +62,7 @@ func TestCancelStopsJobRestoredAndClaimedMeanwhile(t *testing.T) {
 	require.Equal(t, 1, got.Stopping, "it runs, so it is asked to stop")
 	k.MustSettle(worker, storetest.Completed(&second.Jobs[0]))
 	k.RequireState(tree.Completed, leaf)
-	_, err = k.Sweep(ctx, ids[0])
+	_, err = control.Cascade(ctx, pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids[0], ids[1])
 }
@@ -72,7 +76,7 @@ func TestCancelSucceedsWhenJobHasChildrenOnlyBriefly(t *testing.T) {
 	claim := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	s := k.WithHooks(
 		storetest.Hook{Before: "SET closing = $2", Do: func() {
-			_, err := k.FanOut(t.Context(), w, claim.Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
+			_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claim.Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 			require.NoError(t, err)
 		}},
 		storetest.Hook{

@@ -8,6 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -69,16 +76,16 @@ func TestCancelAsksRunningJobToStopAndFirstOutcomeWins(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
-		end   func(*store.Claim) store.Ending
+		end   func(*claim.Claim) settle.Outcome
 		state tree.State
 	}{
 		"it completes":   {storetest.Completed, tree.Completed},
-		"it stops":       {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }, tree.Cancelled},
-		"it is released": {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndReleased) }, tree.Cancelled},
-		"it is snoozed":  {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndSnoozed) }, tree.Cancelled},
+		"it stops":       {func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Stopped) }, tree.Cancelled},
+		"it is released": {func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Released) }, tree.Cancelled},
+		"it is snoozed":  {func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Snoozed) }, tree.Cancelled},
 		"it fails":       {storetest.Failed, tree.Cancelled},
 		"it dies":        {storetest.Dead, tree.Cancelled},
-		"it cancels":     {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) }, tree.Cancelled},
+		"it cancels":     {func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Cancelled) }, tree.Cancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -93,16 +100,16 @@ func TestCancelAsksRunningJobToStopAndFirstOutcomeWins(t *testing.T) {
 			require.Equal(t, []tree.WorkerID{w}, out.Workers)
 			require.True(t, k.MustCancel(ids[0], store.ScopeTree).Already)
 			k.RequireState(tree.Waiting, ids[0], ids[1])
-			directives, _, err := k.Directives(t.Context(), w, []store.Fence{claims[0].Fence})
+			directives, _, err := control.Directives(t.Context(), pgdb.Of(k), w, []jobsql.Fence{claims[0].Fence})
 			require.NoError(t, err)
-			require.Equal(t, []store.Directive{
+			require.Equal(t, []control.Directive{
 				{Fence: claims[0].Fence, Closing: "cancelled", Actor: "me", Why: "the input was wrong"},
 			}, directives)
 
 			settled := k.MustSettle(w, c.end(&claims[0]))
 			require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
 			k.RequireState(c.state, ids[2])
-			cascaded, err := k.Sweep(t.Context(), ids[0])
+			cascaded, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 			require.NoError(t, err)
 			require.Equal(t, 2, cascaded.Cancelled)
 			k.RequireState(tree.Cancelled, ids[0], ids[1])
@@ -117,10 +124,10 @@ func TestRunningJobSentToDeadLettersDiesUnlessItCompletes(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for _, end := range []store.End{store.EndCompleted, store.EndCancelled, store.EndReleased, store.EndSnoozed, store.EndStopped} {
+	for _, end := range []settle.Kind{settle.Completed, settle.Cancelled, settle.Released, settle.Snoozed, settle.Stopped} {
 		ids := k.MustInsert(tree.New(storetest.Task{}), storetest.Tree(storetest.Tree()))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
-		var outcomes []store.Ending
+		var outcomes []settle.Outcome
 		for i := range claims {
 			_, err := k.DeadLetter(t.Context(), claims[i].RootID, store.ScopeTree, storetest.Actor(), nil)
 			require.NoError(t, err)
@@ -128,14 +135,14 @@ func TestRunningJobSentToDeadLettersDiesUnlessItCompletes(t *testing.T) {
 		}
 		k.MustSettle(w, outcomes...)
 		for _, id := range []tree.ID{ids[0], ids[2]} {
-			if end == store.EndCompleted {
+			if end == settle.Completed {
 				k.RequireState(tree.Completed, id)
 				continue
 			}
 			k.RequireState(tree.Dead, id)
 			require.Equal(t, tree.ReasonByHand, k.MustJob(id).Reason)
 		}
-		_, err := k.Sweep(t.Context(), ids[1])
+		_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[1])
 		require.NoError(t, err)
 	}
 }
@@ -148,12 +155,12 @@ func TestRescueCancelsJobThatWasAskedToStop(t *testing.T) {
 	k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[0], store.ScopeTree)
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
-	got, err := k.Rescue(t.Context(), 10)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Stopped)
 	require.Equal(t, []tree.ID{ids[0]}, got.Closing)
 	k.RequireState(tree.Cancelled, ids[1], ids[2])
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids[0])
 }
@@ -167,11 +174,11 @@ func TestJobAskedToStopCannotFanOut(t *testing.T) {
 	k.MustCancel(ids[0], store.ScopeTree)
 	plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree())
 	require.NoError(t, err)
-	got, err := k.FanOut(t.Context(), w, claims[0].Fence, plan)
+	got, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, plan)
 	require.NoError(t, err)
 	require.True(t, got.Stopped)
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))
 	k.RequireState(tree.Cancelled, ids[0])
 }
 
@@ -188,7 +195,7 @@ func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
 	require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
-	cascaded, err := k.Sweep(t.Context(), ids[0])
+	cascaded, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, 4, cascaded.DeadLettered)
 	require.Equal(t, 1, cascaded.Stopping)
@@ -197,7 +204,7 @@ func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
 
 	settled = k.MustSettle(w, storetest.Completed(&claims[1]))
 	require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids[1], ids[2], ids[4], ids[5], ids[6], ids[7])
 	k.RequireState(tree.Completed, ids[3])
@@ -226,7 +233,7 @@ func TestFailurePropagatesWhilePolicyIsFail(t *testing.T) {
 	ids := k.MustInsert(storetest.Tree(deep))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
-	_, err := k.Sweep(t.Context(), ids[0])
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, 31, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	k.RequireState(tree.Waiting, ids[0])
@@ -240,17 +247,17 @@ func TestDeadlineCancelsRemainingJobs(t *testing.T) {
 		tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	cascaded, err := k.CloseOverdue(t.Context(), 10)
+	cascaded, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Zero(t, cascaded)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
-	cascaded, err = k.CloseOverdue(t.Context(), 10)
+	cascaded, err = control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, cascaded.Cancelled, "the single job")
-	roots, _, err := k.ClosingTrees(t.Context(), 0, 10)
+	roots, _, err := control.TerminatingTrees(t.Context(), pgdb.Of(k), 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0]}, roots)
-	_, err = k.Sweep(t.Context(), ids[0])
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids[0], ids[2], ids[3])
 	k.RequireState(tree.Completed, ids[1])
@@ -276,12 +283,12 @@ func TestCancelOfLargeTreeTakesManySmallTransactions(t *testing.T) {
 	out := k.MustCancel(ids[0], store.ScopeBranch)
 	require.Equal(t, 50, out.Stopping)
 	require.Equal(t, 12_041-50-2, out.Cancelled, "all but the running jobs, their branch and the root")
-	ends := make([]store.Ending, len(claims))
+	ends := make([]settle.Outcome, len(claims))
 	for i := range claims {
-		ends[i] = storetest.Outcome(&claims[i], store.EndStopped)
+		ends[i] = storetest.Outcome(&claims[i], settle.Stopped)
 	}
 	k.MustSettle(w, ends...)
-	_, err := k.Sweep(t.Context(), ids[0])
+	_, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, 12_041, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE state = 'cancelled'`))
 }
@@ -306,19 +313,19 @@ func TestManySmallTerminatingTreesEndTogether(t *testing.T) {
 	last := ids[3*trees]
 	running := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, running, 1)
-	roots, _, err := k.ClosingTrees(t.Context(), 0, 2*trees)
+	roots, _, err := control.TerminatingTrees(t.Context(), pgdb.Of(k), 0, 2*trees)
 	require.NoError(t, err)
 	require.Len(t, roots, trees+1)
 	s, r := k.WithRecorder()
-	cascaded, left, err := s.SweepMany(t.Context(), roots)
+	cascaded, left, err := control.CascadeMany(t.Context(), pgdb.Of(s), roots)
 	require.NoError(t, err)
 	require.Equal(t, 2*trees, cascaded.DeadLettered)
 	require.Equal(t, []tree.ID{last}, left, "a tree with a running job needs a cascade of its own")
 	require.Less(t, len(r.Sent), 100)
-	_, err = k.Sweep(t.Context(), last)
+	_, err = control.Cascade(t.Context(), pgdb.Of(k), last)
 	require.NoError(t, err)
-	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
-	_, left, err = s.SweepMany(t.Context(), left)
+	k.MustSettle(w, storetest.Outcome(&running[0], settle.Stopped))
+	_, left, err = control.CascadeMany(t.Context(), pgdb.Of(s), left)
 	require.NoError(t, err)
 	require.Empty(t, left)
 	require.Equal(t, 3*trees+3, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
@@ -341,25 +348,25 @@ func TestLockedJobsDoNotBlockOtherTerminations(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	got, err := k.CloseOverdue(ctx, 2) // fewer than are locked
+	got, err := control.TerminateOverdue(ctx, pgdb.Of(k), 2) // fewer than are locked
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Cancelled)
 	k.RequireState(tree.Cancelled, free...)
 	k.RequireState(tree.Ready, locked[0], below[1], below[2])
-	got, left, err := k.SweepMany(ctx, []tree.ID{dying[0]})
+	got, left, err := control.CascadeMany(ctx, pgdb.Of(k), []tree.ID{dying[0]})
 	require.NoError(t, err)
 	require.Zero(t, got.Cancelled)
 	require.Equal(t, dying[:1], left)
-	got, err = k.Sweep(ctx, dying[0])
+	got, err = control.Cascade(ctx, pgdb.Of(k), dying[0])
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Cancelled)
 	k.RequireState(tree.Ready, dying[2])
 
 	commit()
-	got, err = k.CloseOverdue(ctx, 2)
+	got, err = control.TerminateOverdue(ctx, pgdb.Of(k), 2)
 	require.NoError(t, err)
 	require.Equal(t, 3, got.Cancelled)
-	got, err = k.Sweep(ctx, dying[0])
+	got, err = control.Cascade(ctx, pgdb.Of(k), dying[0])
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Cancelled)
 }
@@ -374,7 +381,7 @@ func TestCancelOfSingleJobFailsIfItGetsChildrenMeanwhile(t *testing.T) {
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.Background()) }()
-	_, err = k.AddChildrenTx(t.Context(), store.PgxTx(tx), parent, plan)
+	_, err = enqueue.AddChildrenTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), parent, plan)
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
@@ -399,7 +406,7 @@ func TestTreesWaitingForHandlersDoNotHideOtherTerminatingTrees(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled', closing_by = 'me' WHERE parent_id IS NULL`)
 	var after tree.ID
 	for _, want := range [][]tree.ID{{}, {ids[2], ids[4]}, {ids[6]}} {
-		roots, next, err := k.ClosingTrees(t.Context(), after, 2)
+		roots, next, err := control.TerminatingTrees(t.Context(), pgdb.Of(k), after, 2)
 		require.NoError(t, err)
 		require.Equal(t, want, roots)
 		after = next

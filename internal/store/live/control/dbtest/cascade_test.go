@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -19,10 +22,10 @@ func TestCascadeWorkIsLinearInTreeDepth(t *testing.T) {
 	w := k.Worker()
 	for name, cascade := range map[string]func(context.Context, *store.Store, tree.ID) error{
 		"Sweep": func(ctx context.Context, s *store.Store, root tree.ID) error {
-			return storetest.ErrorOf(s.Sweep(ctx, root))
+			return storetest.ErrorOf(control.Cascade(ctx, pgdb.Of(s), root))
 		},
 		"SweepMany": func(ctx context.Context, s *store.Store, root tree.ID) error {
-			_, _, err := s.SweepMany(ctx, []tree.ID{root})
+			_, _, err := control.CascadeMany(ctx, pgdb.Of(s), []tree.ID{root})
 			return err
 		},
 	} {
@@ -30,7 +33,7 @@ func TestCascadeWorkIsLinearInTreeDepth(t *testing.T) {
 			root := k.MustInsert(storetest.ChainShape().Build(depth))[0]
 			leaf := k.MustClaim(w, tree.DefaultQueue, 1)
 			require.NoError(t, storetest.ErrorOf(k.Cancel(t.Context(), root, store.ScopeTree, storetest.Actor())))
-			k.MustSettle(w, storetest.Outcome(&leaf[0], store.EndStopped))
+			k.MustSettle(w, storetest.Outcome(&leaf[0], settle.Stopped))
 			work := k.WorkOf(func(ctx context.Context, s *store.Store) error { return cascade(ctx, s, root) })
 			k.RequireState(tree.Cancelled, root)
 			return work
@@ -52,14 +55,14 @@ func TestFailurePropagatesAsIfOneLevelAtATime(t *testing.T) {
 	running := k.MustClaim(w, "slow", 1)
 	k.KillWithError(w, tree.DefaultQueue, "no such file")
 
-	cascaded, err := k.Sweep(t.Context(), ids[0])
+	cascaded, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, store.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, cascaded)
 	require.Equal(t, "fail_fast", k.MustJob(ids[3]).Closing, "it waits for its running child")
 	require.Empty(t, k.MustJob(ids[2]).Closing, "none of its children has died")
 
 	k.MustSettle(w, storetest.Completed(&running[0]))
-	cascaded, err = k.Sweep(t.Context(), ids[0])
+	cascaded, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, store.Swept{DeadLettered: 2, Woken: []string{"later"}}, cascaded)
 	k.RequireState(tree.Ready, ids[1])

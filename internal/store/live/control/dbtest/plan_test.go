@@ -8,6 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -33,31 +40,31 @@ func runOperations(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement 
 		t.Helper()
 		require.NoError(t, err)
 	}
-	must(s.SaveProgress(ctx, w, claims[0].Fence, 0.5, []byte(`{"n": 1}`)))
-	var awaited []store.Awaited
+	must(attempt.SaveProgress(ctx, pgdb.Of(s), w, claims[0].Fence, 0.5, []byte(`{"n": 1}`)))
+	var awaited []notify.Awaited
 	for _, id := range ids {
-		awaited = append(awaited, store.Awaited{ID: id, Parent: ids[0]})
+		awaited = append(awaited, notify.Awaited{ID: id, Parent: ids[0]})
 	}
-	_, err := s.Await(ctx, awaited)
+	_, err := notify.Await(ctx, pgdb.Of(s), awaited)
 	require.NoError(t, err)
-	require.NoError(t, s.KeepOpen(ctx, ids[5], time.Hour))
-	must(s.Seal(ctx, ids[5]))
+	require.NoError(t, enqueue.KeepOpen(ctx, pgdb.Of(s), ids[5], time.Hour))
+	must(enqueue.Seal(ctx, pgdb.Of(s), ids[5]))
 	must(s.Reach(ctx, ids[1], store.ScopeBranch))
 	must(s.Hold(ctx, ids[0], store.ScopeTree, storetest.Actor()))
 	must(s.Release(ctx, ids[0], store.ScopeTree, storetest.Actor()))
 	must(s.RunNow(ctx, ids[4], store.ScopeJob, storetest.Actor()))
-	_, _, err = s.Directives(ctx, w, []store.Fence{claims[0].Fence, claims[1].Fence})
+	_, _, err = control.Directives(ctx, pgdb.Of(s), w, []jobsql.Fence{claims[0].Fence, claims[1].Fence})
 	require.NoError(t, err)
-	must(s.CloseOverdue(ctx, 10))
+	must(control.TerminateOverdue(ctx, pgdb.Of(s), 10))
 	must(s.Cancel(ctx, ids[1], store.ScopeBranch, storetest.Actor()))
 	must(s.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor()))
-	_, _, err = s.ClosingTrees(ctx, 0, 10)
+	_, _, err = control.TerminatingTrees(ctx, pgdb.Of(s), 0, 10)
 	require.NoError(t, err)
-	got, err := s.Settle(ctx, w, []store.Ending{storetest.Outcome(&claims[0], store.EndStopped), storetest.Failed(&claims[1])})
+	got, err := settle.Settle(ctx, pgdb.Of(s), w, []settle.Outcome{storetest.Outcome(&claims[0], settle.Stopped), storetest.Failed(&claims[1])})
 	require.NoError(t, err)
 	require.Empty(t, got.Lost)
-	must(s.Sweep(ctx, ids[0]))
-	must(s.Sweep(ctx, ids[5]))
+	must(control.Cascade(ctx, pgdb.Of(s), ids[0]))
+	must(control.Cascade(ctx, pgdb.Of(s), ids[5]))
 	must(s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("new"))))
 	return r.Sent
 }
@@ -151,14 +158,14 @@ func testRejectedOverdueJob(t *testing.T, limit int, code string) {
 		IF old.queue = 'refused' THEN RAISE EXCEPTION 'not this one' USING ERRCODE = '` + code + `'; END IF; RETURN old; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' * CASE queue WHEN 'refused' THEN 2 ELSE 1 END`)
-	got, err := k.CloseOverdue(t.Context(), limit)
+	got, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), limit)
 	require.ErrorContains(t, err, "not this one")
 	require.ErrorContains(t, err, "job "+ids[1].String())
 	require.Equal(t, 2, got.Cancelled)
 	k.RequireState(tree.Cancelled, ids[0], ids[2])
 	k.RequireState(tree.Ready, ids[1])
 	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
-	got, err = k.CloseOverdue(t.Context(), limit)
+	got, err = control.TerminateOverdue(t.Context(), pgdb.Of(k), limit)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Cancelled)
 }
@@ -177,7 +184,7 @@ func TestManyOverdueJobsAreTerminatedInLinearTime(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE NOT sealed`)
 	s, r := k.WithRecorder()
-	got, err := s.CloseOverdue(t.Context(), limit)
+	got, err := control.TerminateOverdue(t.Context(), pgdb.Of(s), limit)
 	require.NoError(t, err)
 	require.Equal(t, jobs, got.Cancelled, "one call spans several transactions")
 	require.Equal(t, jobs, got.DeadLettered)

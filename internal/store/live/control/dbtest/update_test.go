@@ -8,6 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,13 +30,13 @@ func TestHoldSurvivesEveryStateChange(t *testing.T) {
 	again, err := k.Hold(t.Context(), ids[1], store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
 	require.Zero(t, again.Changed)
-	stale := store.Fence{ID: running[0].ID, Seq: running[0].Seq - 1}
-	directives, gone, err := k.Directives(t.Context(), w, []store.Fence{running[0].Fence, stale})
+	stale := jobsql.Fence{ID: running[0].ID, Seq: running[0].Seq - 1}
+	directives, gone, err := control.Directives(t.Context(), pgdb.Of(k), w, []jobsql.Fence{running[0].Fence, stale})
 	require.NoError(t, err)
 	require.Len(t, directives, 1)
 	require.True(t, directives[0].Held)
 	require.Empty(t, directives[0].Closing)
-	require.Equal(t, []store.Fence{stale}, gone)
+	require.Equal(t, []jobsql.Fence{stale}, gone)
 
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	settled := k.MustSettle(w, storetest.Failed(&running[0])) // ready again, and held
@@ -80,7 +84,7 @@ func TestFanOutUnderHeldBranchIsHeld(t *testing.T) {
 		require.NoError(t, err)
 		plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 		require.NoError(t, err)
-		_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
+		_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, plan)
 		require.NoError(t, err)
 		require.Equal(t, held, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE held AND parent_id IS NOT NULL`), scope)
 		_, err = k.Release(t.Context(), ids[0], store.ScopeTree, storetest.Actor())

@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,7 +44,7 @@ func TestDeadParentCountsSurvivingChildren(t *testing.T) {
 	moveToDead(k, ids[0])
 	k.MustSettle(w, storetest.Completed(&claims[1]), storetest.Failed(&claims[2]))
 	require.Equal(t, [4]int{4, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])))
-	k.MustSettle(w, storetest.Dead(&claims[3]), storetest.Outcome(&claims[4], store.EndCancelled))
+	k.MustSettle(w, storetest.Dead(&claims[3]), storetest.Outcome(&claims[4], settle.Cancelled))
 	require.Equal(t, [4]int{2, 2, 1, 1}, storetest.Counters(k.MustJob(ids[0])))
 	again := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, again, 1)
@@ -73,7 +73,7 @@ func TestChildrenOfDeadParentSettleConcurrently(t *testing.T) {
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
 		require.Len(t, claims, children)
 		moveToDead(k, ids[0])
-		outcomes := make([]store.Ending, children)
+		outcomes := make([]settle.Outcome, children)
 		for i := range outcomes {
 			outcomes[i] = storetest.Completed(&claims[i])
 			if i%2 == 1 {
@@ -115,7 +115,7 @@ func TestSettleLocksLeavesBeforeDeadParent(t *testing.T) {
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(leaf.ID))
 	done := make(chan error, 1)
 	go func() {
-		_, err := k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&leaf)})
+		_, err := k.Settle(t.Context(), w, []settle.Outcome{storetest.Completed(&leaf)})
 		done <- err
 	}()
 	k.WaitBlocked(1)

@@ -7,6 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/store"
@@ -15,7 +19,7 @@ import (
 
 func cascade(k *storetest.Fixture, root tree.ID) {
 	k.T.Helper()
-	require.NoError(k.T, storetest.ErrorOf(k.Sweep(k.T.Context(), root)))
+	require.NoError(k.T, storetest.ErrorOf(control.Cascade(k.T.Context(), pgdb.Of(k), root)))
 }
 
 // failFastError returns the error of jobs that failed because of a leaf in the default queue.
@@ -32,7 +36,7 @@ func TestFailFastErrorNamesLeafAndItsError(t *testing.T) {
 	running := k.MustClaim(w, "slow", 1)
 	leaf := k.KillWithError(w, tree.DefaultQueue, "no such file")
 	cascade(k, ids[0])
-	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&running[0], settle.Stopped))
 	cascade(k, ids[0])
 	for _, id := range ids {
 		if id != leaf {
@@ -114,7 +118,7 @@ func TestFailFastErrorNamesDeletedLeaf(t *testing.T) {
 	k := storetest.New(t)
 	root := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))[0]
 	leaf := k.KillWithError(k.Worker(), tree.DefaultQueue, "no such file")
-	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Actor())))
+	require.NoError(t, storetest.ErrorOf(deadletter.DeleteDead(t.Context(), pgdb.Of(k), []tree.ID{leaf}, storetest.Actor())))
 	cascade(k, root)
 	require.Equal(t, fmt.Sprintf("job %d died", leaf), k.MustJob(root).Error)
 }

@@ -5,9 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,12 +28,12 @@ func dumpTables(k *storetest.Fixture) string {
 }
 
 // requireLost settles an outcome and requires that the fence rejects it and nothing is written.
-func requireLost(k *storetest.Fixture, w tree.WorkerID, e store.Ending, why string) {
+func requireLost(k *storetest.Fixture, w tree.WorkerID, e settle.Outcome, why string) {
 	k.T.Helper()
 	before := dumpTables(k)
-	got, err := k.Settle(k.T.Context(), w, []store.Ending{e})
+	got, err := k.Settle(k.T.Context(), w, []settle.Outcome{e})
 	require.NoError(k.T, err)
-	require.Equal(k.T, []store.Fence{e.Fence}, got.Lost, why)
+	require.Equal(k.T, []jobsql.Fence{e.Fence}, got.Lost, why)
 	require.Empty(k.T, got.Woken, why)
 	require.Equal(k.T, before, dumpTables(k), why)
 }
@@ -39,14 +41,14 @@ func requireLost(k *storetest.Fixture, w tree.WorkerID, e store.Ending, why stri
 func TestLateOutcomeIsLostAndChangesNothing(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for form, claim := range storetest.JobShapes() {
+	for form, claimed := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w, other := k.Worker(), k.Worker()
-			names := storetest.AllOutcomes(&store.Claim{})
+			names := storetest.AllOutcomes(&claim.Claim{})
 			for first := range names {
-				c := claim(k, w)
+				c := claimed(k, w)
 				ends := storetest.AllOutcomes(c)
 				for late, e := range ends {
 					requireLost(k, other, e, "another worker's "+late)
@@ -88,7 +90,7 @@ func TestRepeatedSettleChangesNothing(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 50)
 	names := []string{"completed", "dead", "cancelled", "completed", "snoozed", "failed, later"}
-	batch := make([]store.Ending, len(claims))
+	batch := make([]settle.Outcome, len(claims))
 	for i := range claims {
 		batch[i] = storetest.AllOutcomes(&claims[i])[names[i%len(names)]]
 	}
@@ -109,16 +111,16 @@ func TestLostOutcomesDoNotBlockRestOfBatch(t *testing.T) {
 	k.MustInsert(append(storetest.ParentsOfTwo(2), storetest.Tasks(2)...)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 6)
-	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndReleased), storetest.Outcome(&claims[4], store.EndReleased))
+	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Released), storetest.Outcome(&claims[4], settle.Released))
 	again := k.MustClaim(other, tree.DefaultQueue, 100)
 	require.Len(t, again, 2)
-	var batch []store.Ending
+	var batch []settle.Outcome
 	for i := range claims {
 		batch = append(batch, storetest.Completed(&claims[i]))
 	}
 	got, err := k.Settle(t.Context(), w, batch)
 	require.NoError(t, err)
-	require.Equal(t, []store.Fence{claims[0].Fence, claims[4].Fence}, got.Lost)
+	require.Equal(t, []jobsql.Fence{claims[0].Fence, claims[4].Fence}, got.Lost)
 	require.Equal(t, []string{tree.DefaultQueue}, got.Woken)
 	k.MustSettle(other, storetest.Completed(&again[0]), storetest.Dead(&again[1]))
 	require.Equal(t, tree.Ready, k.MustJob(claims[0].ParentID).State)
@@ -127,7 +129,7 @@ func TestLostOutcomesDoNotBlockRestOfBatch(t *testing.T) {
 // A worker that lost a job and claimed it again may have both outcomes in one batch.
 func TestSettleDistinguishesTwoClaimsOfOneJob(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*store.Claim) store.Ending{
+	for name, end := range map[string]func(*claim.Claim) settle.Outcome{
 		"completed": storetest.Completed, "dead": storetest.Dead, "failed": storetest.Failed,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -136,12 +138,12 @@ func TestSettleDistinguishesTwoClaimsOfOneJob(t *testing.T) {
 			w := k.Worker()
 			k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 			old := k.MustClaim(w, tree.DefaultQueue, 10)
-			k.MustSettle(w, storetest.Outcome(&old[0], store.EndReleased), storetest.Outcome(&old[1], store.EndReleased))
+			k.MustSettle(w, storetest.Outcome(&old[0], settle.Released), storetest.Outcome(&old[1], settle.Released))
 			now := k.MustClaim(w, tree.DefaultQueue, 10)
 			got, err := k.Settle(t.Context(), w,
-				[]store.Ending{storetest.Dead(&old[0]), end(&now[0]), storetest.Completed(&old[1]), end(&now[1])})
+				[]settle.Outcome{storetest.Dead(&old[0]), end(&now[0]), storetest.Completed(&old[1]), end(&now[1])})
 			require.NoError(t, err)
-			require.ElementsMatch(t, []store.Fence{old[0].Fence, old[1].Fence}, got.Lost)
+			require.ElementsMatch(t, []jobsql.Fence{old[0].Fence, old[1].Fence}, got.Lost)
 		})
 	}
 }

@@ -21,7 +21,7 @@ type line struct {
 	*storetest.Fixture
 	name    string
 	worker  tree.WorkerID
-	running store.Claim
+	running claim.Claim
 	behind  []tree.ID
 }
 
@@ -50,14 +50,14 @@ func (l *line) start(first, second *tree.Node) *line {
 }
 
 // handOver completes the running job, with a handover.
-func (l *line) handOver(s *store.Store) ([]store.Claim, *store.Settled, error) {
+func (l *line) handOver(s *store.Store) ([]claim.Claim, *settle.Result, error) {
 	outcomes, h := handoverAfter(l.running)
 	result, err := settle.AndHandOver(l.T.Context(), pgdb.Of(s), l.worker, outcomes, []*claim.Handover{h}, "")
 	return h.Jobs, result, err
 }
 
 // requireNext requires that completing the running job hands over the given one.
-func (l *line) requireNext(id tree.ID) *store.Settled {
+func (l *line) requireNext(id tree.ID) *settle.Result {
 	l.T.Helper()
 	jobs, result, err := l.handOver(l.Store)
 	require.NoError(l.T, err)
@@ -159,7 +159,7 @@ func TestHandoverStartsOnlyWhatAClaimWould(t *testing.T) { //nolint:tparallel //
 			require.Equal(l.T, l.behind[:1], storetest.IDsOf(l.MustClaim(l.worker, l.name, 10)))
 		},
 		"a stale fence": func(l *line) {
-			l.start(l.job(), l.job()).MustSettle(l.worker, storetest.Outcome(&l.running, store.EndReleased))
+			l.start(l.job(), l.job()).MustSettle(l.worker, storetest.Outcome(&l.running, settle.Released))
 			jobs, result, err := l.handOver(l.Store)
 			require.NoError(l.T, err)
 			require.Empty(l.T, jobs)
@@ -214,7 +214,7 @@ func TestHandoverAndClaimInterleaved(t *testing.T) { //nolint:tparallel // the s
 			l := newLine(t, k)
 			earlier, commit := late(l)
 			l.start(l.job(), l.job())
-			var jobs []store.Claim
+			var jobs []claim.Claim
 			interrupted(l, n, func() (err error) { jobs, _, err = l.handOver(first); return err }, func() {
 				commit()
 				require.Empty(t, l.MustClaim(l.Worker(), l.name, 10))
@@ -231,7 +231,7 @@ func TestHandoverAndClaimInterleaved(t *testing.T) { //nolint:tparallel // the s
 		last := l.MustInsert(l.job())
 		request := storetest.ClaimRequest(l.Worker(), l.name, 10)
 		request.Keyed = true
-		interrupted(l, 2, func() error { return storetest.ErrorOf(first.Claim(t.Context(), request)) }, func() { // 1 only unparks
+		interrupted(l, 2, func() error { return storetest.ErrorOf(storetest.Claim(t.Context(), first, request)) }, func() { // 1 only unparks
 			l.requireNext(l.behind[1])
 			l.requireRefused() // the claim has the last job locked
 		})

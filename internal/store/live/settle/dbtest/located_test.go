@@ -8,6 +8,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -15,8 +19,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func allCompleted(claims []store.Claim) []store.Ending {
-	out := make([]store.Ending, len(claims))
+func allCompleted(claims []claim.Claim) []settle.Outcome {
+	out := make([]settle.Outcome, len(claims))
 	for i := range claims {
 		out[i] = storetest.Completed(&claims[i])
 	}
@@ -26,7 +30,7 @@ func allCompleted(claims []store.Claim) []store.Ending {
 func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 	t.Parallel()
 	results := []string{``, `1`, `"é \u00e9 \" \\ 🌳"`, ``, `{"b": 1,  "a": [1e400]}`, `""`, ``}
-	run := func(mode pgx.QueryExecMode, located bool) (tables string, all []*store.Settled) {
+	run := func(mode pgx.QueryExecMode, located bool) (tables string, all []*settle.Result) {
 		k := storetest.New(t)
 		w := k.Worker()
 		config, err := pgxpool.ParseConfig(k.DB.URL)
@@ -39,7 +43,7 @@ func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 			tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup("d")), storetest.Tree(storetest.Tasks(7)...))
 		ids := k.MustInsert(append(storetest.Tasks(7), keyed,
 			storetest.Tree(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration))))...)
-		_, err = k.Await(t.Context(), []store.Awaited{{ID: ids[1]}, {ID: ids[7]}})
+		_, err = notify.Await(t.Context(), pgdb.Of(k), []notify.Awaited{{ID: ids[1]}, {ID: ids[7]}})
 		require.NoError(t, err)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
 			batch := allCompleted(claims)
@@ -49,14 +53,14 @@ func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 					e.Result = []byte(results[e.ID%7])
 				}
 				if !located {
-					e.Location = store.Location{}
+					e.Location = jobsql.Location{}
 				}
 			}
-			got, err := s.Settle(t.Context(), w, batch)
+			got, err := settle.Settle(t.Context(), pgdb.Of(s), w, batch)
 			require.NoError(t, err)
 			for _, ready := range got.Ready {
 				for i := range ready {
-					ready[i] = store.Position{ID: ready[i].ID}
+					ready[i] = jobsql.Position{ID: ready[i].ID}
 				}
 			}
 			all = append(all, got)
@@ -102,7 +106,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 			batch[i] = storetest.Dead(&claims[i])
 		}
 		r.Sent = nil
-		got, err := s.Settle(t.Context(), w, batch)
+		got, err := settle.Settle(t.Context(), pgdb.Of(s), w, batch)
 		require.NoError(t, err)
 		require.Empty(t, got.Lost)
 		require.Equal(t, c.want, r.StatementNames())
@@ -113,17 +117,17 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 func TestStaleLocationStillSettlesTheRightJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, move := range map[string]func(k *storetest.Fixture, batch []store.Ending, other *store.Claim){
-		"the rows were updated": func(k *storetest.Fixture, _ []store.Ending, _ *store.Claim) {
+	for name, move := range map[string]func(k *storetest.Fixture, batch []settle.Outcome, other *claim.Claim){
+		"the rows were updated": func(k *storetest.Fixture, _ []settle.Outcome, _ *claim.Claim) {
 			k.Exec(`UPDATE coppice.jobs SET progress = 0.5 WHERE id % 2 = 0`)
 		},
-		"the table was rewritten and is shorter": func(k *storetest.Fixture, _ []store.Ending, _ *store.Claim) {
+		"the table was rewritten and is shorter": func(k *storetest.Fixture, _ []settle.Outcome, _ *claim.Claim) {
 			k.Exec(`VACUUM FULL coppice.jobs`)
 		},
-		"jobs of the batch have swapped places": func(_ *storetest.Fixture, batch []store.Ending, _ *store.Claim) {
+		"jobs of the batch have swapped places": func(_ *storetest.Fixture, batch []settle.Outcome, _ *claim.Claim) {
 			batch[0].Location, batch[1].Location = batch[1].Location, batch[0].Location
 		},
-		"another job of the worker is there": func(_ *storetest.Fixture, batch []store.Ending, other *store.Claim) {
+		"another job of the worker is there": func(_ *storetest.Fixture, batch []settle.Outcome, other *claim.Claim) {
 			batch[len(batch)-1].Location = other.Location
 		},
 	} {
@@ -155,14 +159,14 @@ func TestSettleByLocationChecksFence(t *testing.T) {
 	valid := storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
 	old := valid
 	old.Seq, old.Result = old.Seq-1, []byte(`"old"`)
-	for worker, e := range map[tree.WorkerID]store.Ending{w: old, k.Worker(): valid} {
-		got, err := k.Settle(t.Context(), worker, []store.Ending{e})
+	for worker, e := range map[tree.WorkerID]settle.Outcome{w: old, k.Worker(): valid} {
+		got, err := k.Settle(t.Context(), worker, []settle.Outcome{e})
 		require.NoError(t, err)
-		require.Equal(t, []store.Fence{e.Fence}, got.Lost)
+		require.Equal(t, []jobsql.Fence{e.Fence}, got.Lost)
 	}
-	got, err := k.Settle(t.Context(), w, []store.Ending{valid, old})
+	got, err := k.Settle(t.Context(), w, []settle.Outcome{valid, old})
 	require.NoError(t, err)
-	require.Equal(t, []store.Fence{old.Fence}, got.Lost)
+	require.Equal(t, []jobsql.Fence{old.Fence}, got.Lost)
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE result IS NULL`))
 }
 
@@ -175,9 +179,9 @@ func TestLockedJobDoesNotBlockRestOfLargeBatch(t *testing.T) {
 	batch := allCompleted(k.MustClaim(w, tree.DefaultQueue, 1_000))
 	locked := batch[7]
 	commit := k.Lock(fmt.Sprintf(`SELECT FROM coppice.jobs WHERE id = %d FOR UPDATE`, locked.ID))
-	got, err := k.Store.Settle(t.Context(), w, batch)
+	got, err := settle.Settle(t.Context(), pgdb.Of(k.Store), w, batch)
 	require.True(t, store.IsLockedOut(err), err)
-	require.Equal(t, []store.Fence{locked.Fence}, got.Lost, "only the locked job must be sent again")
+	require.Equal(t, []jobsql.Fence{locked.Fence}, got.Lost, "only the locked job must be sent again")
 	require.Equal(t, settle.MinLocated-1, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 	commit()
 	require.Len(t, k.MustSettle(w, locked).Ready[tree.DefaultQueue], 1)

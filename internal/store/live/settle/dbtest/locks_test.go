@@ -6,6 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -21,11 +26,11 @@ func TestLockHandedToNextTransactionIsNotStillLocked(t *testing.T) {
 	child := storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
 	const lock = `UPDATE coppice.jobs SET tags = tags WHERE id = $1`
 	commit := k.Lock(lock, int64(parent))
-	locks, err := k.OpenLocks(t.Context(), []store.Ending{child})
+	locks, err := settle.BlockingLocks(t.Context(), pgdb.Of(k), []settle.Outcome{child})
 	require.NoError(t, err)
 	require.Len(t, locks, 1)
 	require.True(t, locks.Block(&child))
-	still, err := k.StillLocked(t.Context(), locks)
+	still, err := settle.StillLocked(t.Context(), pgdb.Of(k), locks)
 	require.NoError(t, err)
 	require.Equal(t, locks, still)
 
@@ -34,7 +39,7 @@ func TestLockHandedToNextTransactionIsNotStillLocked(t *testing.T) {
 	k.WaitBlocked(1)
 	commit()
 	commit = <-next
-	still, err = k.StillLocked(t.Context(), locks)
+	still, err = settle.StillLocked(t.Context(), pgdb.Of(k), locks)
 	require.NoError(t, err)
 	require.Empty(t, still)
 	commit()
@@ -53,17 +58,17 @@ func TestRequeueDoesNotWaitForLockedParent(t *testing.T) {
 	_, err := k.Cancel(t.Context(), ids[2], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	batch := []store.Ending{storetest.Outcome(&claims[0], store.EndReleased), storetest.Failed(&claims[1]), storetest.Completed(&claims[2])}
-	locks, err := k.OpenLocks(t.Context(), batch)
+	batch := []settle.Outcome{storetest.Outcome(&claims[0], settle.Released), storetest.Failed(&claims[1]), storetest.Completed(&claims[2])}
+	locks, err := settle.BlockingLocks(t.Context(), pgdb.Of(k), batch)
 	require.NoError(t, err)
 	require.Empty(t, locks)
 
-	got, err := k.Store.Settle(t.Context(), w, batch) // the fixture's Settle would retry until it gets the lock
+	got, err := settle.Settle(t.Context(), pgdb.Of(k.Store), w, batch) // the fixture's Settle would retry until it gets the lock
 	require.True(t, store.IsLockedOut(err), err)
-	require.Equal(t, []store.Fence{claims[1].Fence}, got.Lost)
+	require.Equal(t, []jobsql.Fence{claims[1].Fence}, got.Lost)
 	k.RequireState(tree.Ready, ids[1])
 	k.RequireState(tree.Completed, ids[3])
-	locks, err = k.OpenLocks(t.Context(), batch)
+	locks, err = settle.BlockingLocks(t.Context(), pgdb.Of(k), batch)
 	require.NoError(t, err)
 	require.False(t, locks.Block(&batch[0]))
 	require.True(t, locks.Block(&batch[1]))
@@ -105,11 +110,11 @@ func TestLockReleasedBeforeHolderLookupIsNotAnError(t *testing.T) {
 			Before: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id)),
 		})
 	}
-	rescued, err := held().Rescue(t.Context(), 10)
+	rescued, err := lease.Rescue(t.Context(), pgdb.Of(held()), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, rescued.Retried)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 minute'`)
-	cascaded, err := held().CloseOverdue(t.Context(), 10)
+	cascaded, err := control.TerminateOverdue(t.Context(), pgdb.Of(held()), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, cascaded.Cancelled)
 }

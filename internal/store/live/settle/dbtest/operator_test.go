@@ -5,17 +5,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // settleAfterLock starts a settle, waits until it blocks on a lock, calls commit and returns the settle's result.
-func settleAfterLock(k *storetest.Fixture, commit func(), w tree.WorkerID, outcomes ...store.Ending) *store.Settled {
+func settleAfterLock(k *storetest.Fixture, commit func(), w tree.WorkerID, outcomes ...settle.Outcome) *settle.Result {
 	k.T.Helper()
 	type result struct {
-		got *store.Settled
+		got *settle.Result
 		err error
 	}
 	done := make(chan result, 1)
@@ -40,14 +42,14 @@ func TestSettleSucceedsAfterConcurrentOperatorChange(t *testing.T) {
 		"queue":      `UPDATE coppice.jobs SET queue = 'elsewhere' WHERE id = $1`, // also moves it in every index
 		"lock alone": `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`,
 	}
-	for form, claim := range storetest.JobShapes() {
+	for form, claimed := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
 			for change, sql := range changes {
-				for end := range storetest.AllOutcomes(&store.Claim{}) {
-					c := claim(k, w)
+				for end := range storetest.AllOutcomes(&claim.Claim{}) {
+					c := claimed(k, w)
 					got := settleAfterLock(k, k.Lock(sql, int64(c.ID)), w, storetest.AllOutcomes(c)[end])
 					require.Empty(t, got.Lost, "%s after a change of %s", end, change)
 					row := k.MustJob(c.ID)
@@ -99,17 +101,17 @@ func TestSettleSucceedsAfterConcurrentParentChange(t *testing.T) {
 func TestSettleIsLostAfterConcurrentFenceChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for form, claim := range storetest.JobShapes() {
+	for form, claimed := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			for end := range storetest.AllOutcomes(&store.Claim{}) {
-				c := claim(k, w)
+			for end := range storetest.AllOutcomes(&claim.Claim{}) {
+				c := claimed(k, w)
 				commit := k.Lock(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL, claim_seq = claim_seq + 1
 					WHERE id = $1`, int64(c.ID))
 				got := settleAfterLock(k, commit, w, storetest.AllOutcomes(c)[end])
-				require.Equal(t, []store.Fence{c.Fence}, got.Lost, end)
+				require.Equal(t, []jobsql.Fence{c.Fence}, got.Lost, end)
 				require.Equal(t, tree.Ready, k.MustJob(c.ID).State)
 				k.Exec(`DELETE FROM coppice.jobs`)
 				k.Exec(`DELETE FROM coppice.results`)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -13,8 +15,8 @@ import (
 )
 
 // shuffled returns a random mix of outcomes for claims, in random order. Requeued jobs are ready immediately.
-func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
-	out := make([]store.Ending, len(claims))
+func shuffled(rng *rand.Rand, claims []claim.Claim) []settle.Outcome {
+	out := make([]settle.Outcome, len(claims))
 	for i := range claims {
 		c := &claims[i]
 		switch n := rng.IntN(10); {
@@ -23,11 +25,11 @@ func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 		case n < 7:
 			out[i] = storetest.Dead(c)
 		case n < 8:
-			out[i] = storetest.Outcome(c, store.EndCancelled)
+			out[i] = storetest.Outcome(c, settle.Cancelled)
 		case n < 9:
 			out[i] = storetest.Failed(c)
 		default:
-			out[i] = storetest.Outcome(c, store.EndReleased)
+			out[i] = storetest.Outcome(c, settle.Released)
 		}
 	}
 	rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -59,7 +61,7 @@ func TestBatchesSharingParentsNeverDeadlock(t *testing.T) {
 		k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
 		for claims := k.MustClaim(w, tree.DefaultQueue, 1_000); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 1_000) {
 			all := shuffled(rng, claims)
-			batches := make([][]store.Ending, conns)
+			batches := make([][]settle.Outcome, conns)
 			for i, e := range all {
 				batches[i%conns] = append(batches[i%conns], e)
 			}
@@ -90,7 +92,7 @@ func TestConcurrentSettlesOfOneBatchEndEachJobOnce(t *testing.T) {
 			tree.New(storetest.Task{}))...)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
 			all := shuffled(rng, claims)
-			got := make([]*store.Settled, 2)
+			got := make([]*settle.Result, 2)
 			storetest.Concurrently(t, 2, func(i int) (err error) {
 				got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, all)
 				return err

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -12,9 +14,9 @@ import (
 )
 
 // race settles each outcome in a concurrent call of its own and returns how many queues the calls woke.
-func race(t testing.TB, s *store.Store, worker tree.WorkerID, outcomes ...store.Ending) (woke int) {
+func race(t testing.TB, s *store.Store, worker tree.WorkerID, outcomes ...settle.Outcome) (woke int) {
 	t.Helper()
-	got := make([]*store.Settled, len(outcomes))
+	got := make([]*settle.Result, len(outcomes))
 	storetest.Concurrently(t, len(outcomes), func(i int) (err error) {
 		got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), worker, outcomes[i:i+1])
 		return err
@@ -47,9 +49,9 @@ func TestLastTwoChildrenSettledConcurrentlyWakeParentOnce(t *testing.T) {
 func TestLastTwoChildrenSettleConcurrentlyWithAnyOutcomes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	ends := map[string]func(*store.Claim) store.Ending{
+	ends := map[string]func(*claim.Claim) settle.Outcome{
 		"completed": storetest.Completed, "dead": storetest.Dead,
-		"cancelled": func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) },
+		"cancelled": func(c *claim.Claim) settle.Outcome { return storetest.Outcome(c, settle.Cancelled) },
 	}
 	each := storetest.Rounds(t, 20)
 	k := storetest.New(t)
@@ -164,7 +166,7 @@ func TestConcurrentDeathsStallParentOnce(t *testing.T) {
 		}
 		k.MustInsert(root)
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
-		outcomes := make([]store.Ending, children)
+		outcomes := make([]settle.Outcome, children)
 		for i := range outcomes {
 			outcomes[i] = storetest.Dead(&claims[i])
 		}
@@ -179,9 +181,9 @@ func TestSixtyFourChildrenSettleConcurrently(t *testing.T) {
 	t.Parallel()
 	const children = 64
 	times := storetest.Rounds(t, 25)
-	ends := []func(*store.Claim) store.Ending{
-		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending {
-			return storetest.Outcome(c, store.EndCancelled)
+	ends := []func(*claim.Claim) settle.Outcome{
+		storetest.Completed, storetest.Completed, storetest.Dead, func(c *claim.Claim) settle.Outcome {
+			return storetest.Outcome(c, settle.Cancelled)
 		},
 	}
 	k := storetest.New(t)
@@ -195,7 +197,7 @@ func TestSixtyFourChildrenSettleConcurrently(t *testing.T) {
 		k.MustInsert(root)
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
 		require.Len(t, claims, children)
-		outcomes := make([]store.Ending, children)
+		outcomes := make([]settle.Outcome, children)
 		for i := range outcomes {
 			outcomes[i] = ends[i%len(ends)](&claims[i])
 		}

@@ -9,8 +9,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -70,9 +72,9 @@ func TestRetriedSettleDiscardsEarlierReads(t *testing.T) {
 	s, _ := k.WithConfig(config)
 
 	// The first try completes one job and fails on the other. Before the second try, the first job's fence changes.
-	got, err := s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&claims[0]), storetest.Failed(&claims[1])})
+	got, err := settle.Settle(t.Context(), pgdb.Of(s), w, []settle.Outcome{storetest.Completed(&claims[0]), storetest.Failed(&claims[1])})
 	require.NoError(t, err)
 	require.Equal(t, 2, k.QueryInt(`SELECT last_value FROM failures`), "the settle was tried twice")
-	require.Equal(t, []store.Fence{claims[0].Fence}, got.Lost)
+	require.Equal(t, []jobsql.Fence{claims[0].Fence}, got.Lost)
 	require.Equal(t, tree.Running, k.MustJob(claims[0].ID).State)
 }

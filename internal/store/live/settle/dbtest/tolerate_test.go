@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -24,7 +25,7 @@ func TestTolerateRatioHandlesInexactFractions(t *testing.T) {
 			}
 			enough := k.MustInsert(tree.New(storetest.Task{}, tree.TolerateRatio(float64(died)/float64(all))).Add(leaves...))[0]
 			less := k.MustInsert(tree.New(storetest.Task{}, tree.TolerateRatio(float64(died)/float64(all)-0.001)).Add(leaves...))[0]
-			ends := make([]store.Ending, 0, 2*all)
+			ends := make([]settle.Outcome, 0, 2*all)
 			for i, c := range k.MustClaim(w, tree.DefaultQueue, 2*all) {
 				end := storetest.Completed(&c)
 				if i%all < died {
