@@ -25,7 +25,7 @@
 //
 // # A new database
 //
-// A [Migrator] fills an empty schema from the baseline, baseline/schema.sql, in one transaction and without concurrent index
+// A [Migrator] fills an empty schema from the folder schema, in one transaction and without concurrent index
 // builds. The catalog, rows and privileges are those that the migrations give.
 //
 // # Going back
@@ -68,8 +68,6 @@
 // string literal the placeholder must come first, as in nextval('"${COPPICE_SCHEMA:-coppice}".job_id'). A file
 // neither creates nor drops the schema, because the version table is in it.
 //
-// After adding a file, run make generate to rewrite the baseline.
-//
 // The tests of this package enforce these rules for every file:
 //
 //   - It is never edited once it is released. Its checksum then goes into testdata/checksums.
@@ -90,13 +88,10 @@
 //   - No function has the schema's name in its body, and every table has a replica
 //     identity.
 //
-// # Changing a function
+// # Changing the schema
 //
-// The folder functions has the current definition of every function and trigger. Edit or add a function there, and run this
-// to write the next migration:
-//
-//	NEW_MIGRATION=some_words go test ./migrations -run TestFunctionReferenceIsCurrent
-//
-// A function keeps its signature, and a change to a trigger needs a manually written migration. After such a migration,
-// make generate rewrites the folder's statements, discarding edits to them. It keeps their comments and order.
+// The folder schema is written by hand, by subject: each table with its columns, and then its indexes, functions and triggers. Edit it
+// first. All changes between two releases go into one migration. Write its changes of tables, indexes and data by hand, between the two
+// generated parts, which make generate fills with the functions and triggers that differ from the last release. A function whose
+// signature changes is dropped, and loses the grants of users. A test checks that the folder and the migrations give the same schema.
 package migrations

@@ -18,9 +18,3 @@ func (m *Migrator) With(name, text string) *Migrator {
 	later.files = files
 	return &later
 }
-
-// UpSQL returns the Up section of a migration, for the default schema.
-func UpSQL(text string) (string, error) {
-	parsed, err := parse(text, DefaultSchema)
-	return parsed.up, err
-}

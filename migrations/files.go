@@ -60,7 +60,7 @@ func WriteFiles(folder string, options FileOptions) ([]string, error) {
 	if found.version >= Latest() {
 		return nil, nil
 	}
-	options.From = max(options.From, 1) // the baseline takes the place of the first migration
+	options.From = max(options.From, 1) // the installation takes the place of the first migration
 	files, err := toolMigration{FileOptions: options, number: found.nextNumber(time.Now())}.render()
 	if err != nil {
 		return nil, err

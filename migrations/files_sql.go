@@ -150,11 +150,7 @@ func (o toolMigration) name() string { return fmt.Sprintf("%s_coppice_v%d", o.nu
 
 // statements returns the statements that migrate up, each of which needs a transaction of its own, and the one that reverts them.
 func (o toolMigration) statements() (up []string, down string, err error) {
-	install, err := parse(baseline, o.Schema)
-	if err != nil {
-		return nil, "", fmt.Errorf("parse the baseline: %w", err)
-	}
-	up = []string{o.fill(startSQL), o.fill(installSQL, "{sql}", install.up)}
+	up = []string{o.fill(startSQL), o.fill(installSQL, "{sql}", creationSQL(o.Schema))}
 	for _, s := range sources(embedded) {
 		if s.version <= o.From {
 			continue

@@ -12,21 +12,23 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// contentsSQL describes what catalog omits: every object's name, order and privileges, and all rows and sequence values.
+// contentsSQL describes what catalog omits: every object's name and privileges, and all rows and sequence values. It includes the order of
+// each table's indexes, by which the planner breaks ties. The order of columns does not matter, because statements name them.
 const contentsSQL = `WITH relation AS (SELECT * FROM pg_class WHERE relnamespace = 'jobs'::regnamespace)
 	SELECT 'object ' || pg_describe_object(classid, objid, objsubid) FROM pg_depend
 	WHERE refclassid = 'pg_namespace'::regclass AND refobjid = 'jobs'::regnamespace
 	UNION ALL
 	SELECT format('schema %s %s', nspowner, nspacl) FROM pg_namespace WHERE nspname = 'jobs'
 	UNION ALL
-	SELECT format('relation %s %s %s %s %s %s %s %s', relname, rank() OVER (ORDER BY oid), relowner, relacl, relpersistence,
+	SELECT format('relation %s %s %s %s %s %s %s', relname, relowner, relacl, relpersistence,
 		pg_get_partkeydef(oid), pg_get_expr(relpartbound, oid), (SELECT reloptions FROM pg_class WHERE oid = r.reltoastrelid))
 	FROM relation r
 	UNION ALL
-	SELECT format('column %s %s %s', relname, to_jsonb(a) - '{attrelid,atttypid}'::text[], col_description(r.oid, attnum))
-	FROM relation r JOIN pg_attribute a ON attrelid = r.oid AND attnum > 0
+	SELECT format('column %s %s %s', relname, to_jsonb(a) - '{attrelid,atttypid,attnum,atthasmissing,attmissingval}'::text[], col_description(r.oid, attnum))
+	FROM relation r JOIN pg_attribute a ON attrelid = r.oid AND attnum > 0 AND NOT attisdropped
 	UNION ALL
-	SELECT format('index %s %s %s', relname, indisvalid, indisreplident) FROM relation r JOIN pg_index ON indexrelid = r.oid
+	SELECT format('index %s %s %s %s', relname, rank() OVER (PARTITION BY indrelid ORDER BY indexrelid), indisvalid, indisreplident)
+	FROM relation r JOIN pg_index ON indexrelid = r.oid
 	UNION ALL
 	SELECT format('%s %s', pg_get_triggerdef(t.oid), tgenabled) FROM relation r JOIN pg_trigger t ON tgrelid = r.oid
 	UNION ALL
@@ -57,7 +59,7 @@ func transactions(t *testing.T, pool *pgxpool.Pool) (n int64) {
 	return n
 }
 
-func TestBaselineEqualsTheMigratedSchema(t *testing.T) {
+func TestTheSchemaFolderEqualsTheMigratedSchema(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, setup := range map[string]string{
@@ -78,7 +80,7 @@ func TestBaselineEqualsTheMigratedSchema(t *testing.T) {
 			installed := database(t)
 			exec(t, installed, setup)
 			require.NoError(t, second(migrator(t, installed, "jobs").Up(t.Context())))
-			require.EqualValues(t, 1, transactions(t, installed), "baseline/schema.sql may be out of date")
+			require.EqualValues(t, 1, transactions(t, installed))
 
 			assert.Equal(t, contents(t, migrated), contents(t, installed))
 		})

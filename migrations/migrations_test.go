@@ -80,7 +80,7 @@ func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 			WHERE relnamespace = (SELECT oid FROM ns)
 			UNION ALL
 			SELECT format('constraint %s %s', conname, pg_get_constraintdef(oid)) FROM pg_constraint
-			WHERE connamespace = (SELECT oid FROM ns)
+			WHERE connamespace = (SELECT oid FROM ns) AND contype <> 'n'
 			UNION ALL
 			SELECT indexdef FROM pg_indexes WHERE schemaname = $1
 			UNION ALL
@@ -207,7 +207,7 @@ func TestAnySchemaNameIsTakenLiterally(t *testing.T) {
 			again, err := m.Up(ctx)
 			require.NoError(t, err)
 			assert.Empty(t, again)
-			if testspeed.All(t) || strings.ContainsAny(schema, `'$;`) { // the first Up ran only the baseline
+			if testspeed.All(t) || strings.ContainsAny(schema, `'$;`) { // the first Up ran no migration
 				require.NoError(t, second(m.DownTo(ctx, 0)))
 				require.NoError(t, second(m.UpTo(ctx, 1)))
 				require.NoError(t, second(m.Up(ctx)))

@@ -139,7 +139,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 			return err
 		}
 		if isEmpty(checkErr) {
-			done, err = retryOnLockFailure(ctx, func() ([]Applied, error) { return m.installBaseline(ctx, db, last) })
+			done, err = retryOnLockFailure(ctx, func() ([]Applied, error) { return m.install(ctx, db, last) })
 			if err != nil {
 				return err
 			}

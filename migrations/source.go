@@ -60,7 +60,7 @@ func latest(files fs.FS) int64 {
 	return all[len(all)-1].version
 }
 
-// Hash returns a hexadecimal digest of the names and contents of all migrations.
+// Hash returns a hexadecimal digest of the names and contents of all migrations, and of the schema.
 // Two builds with the same hash create the same tables, so it can name a template
 // database that tests are cloned from.
 func Hash() string {
@@ -69,5 +69,6 @@ func Hash() string {
 		// The lengths keep "ab" + "c" apart from "a" + "bc". A hash never fails to write.
 		fmt.Fprintf(digest, "%d %s %d %s\n", len(s.name), s.name, len(s.text), s.text)
 	}
+	fmt.Fprint(digest, Definitions(DefaultSchema))
 	return hex.EncodeToString(digest.Sum(nil))
 }

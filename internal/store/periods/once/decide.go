@@ -11,7 +11,7 @@
 //   - start.go is the transaction around them. complete.go records what an operator has done by hand.
 //   - plans.go gives the same answer to a plan in advance, and records that an operator wants a repeat.
 //
-// The end of a job is recorded by a trigger (migrations/functions/once.sql), so that it is part of whichever commit ends the job.
+// The end of a job is recorded by a trigger (migrations/schema/28_once.sql), so that it is part of whichever commit ends the job.
 package once
 
 import (

@@ -2,7 +2,7 @@
 //
 // calendar.go maps ticks to periods, read.go and summary.go read the records, and write.go has what schedulers and operators add.
 // needed.go and past.go find the periods that a need covers, and purge.go applies the retention.
-// Triggers follow the trees, and define which periods are missing (migrations/functions/periods.sql).
+// Triggers follow the trees, and define which periods are missing (migrations/schema/21_periods.sql).
 package period
 
 import (

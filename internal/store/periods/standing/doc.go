@@ -14,8 +14,8 @@
 // finds what was built on their periods.
 //
 // A need must stop being met in the very commit that starts a repeat, whichever release makes that commit. The parts of rules 1 to 3
-// that decide this are therefore SQL functions. Each rule has one file of them in migrations/functions: standing.sql, outdated.sql and
-// pending.sql. This package calls them.
+// that decide this are therefore SQL functions. Each rule has one file of them in migrations/schema: 23_standing.sql, 24_outdated.sql and
+// 25_pending.sql. This package calls them.
 //
 // Package gate compares an action with what this package finds.
 //

@@ -16,7 +16,7 @@ import (
 // commit of the rerun notes one thing: the input of report:sum has changed. That is the origin. Nothing is stored about the other two
 // steps. They inherit from the origin whenever somebody asks, so they are current again as soon as an operator accepts the origin.
 //
-// What counts as a change is decided in that commit, by migrations/functions/outdated.sql. What inherits is decided here, by spread.
+// What counts as a change is decided in that commit, by migrations/schema/24_outdated.sql. What inherits is decided here, by spread.
 
 // Input is work that a step has used: a step of its own run, or one period of a need.
 type Input struct {

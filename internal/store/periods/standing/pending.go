@@ -18,7 +18,7 @@ import (
 // pending from the moment of the request, and the later repair waits for them. Tonight's regular report does not, because a backfill
 // can take days: it uses what stands, and becomes outdated later.
 //
-// Needs are decided in the database, so the requests are defined there, by pending_requests in migrations/functions/pending.sql.
+// Needs are decided in the database, so the requests are defined there, by pending_requests in migrations/schema/25_pending.sql.
 
 // PendingSource says in which form work is pending.
 type PendingSource string

@@ -2,7 +2,6 @@ package integrity
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/migrations"
@@ -25,35 +24,34 @@ type object struct {
 	create      string // the statement that creates it
 }
 
-// schemaObjects reads the objects from the text of the migrations, so that there is no second list to maintain. quoted
+// schemaObjects reads the objects from the text of the schema, so that there is no second list to maintain. quoted
 // is the schema's name as SQL.
 func schemaObjects(quoted string) (all objects) {
-	var text strings.Builder
-	_ = migrations.Print(&text, "s") // the name is valid, and a strings.Builder does not fail
+	text := migrations.Definitions("s")
 	find := func(pattern string) [][]string {
-		return regexp.MustCompile(pattern).FindAllStringSubmatch(text.String(), -1)
+		return regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
 	}
 	statement := func(sql string) string {
 		return strings.ReplaceAll(strings.Join(strings.Fields(sql), " "), `"s".`, quoted+".")
 	}
-	for _, m := range find(`(?m)^CREATE TABLE (?:IF NOT EXISTS )?"s"\."?(\w+)"? \(`) {
+	all.tables = []string{versionTable}
+	for _, m := range find(`(?m)^CREATE TABLE "s"\.(\w+) \(`) {
 		all.tables = append(all.tables, m[1])
 	}
-	for _, m := range find(`(?m)^CREATE (?:OR REPLACE )?(?:FUNCTION|DOMAIN|SEQUENCE) "s"\.(\w+)`) {
+	for _, m := range find(`(?m)^CREATE (?:FUNCTION|DOMAIN|SEQUENCE) "s"\.(\w+)`) {
 		all.others = append(all.others, m[1])
 	}
 	for _, m := range find(`CONSTRAINT ((\w+)_pkey) PRIMARY KEY \(.*?\)(?: WITH \(.*?\))?`) {
 		all.indexes = append(all.indexes, object{m[1], m[2], statement(`ALTER TABLE "s".` + m[2] + ` ADD ` + m[0])})
 	}
-	for _, m := range find(`(?m)^(CREATE (?:UNIQUE )?INDEX) (?:CONCURRENTLY )?(?:IF NOT EXISTS )?((\w+) ON "s"\.(\w+)[^;]*)`) {
+	for _, m := range find(`(?m)^(CREATE (?:UNIQUE )?INDEX) ((\w+) ON "s"\.(\w+)[^;]*)`) {
 		how := " CONCURRENTLY "
 		if m[4] == "history" { // not supported for a partitioned table
 			how = " "
 		}
 		all.indexes = append(all.indexes, object{m[3], m[4], statement(m[1] + how + m[2])})
 	}
-	for _, m := range find(`(?m)^CREATE (?:OR REPLACE |CONSTRAINT )?TRIGGER (\w+) [^;]*? ON "s"\.(\w+)[^;]*`) {
-		all.triggers = slices.DeleteFunc(all.triggers, func(o object) bool { return o.name == m[1] && o.table == m[2] })
+	for _, m := range find(`(?m)^CREATE (?:CONSTRAINT )?TRIGGER (\w+) [^;]*? ON "s"\.(\w+)[^;]*`) {
 		all.triggers = append(all.triggers, object{m[1], m[2], statement(m[0])})
 	}
 	return all

@@ -1,0 +1,351 @@
+-- Upgrades the schema of 0.6.0, in one transaction.
+
+-- +goose Up
+-- +goose ENVSUB ON
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 152; oldest program version 1';
+SET LOCAL check_function_bodies = off;
+
+-- Generated from schema/ by make generate: the triggers that change or go.
+-- End of the generated part.
+
+-- The tables that copy another get the columns that they lack.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD skipped_hash bigint;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD dedup_ms bigint, ADD skipped_hash bigint;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD max_suspects integer, ADD dedup_ms bigint, ADD skipped_hash bigint;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_results ADD is_true boolean;
+
+-- Bulk operations and retention.
+
+-- (end of: bulk operations and retention.)
+
+
+-- Workers and schedules.
+
+-- (end of: workers and schedules.)
+
+
+-- Blocked jobs.
+
+-- (end of: blocked jobs.)
+
+
+-- Facts that statements record.
+
+-- (end of: facts that statements record.)
+
+
+-- The trees that retries and bulk reruns have selected. A row counts only while its owner is unfinished and makes progress.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".selected_trees (
+  list        bigint      NOT NULL,               -- each of the roots, divided by 128
+  bulk_id     bigint      NOT NULL DEFAULT 0,     -- the owner is a row of bulks or rerun_bulks,
+  call_id     bigint      NOT NULL DEFAULT 0,     -- or else a call in some process
+  selected_at timestamptz NOT NULL DEFAULT now(),
+  roots       bigint[]    NOT NULL,
+  CONSTRAINT selected_trees_pkey PRIMARY KEY (list, bulk_id, call_id)
+);
+
+-- A retry names its dead letters, or has stored its matches. If it has done neither, it may take any that died before its start.
+INSERT INTO "${COPPICE_SCHEMA:-coppice}".selected_trees (list, bulk_id, roots)
+SELECT root / 128, bulk, array_agg(DISTINCT root) FROM (
+  SELECT b.id AS bulk, d.root_id AS root FROM "${COPPICE_SCHEMA:-coppice}".bulks b
+  CROSS JOIN LATERAL (
+    SELECT unnest(b.ids) UNION ALL SELECT unnest(e.ids) FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e WHERE e.bulk_id = b.id
+  ) u (id) JOIN "${COPPICE_SCHEMA:-coppice}".dead_jobs d ON d.id = u.id
+  WHERE b.kind = 'retry' AND b.finished_at IS NULL
+  UNION ALL
+  SELECT b.id, d.root_id FROM "${COPPICE_SCHEMA:-coppice}".bulks b
+  JOIN "${COPPICE_SCHEMA:-coppice}".dead_jobs d ON d.failed_at < b.started_at AND d.queue = coalesce(b.filter ->> 'queue', d.queue)
+  WHERE b.kind = 'retry' AND b.finished_at IS NULL AND b.ids IS NULL
+    AND NOT EXISTS (SELECT FROM "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e WHERE e.bulk_id = b.id)
+  UNION ALL
+  SELECT b.id, unnest(e.ids) FROM "${COPPICE_SCHEMA:-coppice}".rerun_bulks b
+  JOIN "${COPPICE_SCHEMA:-coppice}".job_bulk_entries e ON e.bulk_id = b.id WHERE b.finished_at IS NULL
+) selected GROUP BY 1, 2;
+
+-- The records of purged dead letters. The purge writes a row in the transaction that deletes them, and a reaper deletes the row once
+-- the archive has it.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".archive_batches (
+  queue     text COLLATE "C" NOT NULL,
+  id        bigint      NOT NULL, -- the first of job_ids
+  purged_at timestamptz NOT NULL DEFAULT now(),
+  job_ids   bigint[]    NOT NULL,
+  records   bytea       NOT NULL, -- JSON Lines, in the order of job_ids
+  CONSTRAINT archive_batches_pkey PRIMARY KEY (queue, id)
+);
+
+-- Roles get the privileges that they have on dead_jobs. A DO block takes no arguments, and the schema's name may contain any quote.
+SELECT set_config('coppice.dead_jobs', '"${COPPICE_SCHEMA:-coppice}".dead_jobs', true);
+-- +goose StatementBegin
+DO $$$$
+DECLARE
+  g record;
+BEGIN
+  FOR g IN
+    SELECT a.privilege_type, t.oid::regclass AS added, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
+    FROM pg_class p CROSS JOIN LATERAL aclexplode(p.relacl) a JOIN pg_class t ON t.relnamespace = p.relnamespace
+    WHERE p.oid = current_setting('coppice.dead_jobs')::regclass AND a.grantee <> t.relowner
+      AND t.relname IN ('selected_trees', 'archive_batches')
+  LOOP
+    EXECUTE format('GRANT %s ON %s TO %s', g.privilege_type, g.added, g.grantee);
+  END LOOP;
+END $$$$;
+-- +goose StatementEnd
+
+-- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+  completed boolean;
+  did_work boolean; -- it is known not to have skipped itself
+  path bigint[];
+BEGIN
+  IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  ELSIF OLD.once_ms IS NOT NULL THEN
+    IF OLD.steps IS NOT NULL AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
+      UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+      WHERE begun_by = OLD.id AND interrupted_at IS NULL;
+    END IF;
+    setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
+  END IF;
+  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
+    RETURN NULL;
+  END IF;
+  SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
+  IF NOT FOUND THEN
+    completed := OLD.closing IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = OLD.id)
+      AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
+    did_work := (SELECT outcome = 'completed' OR value IS NOT NULL FROM results WHERE parent_id = OLD.parent_id AND child_id = OLD.id);
+  END IF;
+  IF completed THEN
+    IF OLD.parent_id IS NOT NULL THEN
+      WITH RECURSIVE above (id, parent_id, parent_round) AS (
+        SELECT OLD.id, OLD.parent_id, OLD.parent_round
+        UNION ALL SELECT j.* FROM above a CROSS JOIN LATERAL (SELECT id, parent_id, parent_round FROM jobs WHERE id = a.parent_id OFFSET 0) j)
+      SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
+    END IF;
+    INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at, worked_at)
+    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
+      CASE WHEN did_work THEN statement_timestamp() END)
+    ON CONFLICT (dedup_key)
+    DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at,
+      worked_at = excluded.worked_at;
+  END IF;
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_many(
+  batch "${COPPICE_SCHEMA:-coppice}".jobs[], policies text[], parents integer[], ordinals integer[], OUT id bigint, OUT outcome text
+) LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  job jobs := batch[1];
+  earlier bigint; -- the holder of the root's key, in case it ends during the insert
+  holder bigint;
+  path text;
+  keyed jobs[];
+  taken bigint[];
+  held boolean[];
+  omitted boolean[] := array_fill(false, ARRAY[cardinality(batch)]);
+  skipped integer[] := array_fill(0, ARRAY[cardinality(batch)]); -- of each job's children
+  rest jobs[] := '{}';
+  freed text[] := '{}'; -- the keys of the removed rows, which a later job of the tree may take
+  has_new_work boolean; -- a once-only job has got its key; otherwise the tree may be a repeated insert
+BEGIN
+  id := job.id;
+  outcome := 'inserted';
+  keyed := ARRAY(SELECT j FROM unnest(batch) AS j WHERE j.dedup_key IS NOT NULL);
+  IF cardinality(keyed) = 0 THEN
+    PERFORM _insert_rows(batch);
+    RETURN;
+  END IF;
+  IF job.dedup_key IS NOT NULL THEN
+    earlier := (_holder(job.dedup_key)).id;
+  END IF;
+  taken := _insert_rows(keyed);
+  held := ARRAY(
+    SELECT bool_or(u.has_key) AND count(*) = 1
+    FROM (SELECT j.id, j.dedup_key IS NOT NULL FROM unnest(batch) AS j UNION ALL SELECT unnest(taken), false) AS u(id, has_key)
+    GROUP BY u.id ORDER BY u.id);
+  has_new_work := EXISTS (SELECT FROM unnest(keyed) AS j WHERE j.once_key IS NOT NULL AND j.id = ANY (taken));
+
+  FOR i IN 1..cardinality(batch) LOOP
+    job := batch[i];
+    IF held[i] AND job.dedup_key = ANY (freed) AND NOT omitted[parents[i]] THEN
+      held[i] := cardinality(_insert_rows(ARRAY[job])) = 0;
+    END IF;
+    IF i > 1 AND omitted[parents[i]] THEN
+      omitted[i] := true;
+      IF job.dedup_key IS NOT NULL AND NOT held[i] THEN
+        DELETE FROM jobs j WHERE j.id = job.id;
+        freed := array_append(freed, job.dedup_key);
+      END IF;
+    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL AND has_new_work
+      AND NOT EXISTS (SELECT FROM jobs j WHERE j.dedup_key = job.dedup_key COLLATE "C" AND j.once_key IS NULL)
+    THEN -- the check at its start knows the work by that key anyway
+      job.dedup_key := NULL;
+      job.dedup_ms := NULL;
+      batch[i] := job;
+    ELSIF held[i] AND policies[i] <> 'skip' THEN
+      holder := (_holder(job.dedup_key)).id;
+      path := _path(parents, ordinals, i, 'dedup_key');
+      RAISE unique_violation USING COLUMN = path, CONSTRAINT = 'jobs_dedup',
+        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce(
+          (SELECT 'completed job ' || h.job_id || ' until its period ends' FROM completed_holders(ARRAY[job.dedup_key]) h),
+          'live job ' || holder, 'a job that has just ended')),
+        HINT = 'The tree was not inserted. Wait for that job, use another key, or set on_duplicate to skip.';
+    ELSIF held[i] AND i = 1 THEN
+      omitted[i] := true;
+      id := coalesce((_holder(job.dedup_key)).id, earlier);
+      outcome := 'duplicate';
+      IF id IS NULL THEN -- taking the key now would be out of order
+        RAISE serialization_failure USING MESSAGE = 'a dedup key was taken and released during the insert; insert again';
+      END IF;
+    ELSIF held[i] THEN
+      omitted[i] := true;
+      skipped[parents[i]] := skipped[parents[i]] + 1;
+    END IF;
+  END LOOP;
+
+  FOR i IN 1..cardinality(batch) LOOP
+    CONTINUE WHEN omitted[i];
+    job := batch[i];
+    job.pending := job.pending - skipped[i];
+    IF job.dedup_key IS NULL THEN
+      rest := array_append(rest, job);
+    ELSIF skipped[i] > 0 THEN
+      UPDATE jobs j SET pending = job.pending,
+        state = CASE WHEN job.pending > 0 OR NOT j.sealed THEN 'waiting' WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END
+      WHERE j.id = job.id;
+    END IF;
+  END LOOP;
+  PERFORM _insert_rows(rest);
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_document(
+  document text, schema_name text, notify boolean, OUT id bigint, OUT outcome text
+) LANGUAGE plpgsql SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  parents integer[];
+  ordinals integer[];
+  counts integer[];
+  levels integer[];
+  lines integer[];
+  objects text[];
+  current integer; -- the job that an error is about
+  parsed record;
+  job jobs;
+  root jobs;
+  batch jobs[];
+  ids bigint[];
+  policies text[];
+  inherited jsonb[];
+  clash record;
+  field text;
+  written record;
+  has_once_rows boolean := false;
+  blocked boolean := false;
+  checked record;
+BEGIN
+  PERFORM document::json;
+  SELECT * INTO parents, ordinals, counts, levels, lines, objects FROM _split_document(document);
+  BEGIN -- writes nothing, so its subtransaction gets no transaction id
+    FOR i IN 1..cardinality(objects) LOOP
+      current := i;
+      parsed := _read_job(objects[i], i > 1, counts[i], coalesce(inherited[parents[i]], '{}'));
+      inherited[i] := parsed.inherited;
+      blocked := blocked OR parsed.inherited ? 'coppice.after';
+      policies[i] := parsed.on_duplicate;
+      job := parsed.job;
+      has_once_rows := has_once_rows OR (i > 1 AND job.once_ms = 0) IS TRUE;
+      job.id := nextval('job_ids');
+      ids[i] := job.id;
+      IF i = 1 THEN
+        root := job;
+      END IF;
+      job.root_id := root.id;
+      job.parent_id := ids[parents[i]];
+      IF root.tree_limit IS NOT NULL THEN
+        job.tree_limit := root.tree_limit;
+        job.tree_level := levels[i];
+        job.limit_key := coalesce(job.limit_key, ' '); -- jobsql.TreeOnlyKey
+      END IF;
+      batch[i] := job;
+    END LOOP;
+    IF cardinality(batch) > 1 THEN
+      SELECT * INTO clash FROM (
+        SELECT 'key' AS field, j.child_key AS key, j.ordinality::integer AS n,
+          min(j.ordinality::integer) OVER (PARTITION BY j.parent_id, j.child_key) AS first
+        FROM unnest(batch) WITH ORDINALITY AS j WHERE j.child_key IS NOT NULL
+        UNION ALL
+        SELECT 'dedup_key', d.dedup_key, d.n, d.first FROM (
+          SELECT j.dedup_key, j.once_key, j.ordinality::integer AS n, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key) AS first
+          FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        ) AS d WHERE policies[d.n] IS DISTINCT FROM 'skip' AND num_nulls(d.once_key, (batch[d.first]).once_key) > 0
+      ) AS k WHERE k.n > k.first ORDER BY k.field <> 'key', k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse(clash.field, format('%s is the key of %s too; %s', _quote(clash.key),
+          coalesce(nullif(_path(parents, ordinals, clash.first, ''), ''), 'the root'),
+          CASE clash.field WHEN 'key' THEN 'keys are unique under a parent' ELSE 'only one live job holds a key' END));
+      END IF;
+    END IF;
+    IF blocked THEN
+      checked := _check_dependencies(batch, parents, policies);
+      batch := checked.batch;
+      current := checked.current;
+      IF checked.problem IS NOT NULL THEN
+        PERFORM _refuse('after', checked.problem);
+      END IF;
+    END IF;
+    IF has_once_rows THEN -- as Plan.checkOnceRows
+      SELECT * INTO clash FROM (
+        SELECT r.n, min(r.n) OVER (PARTITION BY coalesce(r.step_key, r.step_kind), r.kind, r.args::jsonb::text) AS first FROM (
+          SELECT b.*, first_value(b.child_key) OVER branch AS step_key, first_value(b.kind) OVER branch AS step_kind FROM (
+            SELECT j.ordinality::integer AS n, j.kind, j.args, j.child_key, j.once_ms,
+              max(j.ordinality) FILTER (WHERE j.parent_id = j.root_id) OVER (ORDER BY j.ordinality) AS step
+            FROM unnest(batch) WITH ORDINALITY AS j
+          ) AS b WINDOW branch AS (PARTITION BY b.step ORDER BY b.n)
+        ) AS r WHERE r.once_ms = 0 AND (r.n > r.step OR r.child_key IS NULL)
+      ) AS k WHERE k.n > k.first ORDER BY k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse('once', format('it has the kind and args of %s, so only one of them would run; remove one, or add an ID that tells them apart',
+          _path(parents, ordinals, clash.first, '')));
+      END IF;
+    END IF;
+  EXCEPTION WHEN invalid_parameter_value OR untranslatable_character OR character_not_in_repertoire THEN
+    GET STACKED DIAGNOSTICS field = COLUMN_NAME;
+    RAISE invalid_parameter_value USING COLUMN = _path(parents, ordinals, current, field),
+      MESSAGE = concat_ws(CASE field WHEN '' THEN ': ' ELSE '.' END, nullif(_path(parents, ordinals, current, ''), ''), SQLERRM)
+        || CASE WHEN lines[current] > 1 THEN format(' (in the job that begins on line %s)', lines[current]) ELSE '' END;
+  END;
+
+  IF schema_name IS NULL THEN
+    PERFORM _check_failure_job(batch);
+    RETURN;
+  ELSIF cardinality(batch) = 1 THEN
+    written := _insert_one(batch[1], policies[1]);
+  ELSE
+    written := _insert_many(batch, array_replace(policies, NULL, 'ignore'), parents, ordinals);
+  END IF;
+  id := written.id;
+  outcome := written.outcome;
+  IF notify AND outcome <> 'duplicate' THEN
+    PERFORM _wake(schema_name, q.queue) FROM (SELECT DISTINCT j.queue FROM unnest(batch) AS j) AS q;
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+-- End of the generated part.

@@ -1,0 +1,70 @@
+-- One row a queue, made by its first worker. A queue without one has the defaults.
+CREATE TABLE coppice.queues (
+  name               text COLLATE "C" NOT NULL,
+  created_at         timestamptz NOT NULL DEFAULT now(),
+  paused_at          timestamptz,
+  paused_by          text,
+  history_retention  interval, -- NULL: the default of tree.DefaultHistoryRetention; zero keeps nothing
+  dead_retention     interval, -- NULL: for ever
+  dead_floor         interval,
+  idle_since         timestamptz, -- since when a reaper has seen no worker, dead letter or setting of it; NULL: not so
+  max_running        integer, -- across all processes; NULL: no limit
+  hidden             boolean NOT NULL DEFAULT false, -- what its jobs carry, and their errors, are not shown
+  keep_logs          text COLLATE "C", -- all or none; NULL: the logs of failed attempts. It comes last, because it blocks claims until the commit.
+  archive            boolean, -- True or NULL.
+  archive_after      interval, -- The retention of a queue that requires archiving; otherwise NULL.
+  fair               boolean NOT NULL DEFAULT false,
+  declared_retention jsonb,
+  CONSTRAINT queues_pkey PRIMARY KEY (name),
+  CONSTRAINT queues_retention CHECK (dead_retention > interval '0' AND dead_floor > interval '0' AND history_retention >= interval '0') -- By hand, too, nobody purges everything with a zero or a sign.
+);
+
+-- Limits of keys. A key without a row is not limited.
+CREATE TABLE coppice.limits (
+  key             text COLLATE "C" NOT NULL,
+  max_running     integer, -- across all processes and queues; NULL: no limit
+  rate            double precision, -- starts a second; NULL: no limit
+  burst           double precision NOT NULL DEFAULT 1, -- tokens that can be saved up
+  tokens          double precision NOT NULL DEFAULT 0, -- at refilled_at
+  refilled_at     timestamptz NOT NULL DEFAULT now(),
+  retry_at        timestamptz, -- when there is a token for a job that was parked for want of one
+  retry_queue     text COLLATE "C", -- the queue of that job
+  rate_lowered_at timestamptz,
+  CONSTRAINT limits_pkey PRIMARY KEY (key)
+);
+
+CREATE INDEX limits_retry ON coppice.limits (retry_queue, retry_at)
+  WHERE retry_at IS NOT NULL;
+
+-- Groups and limits of which somebody left, or whose limit changed: parked jobs of them may have room now. Written in the
+-- transaction that makes the room, a row for all of a queue, and consumed by the next careful claim of the queue.
+CREATE TABLE coppice.marks (
+  id         bigint GENERATED ALWAYS AS IDENTITY,
+  queue      text COLLATE "C" NOT NULL,
+  group_keys text[] COLLATE "C" NOT NULL, -- with NULLs, as limit_keys
+  limit_keys text[] COLLATE "C" NOT NULL,
+  tree_ids   bigint[],
+  CONSTRAINT marks_pkey PRIMARY KEY (queue, id)
+) WITH (
+  autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000, autovacuum_vacuum_cost_delay = 0
+);
+
+-- One row for each minute, and one for each hour, in which a queue had jobs. Workers add to the counts, and reapers raise
+-- the depths. A row for the queue '' records that the depths were sampled, so that queues without a row were empty.
+CREATE TABLE coppice.queue_stats (
+  starts_at    timestamptz NOT NULL,
+  completed    bigint NOT NULL,
+  failed       bigint NOT NULL, -- attempts, including those that ended in the dead-letter queue
+  dead         bigint NOT NULL,
+  claimed      bigint NOT NULL,
+  wait_sum     double precision NOT NULL, -- seconds from due to claimed
+  wait_max     double precision NOT NULL,
+  ready        bigint NOT NULL, -- this and the following are the highest samples
+  scheduled    bigint NOT NULL,
+  running      bigint NOT NULL,
+  oldest_ready double precision NOT NULL, -- seconds
+  minutes      integer NOT NULL, -- 1 or 60
+  capped       boolean NOT NULL, -- a sample stopped counting
+  queue        text COLLATE "C" NOT NULL,
+  CONSTRAINT queue_stats_pkey PRIMARY KEY (minutes, starts_at, queue)
+) WITH (fillfactor = 80);

@@ -1,0 +1,40 @@
+-- Who did what to which tree, written in the transaction that does it.
+CREATE TABLE coppice.audit (
+  id      bigint GENERATED ALWAYS AS IDENTITY,
+  at      timestamptz NOT NULL DEFAULT now(),
+  root_id bigint,
+  job_id  bigint,
+  action  text COLLATE "C" NOT NULL,
+  queue   text COLLATE "C",
+  actor   text NOT NULL,
+  reason  text,
+  detail  json,
+  CONSTRAINT audit_pkey PRIMARY KEY (id)
+);
+
+CREATE INDEX audit_tree ON coppice.audit (root_id, id);
+
+CREATE INDEX audit_at ON coppice.audit (at, id);
+
+CREATE FUNCTION coppice.dropped_keys(detail json) RETURNS text[]
+LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS
+$$
+DECLARE
+  first_key text := detail #>> '{keys,0,key}';
+BEGIN
+  -- The retry of a single job drops one key. An expression finds it several times as fast as a query.
+  IF first_key IS NOT NULL AND detail #> '{keys,1}' IS NULL THEN
+    RETURN ARRAY[first_key];
+  END IF;
+  RETURN ARRAY(SELECT k ->> 'key'
+    FROM json_array_elements(CASE json_typeof(detail -> 'keys') WHEN 'array' THEN detail -> 'keys' END) AS k);
+END $$;
+GRANT EXECUTE ON FUNCTION coppice.dropped_keys TO PUBLIC;
+
+-- Without fastupdate there is no pending list, which the lookup of each key would have to read.
+CREATE INDEX audit_dropped_keys ON coppice.audit
+  USING gin ((coppice.dropped_keys(detail)) COLLATE "C") WITH (fastupdate = off)
+  WHERE action = 'drop_keys';
+
+CREATE INDEX audit_purged_children ON coppice.audit (at)
+  WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;
