@@ -2,7 +2,7 @@
 
 -- +goose Up
 -- +goose ENVSUB ON
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 152; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 152; oldest program version 152';
 SET LOCAL check_function_bodies = off;
 
 -- Generated from schema/ by make generate: the triggers that change or go.

@@ -90,6 +90,12 @@ func unsafeUpgrade(version int64, s script) string {
 	if _, err := fmt.Sscanf(comment, declaration, &declared, &oldest); err != nil || declared != version || oldest < 1 || oldest > version {
 		return "it must declare its version and the oldest program that can use it"
 	}
+	if oldest == version { // it needs a stop, and may then change anything
+		if s.noTransaction {
+			return "a migration that needs a stop must be one transaction"
+		}
+		return ""
+	}
 	createIndex := regexp.MustCompile(`(?is)CREATE\s+(?:UNIQUE\s+)?INDEX\s+(CONCURRENTLY\s+)?(\w+)\s+ON\s[^(]*\.(\w+)`)
 	for statement := range strings.SplitSeq(up, ";") {
 		index := createIndex.FindStringSubmatch(statement)

@@ -2,7 +2,7 @@
 -- schema. The numbered migrations bring an existing database to the same state. To change both, see "Changing the schema" in ../doc.go.
 
 -- The migrator creates this table, in which goose records the applied versions. Programs read its comment, which needs no privilege.
-COMMENT ON TABLE coppice.goose_db_version IS 'Coppice schema version 152; oldest program version 1';
+COMMENT ON TABLE coppice.goose_db_version IS 'Coppice schema version 152; oldest program version 152';
 
 -- The file of "coppice migrate files" that applied the version; NULL: it was applied in another way.
 ALTER TABLE coppice.goose_db_version ADD COLUMN IF NOT EXISTS applied_by_file text;
