@@ -1,100 +1,193 @@
+-- Live jobs and the results of their children (docs/internals/README.md).
+
 CREATE SEQUENCE coppice.job_ids AS bigint;
 
--- Live jobs only: small and hot.
+-- The live jobs. A job moves to history when it completes or is cancelled, and to dead_jobs when it dies. Both tables copy these
+-- columns. They are ordered by alignment, with those that are usually NULL last, to keep a row small.
+--
+-- A job with children is a finalizer: it waits until none is live, and then runs with their results. For example, a report with two
+-- children is inserted as waiting, with round 1 and pending 2. The commit that completes the second child sets pending to 0, completed
+-- to 2, and the state to ready. A claim makes it running, and sets worker_id, started_at, attempt and claim_seq.
 CREATE TABLE coppice.jobs (
-  id               bigint NOT NULL,
-  root_id          bigint NOT NULL, -- the tree: the id of its root
-  claim_seq        bigint NOT NULL DEFAULT (random() * 1e12)::bigint, -- the fence: rises at every claim and forced change; where a standby that lags takes over, ids are given again, and fences are not
-  run_at           timestamptz NOT NULL DEFAULT now(), -- due time
-  created_at       timestamptz NOT NULL DEFAULT statement_timestamp(), -- the caller's transaction may have begun long before
-  pending          integer NOT NULL DEFAULT 0, -- children not yet settled
-  completed        integer NOT NULL DEFAULT 0, -- children completed
-  dead             integer NOT NULL DEFAULT 0, -- children in the DLQ
-  cancelled        integer NOT NULL DEFAULT 0, -- children cancelled
-  removed          integer NOT NULL DEFAULT 0, -- dead children deleted from the DLQ
-  attempt          integer NOT NULL DEFAULT 0, -- attempts started, the running one included
-  max_attempts     integer NOT NULL DEFAULT 10,
-  lost             integer NOT NULL DEFAULT 0, -- times a worker died on it
-  snoozes          integer NOT NULL DEFAULT 0,
-  round            integer NOT NULL DEFAULT 0, -- 0: works; n: the n-th roll-up of a finalizer
-  restores         integer NOT NULL DEFAULT 0, -- times it died by itself and came back from the DLQ, since its insert, last edit, snooze or fan-out
-  tolerate_count   integer NOT NULL DEFAULT 0, -- so many dead children count as settled
-  tolerate_ratio   real NOT NULL DEFAULT 0, -- or such a share of them
-  priority         smallint NOT NULL DEFAULT 0, -- lower first
-  sealed           boolean NOT NULL DEFAULT true, -- false: more children may come
-  held             boolean NOT NULL DEFAULT false, -- an operator's hold, apart from the state
-  hold_below       boolean NOT NULL DEFAULT false, -- children that are added to it are held too
-  parked           boolean NOT NULL DEFAULT false, -- ready, but its group or limit has no room: see docs/internals.md
-  followed         boolean NOT NULL DEFAULT false, -- of a running job: others of its group may be parked behind it; of a parked one: it is parked for its group
-  awaited          boolean NOT NULL DEFAULT false, -- somebody waits for its end
-  ahead            boolean NOT NULL DEFAULT false, -- of a running job: it was claimed ahead of free slots, and may not have begun
-  judged           boolean NOT NULL DEFAULT false, -- the canary or stop condition of its bulk operation counts it
-  state            text COLLATE "C" NOT NULL,
-  queue            text COLLATE "C" NOT NULL,
-  kind             text COLLATE "C" NOT NULL,
-  on_dead          text COLLATE "C" NOT NULL DEFAULT 'wait',
-  on_lost          text COLLATE "C" NOT NULL DEFAULT 'retry',
-  parent_id        bigint, -- NULL for a root
-  worker_id        bigint, -- set exactly while running
-  started_at       timestamptz, -- when the newest claim was made
-  age_from         timestamptz, -- where the age budget starts; NULL: created_at
-  stalled_at       timestamptz, -- since when a dead child holds this parent up
-  unparked_at      timestamptz, -- when it was last unparked
-  deadline_at      timestamptz, -- what is left of the tree is cancelled then
-  seal_by          timestamptz, -- an unsealed parent is dead-lettered then
-  timeout_ms       bigint, -- NULL: the worker's default for the kind
-  max_age_ms       bigint, -- retry budget in time; NULL: none
-  backoff_base_ms  bigint, -- NULL: the worker's default for the kind
-  backoff_cap_ms   bigint,
-  keep_ms          bigint, -- history retention; NULL: the queue's; 0: none
-  bulk_id          bigint, -- the bulk operation that restored it last, or judges it with its parent; NULL: none
-  parent_round     integer, -- the parent's round that it was made for; NULL: 1
-  backoff_factor   real,
-  backoff_jitter   real,
-  progress         real, -- 0 to 1
-  closing          text COLLATE "C", -- what becomes of it: 'cancelled', or the reason of a dead letter
-  closing_by       text, -- the actor
-  closing_why      text,
-  dedup_key        text COLLATE "C",
-  child_key        text COLLATE "C", -- names it among its siblings
-  group_key        text COLLATE "C", -- jobs of one group run one at a time
-  limit_key        text COLLATE "C",
-  effect           text COLLATE "C", -- the once-only steps in flight; only while it runs, or dead
-  circuit          text COLLATE "C", -- the open circuit that put it off; only means something while it is scheduled
-  tags             text[],
-  meta             json,
-  checkpoint       json,
-  round_checkpoint json, -- the checkpoint at its last fan-out, from which a roll-up starts over
-  steps            json, -- once-only steps that have ended well, with their results
-  args             json NOT NULL,
-  tree_limit       integer,
-  tree_level       integer,
-  tree_parked      boolean,
-  waits_for        text COLLATE "C",
-  max_suspects     integer,
-  skip_on_timeout  boolean,
-  dedup_ms         bigint, -- The period. Other tables do not have it, because a job that returns from them has no key.
-  skipped_hash     bigint, -- A hash of the dedup keys of the job's last fan-out, if it skipped all its children.
-  once_ms          bigint, -- NULL unless the job is once-only; as in once_work
-  once_key         text COLLATE "C", -- its dedup key, which a retry or a rerun does not drop from here
-  once_decided_at  timestamptz, -- when an operator retried it by id, and so decided that the work had not happened
-  once_repeat_at   timestamptz, -- when an operator asked to repeat it and the jobs below it, although the work had happened
-  CONSTRAINT jobs_pkey PRIMARY KEY (id) WITH (fillfactor = 48), -- A claim adds a second entry for its job. Pages left half empty take these without splitting; jobs_tree does the same.
-  CONSTRAINT jobs_parent CHECK (parent_id < id), -- so no tree is a ring, whatever people do by hand: what walks up or down one ends
+  -- From job_ids. A parent's is lower than its children's, so ascending order locks ancestors first.
+  id bigint NOT NULL,
+  -- The tree, named by its root. A root has its own id.
+  root_id bigint NOT NULL,
+  -- The fencing token: it rises at every claim and forced change, and a settle must name it. It starts at random, because ids can repeat after a
+  -- failover to a lagging standby.
+  claim_seq bigint NOT NULL DEFAULT (random() * 1e12)::bigint,
+  -- When it is due. A backoff or a snooze moves it.
+  run_at timestamptz NOT NULL DEFAULT now(),
+  -- When it was inserted. Not now(), since the caller's transaction may have begun long before.
+  created_at timestamptz NOT NULL DEFAULT statement_timestamp(),
+  -- Its children that are live.
+  pending integer NOT NULL DEFAULT 0,
+  -- Its children that have completed.
+  completed integer NOT NULL DEFAULT 0,
+  -- Its children that are dead letters.
+  dead integer NOT NULL DEFAULT 0,
+  -- Its children that were cancelled.
+  cancelled integer NOT NULL DEFAULT 0,
+  -- Its dead children that were deleted or purged.
+  removed integer NOT NULL DEFAULT 0,
+  -- Attempts started, including the running one. A retry of the dead letter starts again from 0.
+  attempt integer NOT NULL DEFAULT 0,
+  -- It dies when this many attempts have failed.
+  max_attempts integer NOT NULL DEFAULT 10,
+  -- How often a worker died while running it.
+  lost integer NOT NULL DEFAULT 0,
+  -- How often its handler postponed it without using an attempt.
+  snoozes integer NOT NULL DEFAULT 0,
+  -- 0: the Work handler runs it. n: it has children, and the Finalize handler runs it for the nth time. A fan-out or a restored child starts a
+  -- new round.
+  round integer NOT NULL DEFAULT 0,
+  -- How often it died by itself and was retried, since its insert or its last edit, snooze or fan-out. This finds jobs that always die.
+  restores integer NOT NULL DEFAULT 0,
+  -- It goes on although up to this many children are dead.
+  tolerate_count integer NOT NULL DEFAULT 0,
+  -- The same as a share of its children, from 0 to 1.
+  tolerate_ratio real NOT NULL DEFAULT 0,
+  -- Lower values are claimed first.
+  priority smallint NOT NULL DEFAULT 0,
+  -- False while it is open: more children may come, or its signal has not, so it cannot become ready.
+  sealed boolean NOT NULL DEFAULT true,
+  -- It is on hold, in any state, and is not claimed. An operator holds it, or a schedule until its run may start.
+  held boolean NOT NULL DEFAULT false,
+  -- An operator holds its whole subtree, so children that are added later are held too.
+  hold_below boolean NOT NULL DEFAULT false,
+  -- It is ready, but its group, limit or tree has no capacity. Claims skip it until a row of marks unparks it.
+  parked boolean NOT NULL DEFAULT false,
+  -- If running: others of its group may be parked behind it, so its end must write a mark. If parked: it waits for its group.
+  followed boolean NOT NULL DEFAULT false,
+  -- A caller waits for its end, so the settle sends a notification.
+  awaited boolean NOT NULL DEFAULT false,
+  -- It is running, but was prefetched beyond its worker's free slots, and may not have begun.
+  ahead boolean NOT NULL DEFAULT false,
+  -- The canary or the stop condition of the bulk retry in bulk_id counts its outcome.
+  judged boolean NOT NULL DEFAULT false,
+  -- scheduled (due later), ready (can be claimed), running, or waiting (for children, dependencies, needs or a signal).
+  state text COLLATE "C" NOT NULL,
+  -- The queue whose workers claim it.
+  queue text COLLATE "C" NOT NULL,
+  -- The name of its handler.
+  kind text COLLATE "C" NOT NULL,
+  -- What a dead child does to it: wait (it stalls), proceed (it runs without the child), or fail (its subtree dies).
+  on_dead text COLLATE "C" NOT NULL DEFAULT 'wait',
+  -- What happens if its worker dies: retry, or dead_letter.
+  on_lost text COLLATE "C" NOT NULL DEFAULT 'retry',
+  -- The finalizer that waits for it. NULL for a root.
+  parent_id bigint,
+  -- The row of workers that has claimed it. In this table, it is set exactly while the job is running.
+  worker_id bigint,
+  -- When it was last claimed. NULL: never.
+  started_at timestamptz,
+  -- From when max_age_ms counts. A retry sets it. NULL: from created_at.
+  age_from timestamptz,
+  -- Since when a dead child has held it up. It means something only while the job is waiting.
+  stalled_at timestamptz,
+  -- When it was last unparked, by which a claim that has passed its place finds it.
+  unparked_at timestamptz,
+  -- What is left of its subtree is cancelled then. NULL: never.
+  deadline_at timestamptz,
+  -- If it is still open then, it dies, or is skipped with skip_on_timeout.
+  seal_by timestamptz,
+  -- The limit for one attempt. NULL: the worker's default for the kind. -1: none.
+  timeout_ms bigint,
+  -- A failed attempt is not repeated after this much time. NULL: no limit.
+  max_age_ms bigint,
+  -- The wait after the first failed attempt. For all four backoff columns, NULL means the worker's default for the kind.
+  backoff_base_ms bigint,
+  -- The longest wait between attempts.
+  backoff_cap_ms bigint,
+  -- How long its row of history is kept. NULL: as its queue says. 0: none is written.
+  keep_ms bigint,
+  -- The bulk retry that last restored it, or that judges it with its parent. NULL: none.
+  bulk_id bigint,
+  -- The round of its parent that gets its result. NULL: 1.
+  parent_round integer,
+  -- Each wait is this many times the previous one.
+  backoff_factor real,
+  -- The share of each wait that is random, from 0 to 1.
+  backoff_jitter real,
+  -- What its handler last reported, from 0 to 1.
+  progress real,
+  -- It is being stopped, and ends this way once its handler and children have ended: 'cancelled', or the reason of a dead letter. NULL: it is
+  -- not.
+  closing text COLLATE "C",
+  -- Who stopped it.
+  closing_by text,
+  -- The reason that they gave.
+  closing_why text,
+  -- No two live jobs have the same. A dead letter gives it up, and a retry does not bring it back.
+  dedup_key text COLLATE "C",
+  -- Its name among its siblings, by which dependencies and its parent refer to it.
+  child_key text COLLATE "C",
+  -- Jobs of one group run one at a time, in order.
+  group_key text COLLATE "C",
+  -- The row of limits that caps its concurrency and rate. A single space: only its tree has a limit.
+  limit_key text COLLATE "C",
+  -- The once-only effects that have begun and not ended, with the marker coppice.once first if the whole job is once-only. A dead letter that
+  -- has any is undecided.
+  effect text COLLATE "C",
+  -- The open circuit breaker that postponed it. It means something only while the job is scheduled.
+  circuit text COLLATE "C",
+  -- The user's labels, for filters.
+  tags text[],
+  -- The user's metadata, as an object of strings. Keys that begin with "coppice." hold options such as dependencies and the failure job
+  -- (docs/internals/reserved.md).
+  meta json,
+  -- What its handler last saved. The next attempt continues from it.
+  checkpoint json,
+  -- The checkpoint at its last fan-out, from which a repeated round starts.
+  round_checkpoint json,
+  -- The results of its completed once-only effects, by name, so that a later attempt does not repeat them.
+  steps json,
+  -- The handler's input, byte for byte, which jsonb would not keep. It may be encrypted.
+  args json NOT NULL,
+  -- How many jobs of its tree may run at once. All jobs of such a tree have it, and the root's value applies. 0: the limit was removed.
+  tree_limit integer,
+  -- Its depth in such a tree, where deeper jobs start first.
+  tree_level integer,
+  -- It is parked for its tree's limit, not for its group or limit_key.
+  tree_parked boolean,
+  -- If blocked: the child_key of the one dependency that it watches. NULL: its last.
+  waits_for text COLLATE "C",
+  -- After a lost attempt: how many such jobs may run on its worker, including itself, so that the one that kills workers is found. 0: it runs
+  -- alone. Ignored while lost is 0.
+  max_suspects integer,
+  -- True for a signal step that is skipped if no signal arrives by seal_by.
+  skip_on_timeout boolean,
+  -- How long kept_keys remembers dedup_key after the job has completed. NULL: not at all.
+  dedup_ms bigint,
+  -- If its last fan-out skipped all its children as duplicates: a hash of their keys, which detects a handler that repeats that fan-out forever.
+  skipped_hash bigint,
+  -- Set if the job is once-only: how long once_work remembers its completion, or 0 for a step or a row, which is remembered with its run.
+  once_ms bigint,
+  -- The dedup key by which once_work knows it. Unlike dedup_key, it survives a retry and a rerun.
+  once_key text COLLATE "C",
+  -- When an operator decided that its interrupted work had not happened, so that it may run again.
+  once_decided_at timestamptz,
+  -- When an operator asked to repeat it and the jobs below it, although their work had happened.
+  once_repeat_at timestamptz,
+
+  -- A claim adds a second entry for its job. Pages left half empty take these without splitting; jobs_tree does the same.
+  CONSTRAINT jobs_pkey PRIMARY KEY (id) WITH (fillfactor = 48),
+  -- So no tree is a cycle, and every walk of one ends, even after manual edits.
+  CONSTRAINT jobs_parent CHECK (parent_id < id),
   CONSTRAINT jobs_state CHECK (state IN ('scheduled', 'ready', 'running', 'waiting')),
   CONSTRAINT jobs_worker CHECK ((state = 'running') = (worker_id IS NOT NULL))
 ) WITH (
-  -- A queue table is all churn: vacuum by rows changed, not by a share of a size that swings.
+  -- The size of this table swings, so it is vacuumed after a number of changes, not a share.
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000,
   autovacuum_analyze_scale_factor = 0, autovacuum_analyze_threshold = 20000,
   autovacuum_vacuum_cost_delay = 0
 );
 
--- Claim.
+-- What a plain claim reads.
 CREATE INDEX jobs_ready ON coppice.jobs (queue, priority, run_at, id)
   WHERE state = 'ready' AND NOT held AND group_key IS NULL AND limit_key IS NULL;
 
--- The careful claim: jobs with a group or a limit that may have room.
+-- What a keyed claim reads: the jobs with a group or a limit that may have capacity.
 CREATE INDEX jobs_keyed ON coppice.jobs (queue, priority, run_at, id)
   WHERE (group_key IS NOT NULL OR limit_key IS NOT NULL) AND state = 'ready' AND NOT held AND NOT parked;
 
@@ -102,7 +195,7 @@ CREATE INDEX jobs_keyed ON coppice.jobs (queue, priority, run_at, id)
 CREATE INDEX jobs_unparked ON coppice.jobs (queue, unparked_at)
   WHERE unparked_at IS NOT NULL AND state = 'ready' AND NOT parked;
 
--- The line of a group: who runs, of whom there is one at most, and then the others by id. And who of it is parked.
+-- The order of a group: its running job, of which there is at most one, and then the others by id.
 CREATE UNIQUE INDEX jobs_group ON coppice.jobs (group_key, (CASE WHEN state = 'running' THEN 0 ELSE id END))
   WHERE group_key IS NOT NULL AND state <> 'waiting';
 
@@ -110,18 +203,18 @@ CREATE UNIQUE INDEX jobs_group ON coppice.jobs (group_key, (CASE WHEN state = 'r
 CREATE INDEX jobs_group_parked ON coppice.jobs (group_key, id DESC)
   WHERE group_key IS NOT NULL AND parked;
 
--- Who counts against a limit, and who waits for it.
+-- The jobs that count against a limit, and those that wait for it.
 CREATE INDEX jobs_limit_running ON coppice.jobs (limit_key)
   WHERE limit_key IS NOT NULL AND state = 'running';
 
 CREATE INDEX jobs_limit_parked ON coppice.jobs (limit_key, queue, priority, run_at, id)
   WHERE limit_key IS NOT NULL AND parked AND NOT held AND NOT followed;
 
--- Promotion of what has come due, and the time of the next.
+-- The jobs that have come due, and the time of the next.
 CREATE INDEX jobs_scheduled ON coppice.jobs (queue, run_at, id)
   WHERE state = 'scheduled' AND NOT held;
 
--- Release and rescue by worker; running counts.
+-- The jobs of a worker, for a release or a rescue.
 CREATE INDEX jobs_running ON coppice.jobs (worker_id, id)
   WHERE state = 'running';
 
@@ -141,7 +234,7 @@ CREATE INDEX jobs_stalled ON coppice.jobs (root_id, stalled_at)
 CREATE INDEX jobs_closing ON coppice.jobs (root_id, id)
   WHERE closing IS NOT NULL;
 
--- Whose deadline comes next, and which unsealed parent is given up next.
+-- The next deadline.
 CREATE INDEX jobs_deadline ON coppice.jobs (deadline_at)
   WHERE deadline_at IS NOT NULL AND closing IS NULL;
 
@@ -158,11 +251,13 @@ CREATE UNIQUE INDEX jobs_child ON coppice.jobs (parent_id, child_key)
 CREATE INDEX jobs_bulk ON coppice.jobs (bulk_id, root_id)
   WHERE judged;
 
+-- The jobs of a subject, by origin. Other jobs get no entry, and their metadata is not parsed.
 CREATE INDEX jobs_subject ON coppice.jobs (
   (coalesce(CASE WHEN strpos(meta::text, 'coppice.subject') > 0 THEN meta ->> 'coppice.subject' END, '')) COLLATE "C",
   (coalesce(CASE WHEN strpos(meta::text, 'coppice.origin') > 0 THEN meta ->> 'coppice.origin' END, '')) COLLATE "C"
 ) WHERE strpos(meta::text, 'coppice.subject') > 0;
 
+-- The running jobs of a tree with a limit, and those that could start next.
 CREATE INDEX jobs_tree_limit ON coppice.jobs (root_id, state, queue, priority, tree_level DESC, id)
   WHERE tree_limit IS NOT NULL AND (state = 'running' OR state = 'ready' AND NOT held AND (NOT parked OR tree_parked));
 
@@ -181,23 +276,24 @@ CREATE INDEX jobs_group_trees ON coppice.jobs
 CREATE TABLE coppice.results (
   parent_id bigint NOT NULL,
   child_id  bigint NOT NULL,
-  round     integer NOT NULL,
+  round     integer NOT NULL, -- The parent's round that gets it.
   kind      text COLLATE "C" NOT NULL,
   child_key text COLLATE "C",
-  value     json, -- NULL: none; the row remembers the key of a child that has ended
-  outcome   text COLLATE "C",
-  used      boolean,
-  is_true   boolean, -- Whether an encrypted result that is a step's condition is other than empty or false. NULL: no process has evaluated it.
+  value     json,             -- NULL: none. The row then only records that the child with this key has ended.
+  outcome   text COLLATE "C", -- Of a child with a key: completed, skipped or cancelled. NULL: the function child_outcome works it out.
+  used      boolean,          -- A dependent was unblocked while the tree had dead letters, whose retry might reopen this child.
+  is_true   boolean,          -- Whether an encrypted result that is a step's condition holds. NULL: no process with the key has evaluated it.
   CONSTRAINT results_pkey PRIMARY KEY (parent_id, child_id)
 ) WITH (
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000,
   autovacuum_vacuum_cost_delay = 0
 );
 
--- Has a child of this key ended?
+-- Whether the child with a key has ended.
 CREATE INDEX results_child ON coppice.results (parent_id, child_key)
   WHERE child_key IS NOT NULL;
 
+-- How much a failure matters to its subject, by the origin in the job's metadata (docs/reference/jobs.md, Impact).
 CREATE TABLE coppice.origins (
   name   text COLLATE "C" NOT NULL,
   impact text COLLATE "C" NOT NULL,

@@ -1,14 +1,15 @@
--- Completed and cancelled jobs: append-only, partitioned by day (UTC), purged by dropping partitions.
--- The default partition catches what no day's partition takes, so that a settle can never fail for
--- want of one.
+-- What is kept of finished jobs and attempts.
+
+-- Completed and cancelled jobs. Rows are only added, to a partition for each day in UTC, which a purge can drop whole. The default
+-- partition takes the rows of a day that has none, so that a settle cannot fail for that reason.
 CREATE TABLE coppice.history (
   LIKE coppice.jobs INCLUDING DEFAULTS,
   finished_at timestamptz NOT NULL DEFAULT now(),
-  actor       text,
-  error       text, -- why it was cancelled, or the note of a job that was skipped
-  result      json,
-  skipped     boolean NOT NULL DEFAULT false, -- completed without running: its guard said that the world had moved on
-  app_version text,
+  actor       text,                           -- Who cancelled it.
+  error       text,                           -- Why it was cancelled or skipped.
+  result      json,                           -- What its handler returned.
+  skipped     boolean NOT NULL DEFAULT false, -- It completed without doing its work.
+  app_version text,                           -- The application's version on the worker that ran it.
   CONSTRAINT history_parent CHECK (parent_id < id),
   CONSTRAINT history_state CHECK (state IN ('completed', 'cancelled'))
 ) PARTITION BY RANGE (finished_at);
@@ -26,20 +27,21 @@ CREATE INDEX history_roots ON coppice.history (id)
 CREATE TABLE coppice.history_default PARTITION OF coppice.history DEFAULT;
 ALTER TABLE coppice.history_default REPLICA IDENTITY FULL;
 
+-- Lets a retry find the jobs that have had a dead letter's dedup key since. Each day's partition gets the same index when it is created.
 CREATE INDEX history_default_dedup ON coppice.history_default (dedup_key, finished_at)
   WHERE dedup_key IS NOT NULL AND state = 'completed';
 
--- How far the purge of each partition of the history is. One row a partition that was ever looked at.
+-- How far the purge of each partition of history has come.
 CREATE TABLE coppice.history_parts (
-  due_at   timestamptz NOT NULL DEFAULT '-infinity', -- nothing in it is past its window before
-  next_due timestamptz, -- of the rows below page: when the first of them is past its window
-  page     bigint NOT NULL DEFAULT 0, -- where the walk under way goes on; 0: none is
-  dropping boolean NOT NULL DEFAULT false, -- it is detached, to be dropped
-  name     text COLLATE "C" NOT NULL,
+  due_at   timestamptz NOT NULL DEFAULT '-infinity', -- No row of it expires before then.
+  next_due timestamptz,                              -- When the first of the rows before page expires.
+  page     bigint NOT NULL DEFAULT 0,                -- Where the current scan continues. 0: there is none.
+  dropping boolean NOT NULL DEFAULT false,           -- It is detached, and will be dropped.
+  name     text COLLATE "C" NOT NULL,                -- The partition's table.
   CONSTRAINT history_parts_pkey PRIMARY KEY (name)
 ) WITH (fillfactor = 50);
 
--- One row a failed attempt.
+-- One row for each failed attempt.
 CREATE TABLE coppice.job_errors (
   job_id      bigint NOT NULL,
   root_id     bigint NOT NULL,
@@ -47,28 +49,28 @@ CREATE TABLE coppice.job_errors (
   at          timestamptz NOT NULL DEFAULT now(),
   attempt     integer NOT NULL,
   round       integer NOT NULL,
-  outcome     text COLLATE "C" NOT NULL, -- tree.Outcome: error, timeout, panic, lost, ...
+  outcome     text COLLATE "C" NOT NULL, -- A tree.Outcome, such as error, timeout, panic or lost.
   error       text NOT NULL,
   stack       text,
   app_version text,
-  logs_kept   boolean
+  logs_kept   boolean                    -- Its queue kept logs then, so an attempt without a log wrote none. NULL: not known.
 );
 ALTER TABLE coppice.job_errors REPLICA IDENTITY FULL;
 
 CREATE INDEX job_errors_job ON coppice.job_errors (job_id, at);
 
--- The key has the claim, because restores and snoozes reuse the numbers of attempts.
+-- What an attempt has logged (docs/internals/logs.md). The key has the claim, because retries and snoozes reuse the numbers of attempts.
 CREATE TABLE coppice.job_logs (
   job_id      bigint NOT NULL,
   claim_seq   bigint NOT NULL,
   worker_id   bigint NOT NULL,
-  size        bigint NOT NULL, -- bytes logged, including those omitted
+  size        bigint NOT NULL,           -- Bytes logged, including those omitted.
   updated_at  timestamptz NOT NULL DEFAULT now(),
   attempt     integer NOT NULL,
   round       integer NOT NULL,
-  discarded   boolean NOT NULL, -- its queue does not keep it, but a follower may still need its end
-  status      text COLLATE "C" NOT NULL, -- running, failed, interrupted, ok
-  kind        text COLLATE "C" NOT NULL, -- to which the ciphertext is bound
+  discarded   boolean NOT NULL,          -- Its queue does not keep it, but a reader that follows it may still need its end.
+  status      text COLLATE "C" NOT NULL, -- running, failed, interrupted or ok.
+  kind        text COLLATE "C" NOT NULL, -- The job's, to which an encrypted log is bound.
   log         json NOT NULL,
   app_version text,
   CONSTRAINT job_logs_pkey PRIMARY KEY (job_id, claim_seq)

@@ -1,3 +1,5 @@
+-- Queues, limits and their statistics.
+
 -- One row a queue, made by its first worker. A queue without one has the defaults.
 CREATE TABLE coppice.queues (
   name               text COLLATE "C" NOT NULL,
@@ -21,29 +23,29 @@ CREATE TABLE coppice.queues (
 
 -- Limits of keys. A key without a row is not limited.
 CREATE TABLE coppice.limits (
-  key             text COLLATE "C" NOT NULL,
-  max_running     integer, -- across all processes and queues; NULL: no limit
-  rate            double precision, -- starts a second; NULL: no limit
-  burst           double precision NOT NULL DEFAULT 1, -- tokens that can be saved up
-  tokens          double precision NOT NULL DEFAULT 0, -- at refilled_at
+  key             text COLLATE "C" NOT NULL,           -- The limit_key of jobs.
+  max_running     integer,                             -- Across all processes and queues. NULL: no limit.
+  rate            double precision,                    -- Starts per second. NULL: no limit.
+  burst           double precision NOT NULL DEFAULT 1, -- How many tokens can be saved up.
+  tokens          double precision NOT NULL DEFAULT 0, -- How many there were at refilled_at.
   refilled_at     timestamptz NOT NULL DEFAULT now(),
-  retry_at        timestamptz, -- when there is a token for a job that was parked for want of one
-  retry_queue     text COLLATE "C", -- the queue of that job
-  rate_lowered_at timestamptz,
+  retry_at        timestamptz,                         -- When there will be a token for a job that was parked without one.
+  retry_queue     text COLLATE "C",                    -- The queue of that job.
+  rate_lowered_at timestamptz,                         -- A job that was claimed before then, and still waits for its batch call, needs a new token.
   CONSTRAINT limits_pkey PRIMARY KEY (key)
 );
 
 CREATE INDEX limits_retry ON coppice.limits (retry_queue, retry_at)
   WHERE retry_at IS NOT NULL;
 
--- Groups and limits of which somebody left, or whose limit changed: parked jobs of them may have room now. Written in the
--- transaction that makes the room, a row for all of a queue, and consumed by the next careful claim of the queue.
+-- Requests to unpark jobs, because their group, limit or tree may have capacity now. The transaction that frees the capacity writes one
+-- row for each queue, and the next keyed claim of that queue takes it (docs/internals/claim.md).
 CREATE TABLE coppice.marks (
   id         bigint GENERATED ALWAYS AS IDENTITY,
   queue      text COLLATE "C" NOT NULL,
-  group_keys text[] COLLATE "C" NOT NULL, -- with NULLs, as limit_keys
+  group_keys text[] COLLATE "C" NOT NULL, -- This and the next two may contain NULLs.
   limit_keys text[] COLLATE "C" NOT NULL,
-  tree_ids   bigint[],
+  tree_ids   bigint[],                    -- Trees with a limit of their own.
   CONSTRAINT marks_pkey PRIMARY KEY (queue, id)
 ) WITH (
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000, autovacuum_vacuum_cost_delay = 0

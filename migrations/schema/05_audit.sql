@@ -1,13 +1,15 @@
+-- The audit log.
+
 -- Who did what to which tree, written in the transaction that does it.
 CREATE TABLE coppice.audit (
   id      bigint GENERATED ALWAYS AS IDENTITY,
   at      timestamptz NOT NULL DEFAULT now(),
   root_id bigint,
   job_id  bigint,
-  action  text COLLATE "C" NOT NULL,
+  action  text COLLATE "C" NOT NULL, -- docs/reference/schema.md lists the actions, and the fields of their detail.
   queue   text COLLATE "C",
-  actor   text NOT NULL,
-  reason  text,
+  actor   text NOT NULL,             -- "coppice" for an automatic action.
+  reason  text,                      -- As the actor gave it.
   detail  json,
   CONSTRAINT audit_pkey PRIMARY KEY (id)
 );
@@ -16,6 +18,7 @@ CREATE INDEX audit_tree ON coppice.audit (root_id, id);
 
 CREATE INDEX audit_at ON coppice.audit (at, id);
 
+-- The dedup keys that an audit row of the action drop_keys lists.
 CREATE FUNCTION coppice.dropped_keys(detail json) RETURNS text[]
 LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS
 $$
@@ -36,5 +39,6 @@ CREATE INDEX audit_dropped_keys ON coppice.audit
   USING gin ((coppice.dropped_keys(detail)) COLLATE "C") WITH (fastupdate = off)
   WHERE action = 'drop_keys';
 
+-- The purges that took children from a tree, however many plain jobs were purged after them.
 CREATE INDEX audit_purged_children ON coppice.audit (at)
   WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;

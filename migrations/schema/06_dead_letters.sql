@@ -1,22 +1,22 @@
--- Counts of dead letters, and the functions that their filters and indexes use.
+-- Dead letters, dismissed ones, and their counts (docs/internals/dead-letters.md).
 
--- The dead-letter queue: the whole job row, and why automatic work gave up.
+-- The dead-letter queue: the whole job, and why it died.
 CREATE TABLE coppice.dead_jobs (
   LIKE coppice.jobs INCLUDING DEFAULTS,
   failed_at   timestamptz NOT NULL DEFAULT now(),
-  kept        boolean NOT NULL DEFAULT false, -- held against retention
-  reason      text COLLATE "C" NOT NULL, -- tree.Reason
-  fingerprint text COLLATE "C" NOT NULL DEFAULT '', -- tree.Fingerprint of the error: groups like errors
-  dropped_key text COLLATE "C", -- the dedup key that it held when it lived
+  kept        boolean NOT NULL DEFAULT false,       -- An operator has exempted it from retention.
+  reason      text COLLATE "C" NOT NULL,            -- A tree.Reason.
+  fingerprint text COLLATE "C" NOT NULL DEFAULT '', -- The tree.Fingerprint of the error, which groups similar errors.
+  dropped_key text COLLATE "C",                     -- The dedup key that it held while it was live.
   error       text,
-  app_version text,
+  app_version text,                                 -- The application's version on the worker that last ran it.
   CONSTRAINT dead_jobs_parent CHECK (parent_id < id),
   CONSTRAINT dead_jobs_state CHECK (state = 'dead' AND dedup_key IS NULL)
 );
 
 CREATE INDEX dead_jobs_tree ON coppice.dead_jobs (root_id, parent_id, id);
 
--- Is a child of this key dead?
+-- Whether the child with a key is dead.
 CREATE INDEX dead_jobs_child ON coppice.dead_jobs (parent_id, child_key)
   WHERE child_key IS NOT NULL;
 
@@ -29,15 +29,15 @@ CREATE INDEX dead_jobs_queue ON coppice.dead_jobs (queue, failed_at, id);
 
 CREATE INDEX dead_jobs_failed ON coppice.dead_jobs (failed_at, id);
 
--- What a queue's retention is for: a purge comes by every minute, and may find a million in front that are held.
+-- What a purge reads, so that it need not pass the kept dead letters each time.
 CREATE INDEX dead_jobs_due ON coppice.dead_jobs (queue, failed_at, id)
   WHERE NOT kept;
 
--- What died in the middle of a once-only step: a restore looks whether a tree has any.
+-- Whether a tree has undecided dead letters.
 CREATE INDEX dead_jobs_effect ON coppice.dead_jobs (root_id)
   WHERE effect IS NOT NULL;
 
--- What died by itself again and again: a restore looks whether a tree has any before it takes what was stopped with that.
+-- Whether a tree has a job that dies after every retry, which a restore checks before it takes the jobs that were stopped with it.
 CREATE INDEX dead_jobs_often ON coppice.dead_jobs (root_id)
   WHERE restores >= 5 AND reason NOT IN ('by_hand', 'fail_fast') AND (reason <> 'never_sealed' OR NOT sealed);
 
@@ -45,14 +45,14 @@ CREATE INDEX dead_jobs_often ON coppice.dead_jobs (root_id)
 CREATE INDEX dead_jobs_bulk ON coppice.dead_jobs (bulk_id, failed_at, root_id)
   WHERE bulk_id IS NOT NULL;
 
--- The first and the last of a group, and the list of what died alike. No other index begins with the fingerprint: none
--- looks as if it would do as well.
+-- The dead letters of a group. No other index begins with the fingerprint, so the planner cannot mistake one for this.
 CREATE INDEX dead_jobs_group ON coppice.dead_jobs (fingerprint, queue, kind, reason, failed_at, id);
 
--- The last index of the table, for of several that cost the same PostgreSQL takes the newest. Where the table was empty when it was analysed
--- all cost the same, and from version 18 on any of the others would do to find an id: by walking through it.
+-- Of indexes that cost the same, the planner takes the newest. All do if the table was empty when it was analyzed, and from PostgreSQL 18
+-- on, it could then find an id by scanning one of those above. So the key comes after them.
 ALTER TABLE coppice.dead_jobs ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
 
+-- The dead letters that had a dedup key.
 CREATE INDEX dead_jobs_dedup ON coppice.dead_jobs (dropped_key, failed_at, id)
   WHERE dropped_key IS NOT NULL;
 
@@ -63,13 +63,13 @@ CREATE INDEX dead_jobs_subject ON coppice.dead_jobs (
 
 CREATE INDEX dead_jobs_rejected ON coppice.dead_jobs (root_id) WHERE reason = 'rejected';
 
+-- A random sixteenth of each group, from which a large cause is sampled without a scan. Its expressions match no other query.
 CREATE INDEX dead_jobs_sample ON coppice.dead_jobs
   (hashtextextended(fingerprint || ' ' || queue || ' ' || reason || ' ' || kind, 0), hashint8(id))
   WHERE hashint8(id) < -1879048192;
 
--- How many dead letters there are of each group: the sum of n over both tables, exact in every snapshot. Triggers append
--- to dead_changes in the transaction that changes dead_jobs, a row for each statement and group, and never change a row
--- that others write: nobody waits. A reaper folds them into dead_tallies, which has one row a group.
+-- The number of dead letters in a group is the sum of n over dead_tallies and dead_changes, which is exact in every snapshot. Whatever
+-- changes dead_jobs only appends to dead_changes, so no transaction waits for another. A reaper folds those rows into this table.
 CREATE TABLE coppice.dead_tallies (
   n           bigint NOT NULL,
   queue       text COLLATE "C" NOT NULL,
@@ -81,10 +81,12 @@ CREATE TABLE coppice.dead_tallies (
   fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000, autovacuum_vacuum_cost_delay = 0
 );
 
+-- These two let causes be found without sorting all groups.
 CREATE INDEX dead_tallies_size ON coppice.dead_tallies (n DESC, fingerprint DESC, queue, kind, reason);
 
 CREATE INDEX dead_tallies_fingerprint ON coppice.dead_tallies (fingerprint, queue, kind, reason);
 
+-- One row for each statement and group.
 CREATE TABLE coppice.dead_changes (
   n           bigint NOT NULL,
   queue       text COLLATE "C" NOT NULL,
@@ -96,13 +98,13 @@ CREATE TABLE coppice.dead_changes (
 );
 ALTER TABLE coppice.dead_changes REPLICA IDENTITY FULL;
 
--- No release restores from this table.
+-- Dead letters that an operator has dismissed, kept whole so that "dlq undismiss" can bring them back. Each also has a cancelled row in history.
 CREATE TABLE coppice.dismissed_jobs (
   LIKE coppice.dead_jobs INCLUDING DEFAULTS,
   dismissed_at      timestamptz NOT NULL DEFAULT now(),
-  parent_started_at timestamptz, -- at the dismissal
-  counted_in_round  integer, -- in which its parent counted it as cancelled; NULL: no parent did
-  dependents        integer NOT NULL, -- siblings that were blocked by it
+  parent_started_at timestamptz,      -- Its parent's started_at at the dismissal, which shows whether the parent has run since.
+  counted_in_round  integer,          -- The round in which its parent counted it as cancelled. NULL: no parent did.
+  dependents        integer NOT NULL, -- How many siblings it blocked.
   dismissed_by      text NOT NULL,
   dismissed_why     text NOT NULL,
   CONSTRAINT dismissed_jobs_pkey PRIMARY KEY (id)

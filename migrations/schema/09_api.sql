@@ -1,3 +1,5 @@
+-- The credentials and idempotency keys of the HTTP API.
+
 -- Bearer tokens. A revoked token keeps its row.
 CREATE TABLE coppice.api_tokens (
   id         bigint GENERATED ALWAYS AS IDENTITY,
@@ -31,6 +33,7 @@ CREATE TABLE coppice.api_nonces (
 
 CREATE INDEX api_nonces_expiry ON coppice.api_nonces (expires_at);
 
+-- The responses to requests with an Idempotency-Key, which a repeated request gets again.
 CREATE TABLE coppice.idempotency_keys (
   expires_at timestamptz NOT NULL,
   key        bytea NOT NULL, -- SHA-256 of the actor and the key

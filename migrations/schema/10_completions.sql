@@ -6,11 +6,11 @@ CREATE TABLE coppice.completions (
   claim_seq   bigint NOT NULL,
   worker_id   bigint NOT NULL,
   parent_id   bigint,
-  deferred    boolean NOT NULL, -- it is written at the commit; the trigger sets this, so an insert fails if that is disabled
-  keep        boolean, -- write history
+  deferred    boolean NOT NULL, -- It is written at the commit. The trigger sets this, so an insert fails if the trigger is disabled.
+  keep        boolean,          -- Whether to write a row of history.
   result      json,
-  wake_ups    jsonb, -- the waiters, queues and cascades that the worker must wake
-  role        text, -- The setting role at the time of the call.
+  wake_ups    jsonb,            -- The waiters, queues and cascades that the worker must wake.
+  role        text,             -- The setting "role" at the time of the call.
   app_version text,
   CONSTRAINT completions_pkey PRIMARY KEY (job_id, claim_seq)
 ) WITH (

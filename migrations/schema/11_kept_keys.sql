@@ -1,13 +1,14 @@
 -- Keeps the dedup keys of completed jobs (docs/internals/settle.md, Kept keys). The functions run as the schema's owner, so that a
 -- role needs no privilege on kept_keys. As in insert_job, the type of a parameter tells them their schema.
 
+-- The dedup keys of jobs with dedup_ms that have completed. An insert treats them as held until they expire.
 CREATE TABLE coppice.kept_keys (
-  job_id       bigint NOT NULL,
+  job_id       bigint NOT NULL, -- The job that completed.
   expires_at   timestamptz NOT NULL,
   dedup_key    text COLLATE "C" NOT NULL,
   root_id      bigint,
-  fan_out_path bigint[],
-  worked_at    timestamptz, -- When the job completed. It is NULL if the job skipped itself, or may have.
+  fan_out_path bigint[],        -- The job and its ancestors, if a fan-out added one of them.
+  worked_at    timestamptz,     -- When it completed. NULL: it skipped itself, or may have.
   CONSTRAINT kept_keys_pkey PRIMARY KEY (dedup_key)
 );
 

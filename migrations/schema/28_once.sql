@@ -1,24 +1,26 @@
 -- Keeps the records of once-only work true when a job ends, whichever program ends it (docs/internals/once.md). Package once makes
 -- the check at a job's start.
 
+-- One row for each piece of once-only work that has begun or is done.
 CREATE TABLE coppice.once_work (
-  due_at         timestamptz NOT NULL, -- when a reaper next looks whether the row is still needed
-  once_ms        bigint NOT NULL, -- of a dedup key: how long a completion counts; 0 for a step or a row
-  begun_by       bigint, -- the job that has started the work, until it completes or leaves after reporting a failure
+  due_at         timestamptz NOT NULL,      -- When a reaper next checks whether the row is needed.
+  once_ms        bigint NOT NULL,           -- How long the completion of a dedup key counts. 0 for a step or a row.
+  begun_by       bigint,                    -- The job that has started the work, until it completes, or leaves after saying that the work was not
+                                            -- done.
   begun_at       timestamptz,
-  interrupted_at timestamptz, -- when that job ended without saying whether the work happened
-  done_by        bigint, -- the last completion
-  done_in        bigint,
+  interrupted_at timestamptz,               -- When that job ended without saying whether the work happened.
+  done_by        bigint,                    -- The job of the last completion.
+  done_in        bigint,                    -- Its tree.
   done_at        timestamptz,
-  starts_at      timestamptz, -- of a step or a row: the start of its period, and the first tree of its run and that run's reruns
-  original_id    bigint,
-  name           text COLLATE "C" NOT NULL, -- the dedup key or the step's name; the other four are empty where they do not apply
+  starts_at      timestamptz,               -- Of a step or a row: the start of its period.
+  original_id    bigint,                    -- Of a step or a row: the first tree of its run and that run's reruns.
+  name           text COLLATE "C" NOT NULL, -- The dedup key, or the step's name. The next four are empty where they do not apply.
   schedule       text COLLATE "C" NOT NULL,
   period         text COLLATE "C" NOT NULL,
-  item           text COLLATE "C" NOT NULL, -- the hash of a row's kind and args
-  run            text COLLATE "C" NOT NULL, -- tells apart the runs whose params name the same period
-  skipped_in     bigint, -- the last tree with an undo job that has skipped the work
-  undo_in        bigint, -- the last such tree whose undo job was started, and when
+  item           text COLLATE "C" NOT NULL, -- The hash of a row's kind and args.
+  run            text COLLATE "C" NOT NULL, -- Tells apart the runs whose params name the same period.
+  skipped_in     bigint,                    -- The last tree with an undo job that has skipped the work.
+  undo_in        bigint,                    -- The last such tree whose undo job was started.
   undo_at        timestamptz,
   CONSTRAINT once_work_pkey PRIMARY KEY (name, schedule, period, item, run)
 ) WITH (autovacuum_vacuum_scale_factor = 0.05);
