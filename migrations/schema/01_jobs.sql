@@ -107,7 +107,7 @@ CREATE TABLE coppice.jobs (
   parent_round integer,
   -- Each wait is this many times the previous one.
   backoff_factor real,
-  -- The share of each wait that is random, from 0 to 1.
+  -- Each wait grows by a random share, up to this one, from 0 to 1.
   backoff_jitter real,
   -- What its handler last reported, from 0 to 1.
   progress real,
