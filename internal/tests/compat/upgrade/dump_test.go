@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,7 +50,7 @@ func TestWhatAReleaseStoredSurvivesMigrationAndRunsToTheEnd(t *testing.T) {
 	}
 }
 
-// migrateWithoutLoss migrates up, and requires that every row stays the same and every job can be read.
+// migrateWithoutLoss migrates up, and requires that every row stays the same, except for what is [converted], and that every job can be read.
 func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	t.Helper()
 	ctx := t.Context()
@@ -114,14 +115,26 @@ func requireEveryState(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-// columnsOf returns the columns of every table, which include the documented ones, as a list for a query.
+// converted lists the tables, and the columns as TABLE.COLUMN, that a migration drops or rewrites. Other tests check what becomes of them.
+func converted() []string {
+	return strings.Fields(`
+		bulks.pace bulks.tokens bulks.withheld_tokens bulks.needs_schema bulks.filter bulks.options
+		job_bulks.pace job_bulks.tokens job_bulks.withheld_tokens job_bulks.needs_schema
+		rerun_bulks.pace rerun_bulks.tokens rerun_bulks.withheld_tokens rerun_bulks.needs_schema
+		bulk_outcomes.created_before bulk_outcomes.awaiting_at
+		queues.dead_retention queues.archive_after passes.stores_retention passes.program_version archived_jobs workers.knows_run_leases
+	`)
+}
+
+// columnsOf returns the columns of every table, which include the documented ones, as a list for a query. It leaves out what is [converted].
 func columnsOf(t *testing.T, pool *pgxpool.Pool) map[string]string {
 	t.Helper()
 	columns := map[string]string{}
 	for _, table := range list[[]string](t, pool, `SELECT ARRAY[c.relname::text, string_agg(format('%I, pg_typeof(%1$I)', a.attname), ', ' ORDER BY a.attnum)]
 		FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 		WHERE c.relnamespace = 'coppice'::regnamespace AND c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relname <> 'goose_db_version'
-		GROUP BY c.relname`) {
+			AND c.relname <> ALL ($1::text[]) AND c.relname || '.' || a.attname <> ALL ($1::text[])
+		GROUP BY c.relname`, converted()) {
 		columns[table[0]] = table[1]
 	}
 	return columns
