@@ -104,7 +104,7 @@ func (r *Reaper) terminateTrees(ctx context.Context) (done control.Swept, err er
 		return done, nil
 	}
 	done, err = control.TerminateOverdue(ctx, r.db, cascadePageSize)
-	err = errors.Join(err, control.UnblockUpgraded(ctx, r.db), control.EvaluateConditions(ctx, r.db))
+	err = errors.Join(err, control.EvaluateConditions(ctx, r.db))
 	for range cascadePages {
 		roots, next, listErr := control.TerminatingTrees(ctx, r.db, r.cascadeCursor, cascadePageSize)
 		cascaded, unfinished, cascadeErr := control.CascadeMany(ctx, r.db, roots)

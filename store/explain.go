@@ -41,7 +41,7 @@ const (
 	// BecauseDependencies: waiting for Count of its Most dependencies; Jobs lists some, and Key names the first. With Indirect, it
 	// waits for those of an ancestor, and Jobs has its parent.
 	BecauseDependencies Because = "dependencies"
-	BecauseOldWorker    Because = "old_worker" // its dependencies have completed, but Worker is of a release that gives no inputs
+	BecauseEncrypted    Because = "encrypted_condition" // its dependencies have completed, but no process with the key has read its condition
 
 	// BecauseNeeds: waiting for steps of other runs (Since), which [Explanation.Needs] names; In is the time to its timeout, or 0.
 	BecauseNeeds Because = "needs"

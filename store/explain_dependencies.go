@@ -3,7 +3,7 @@ package store
 import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 
 // dependencies explains a blocked job by its unfinished dependencies (jobs_child, dead_jobs_child), dead ones first, or else by its
-// needs, its blocked parent or the older workers.
+// needs, its encrypted condition or its blocked parent.
 func (x *explainer) dependencies() {
 	// The ordered range rules out the other indexes with parent_id.
 	const byKey = `WHERE parent_id = $1::bigint AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1`
@@ -19,9 +19,8 @@ func (x *explainer) dependencies() {
 			UNION ALL SELECT child_key FROM {s}.dead_jobs WHERE id = $1::bigint`, int64(jobs[0].ID))
 	case x.needs():
 		return
-	case x.queryRow([]any{&o.Worker}, `SELECT coalesce((SELECT min(w.id) `+jobsql.OlderWorkers+`), 0)
-		FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint OFFSET 0) j WHERE `+jobsql.AwaitsUpgrade, int64(j.ID)):
-		o = Obstacle{Because: BecauseOldWorker, Worker: o.Worker}
+	case x.queryRow(nil, `SELECT FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint OFFSET 0) j WHERE `+jobsql.AwaitsDecryption, int64(j.ID)):
+		o = Obstacle{Because: BecauseEncrypted}
 	default:
 		o.Indirect, o.Jobs = true, collect[ObstacleJob](x, `SELECT id, kind, state FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ParentID))
 	}

@@ -50,7 +50,7 @@ type sampledJob struct {
 	Worker             tree.WorkerID
 	Circuit            string // the circuit that postponed it, if it is scheduled
 	Signal             string // the signal that it waits for
-	Blocked, Upgrade   bool   // by dependencies; only by older workers
+	Blocked, Encrypted bool   // by dependencies; only by an encrypted condition
 	Suspect            bool   // if it is running: one that waits to run alone
 	Needs              bool   // it waits for them
 }
@@ -63,7 +63,7 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
 				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
 				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`,
-				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsUpgrade+` IS TRUE,
+				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsDecryption+` IS TRUE,
 				CASE WHEN state = 'running' THEN started_at IS NULL AND `+jobsql.MaxSuspects+` = 0
 					ELSE `+jobsql.MaxSuspects+` IS NOT NULL END IS TRUE,
 				(`+jobsql.Blocked+` AND `+jobsql.WaitsForNeeds("jobs.id")+`) IS TRUE
@@ -143,8 +143,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because = BecauseHeld
 	case j.Needs:
 		c.Because = BecauseNeeds
-	case j.Upgrade:
-		c.Because = BecauseOldWorker
+	case j.Encrypted:
+		c.Because = BecauseEncrypted
 	case j.Blocked:
 		c.Because = BecauseDependencies
 	case j.State == tree.Waiting && j.Stalled:

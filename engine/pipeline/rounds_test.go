@@ -36,9 +36,6 @@ func TestStagesAreInsertedTogetherWhereThatChangesNothing(t *testing.T) {
 	}
 	require.Equal(t, []int{1, 1, 1, 2}, run())
 	require.Equal(t, []int{1, 2, 3, 4}, run(tree.Tolerate(1)))
-	_, err := k.db.Pool.Exec(k.ctx, `UPDATE coppice.workers SET reads_inputs = NULL`)
-	require.NoError(t, err)
-	require.Equal(t, []int{1, 2, 3, 4}, run(), "beside an older worker")
 }
 
 func TestARunRecordsItsProgressWithItsFanOuts(t *testing.T) {

@@ -211,13 +211,13 @@ groups:
           summary: No worker of {{ $labels.queue }} handles some of its jobs
           description: Run "coppice status" to see the kinds. Deploy a handler, or move the jobs.
 
-      - alert: CoppiceOldWorker
-        expr: max by (database, schema, queue) (coppice_problems{type="old_worker"}) > 0
+      - alert: CoppiceEncryptedCondition
+        expr: max by (database, schema, queue) (coppice_problems{type="encrypted_condition"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: Jobs in {{ $labels.queue }} wait for the workers of an older release to stop
-          description: Run "coppice status" to see the jobs, and upgrade those workers.
+          summary: Jobs in {{ $labels.queue }} wait for an encrypted condition that no process can read
+          description: Run "coppice status" to see the jobs, and start a worker or reaper that has the key.
 
       - alert: CoppiceJobsHeld
         expr: max by (database, schema, queue) (coppice_problems{type="held_jobs"}) > 0

@@ -87,8 +87,6 @@ BEGIN
           THEN CASE WHEN NOT conditions_hold(schema_name, j.parent_id, j.meta) THEN 'skip' ELSE 'evaluate' END
         WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND (j.seal_by > '2210-01-01Z' OR j.waits_for IS NOT NULL)
           AND current_setting('coppice.releasing', true) IS DISTINCT FROM 'on' THEN 'wait' -- for release_needs
-        WHEN (SELECT bool_or(reads_inputs IS NULL) FROM workers) AND EXISTS (SELECT FROM workers w
-          WHERE w.reads_inputs IS NULL AND j.queue = ANY (w.queues) AND j.kind = ANY (w.kinds || w.finalizes)) THEN 'upgrade'
         ELSE 'start' END AS next
       FROM unnest(ids) AS u(id) CROSS JOIN LATERAL (
         SELECT *, strpos(meta::text, '"coppice.fanned_out":"' || id || '"') > 0 AS fanned_out FROM jobs WHERE id = u.id OFFSET 0) j
@@ -106,7 +104,7 @@ BEGIN
     ), waiting AS (
       UPDATE jobs j SET waits_for = CASE d.next WHEN 'evaluate' THEN (j.meta ->> 'coppice.if')::json ->> 0 ELSE d.remaining END,
         age_from = CASE WHEN d.next = 'evaluate' AND j.seal_by > '2210-01-01Z' THEN statement_timestamp() ELSE j.age_from END,
-        seal_by = CASE WHEN d.next IN ('upgrade', 'evaluate') THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
+        seal_by = CASE WHEN d.next = 'evaluate' THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
       FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next <> 'start'
     ), started AS (
       UPDATE jobs j SET waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
@@ -143,7 +141,7 @@ GRANT EXECUTE ON FUNCTION coppice.unblock TO PUBLIC;
 -- Calls unblock for the jobs that watch the given children, and for the parents of those that may not have completed.
 --
 -- A step of a chain needs less work, and is started here: it has no children and no other dependency, its parent is live and neither
--- blocked nor ending, its tree needs no results.used, and no worker is of an older release. The update goes by location, so it may
+-- blocked nor ending, and its tree needs no results.used. The update goes by location, so it may
 -- miss a row that changes meanwhile. Such a job is left to unblock too. The locks are those of unblock.
 CREATE FUNCTION coppice.unblock_after(schema_name text, parents bigint[], keys text[], doubtful bigint[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
@@ -162,7 +160,6 @@ BEGIN
       SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 LIMIT 1)), '{}');
   END IF;
   SELECT array_agg(c.id), array_agg(c.ctid) FILTER (WHERE doubtful IS NULL AND c.has_one_dependency
-    AND (SELECT bool_or(reads_inputs IS NULL) FROM workers) IS NOT TRUE
     AND (SELECT closing IS NULL AND (sealed OR seal_by < '2200-01-01Z') FROM jobs WHERE id = u.parent)
     AND coalesce((SELECT true FROM audit WHERE root_id = c.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = c.root_id LIMIT 1)) IS NULL)
   INTO ids, locations FROM unnest(parents, keys) AS u(parent, key) CROSS JOIN LATERAL (

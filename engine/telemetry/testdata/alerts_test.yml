@@ -235,8 +235,8 @@ tests:
     input_series:
       - {series: 'coppice_problems{queue="unhandledkind", type="unhandled_kind"}', values: 1x60}
       - {series: 'coppice_problems{queue="good", type="unhandled_kind"}', values: 0x60}
-      - {series: 'coppice_problems{queue="oldworker", type="old_worker"}', values: 1x60}
-      - {series: 'coppice_problems{queue="good", type="old_worker"}', values: 0x60}
+      - {series: 'coppice_problems{queue="encrypted", type="encrypted_condition"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="encrypted_condition"}', values: 0x60}
       - {series: 'coppice_problems{queue="jobsheld", type="held_jobs"}', values: 1x1500}
       - {series: 'coppice_problems{queue="good", type="held_jobs"}', values: 0x1500}
       - {series: 'coppice_backlog_drain_seconds{queue="backlogslow"}', values: 3601x60}
@@ -261,7 +261,7 @@ tests:
         eval_time: 31m
         exp_samples:
           - {labels: '{alertname="CoppiceUnhandledKind", queue="unhandledkind"}', value: 1}
-          - {labels: '{alertname="CoppiceOldWorker", queue="oldworker"}', value: 1}
+          - {labels: '{alertname="CoppiceEncryptedCondition", queue="encrypted"}', value: 1}
           - {labels: '{alertname="CoppiceBacklogSlow", queue="backlogslow"}', value: 1}
           - {labels: '{alertname="CoppiceScheduleBlocked", queue="scheduleblocked"}', value: 1}
           - {labels: '{alertname="CoppicePurgeResumesFinalizers", queue="purgeresumesfinalizers"}', value: 1}

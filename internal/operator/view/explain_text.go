@@ -51,12 +51,8 @@ func describeObstacle(o store.Obstacle) string {
 			return "it has been waiting for its needs" + since(o)
 		}
 		return fmt.Sprintf("it has been waiting for its needs%s; it times out in %s", since(o), human.Duration(o.In))
-	case store.BecauseOldWorker:
-		if o.Worker == 0 {
-			return "it waited for older workers to stop, and starts at a reaper's next pass; " +
-				`if its "if" names an encrypted result, that reaper needs the key`
-		}
-		return fmt.Sprintf("worker %d is of an older release, which would run it without its inputs; upgrade or stop that worker", o.Worker)
+	case store.BecauseEncrypted:
+		return `its "if" names an encrypted result; it waits for a worker or reaper that has the key`
 	case store.BecauseStalled:
 		return describeStall(o)
 	case store.BecauseUnsealed:
@@ -241,7 +237,7 @@ func describeReasonGroup(c store.Crowd) string {
 
 		store.BecauseDependencies: "waiting for dependencies",
 		store.BecauseNeeds:        "waiting for steps of other runs",
-		store.BecauseOldWorker:    "waiting until the workers of older releases have stopped",
+		store.BecauseEncrypted:    "waiting for a worker or reaper that can decrypt a condition",
 	}[c.Because]
 	switch {
 	case text == "":

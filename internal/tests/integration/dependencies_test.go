@@ -176,21 +176,6 @@ func TestASignalStepAmongDependencies(t *testing.T) {
 	requireReady(k, "p")
 }
 
-func TestDependentsWaitForOlderWorkersToStop(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w, old := k.Worker(), k.Worker()
-	k.Exec(`UPDATE coppice.workers SET reads_inputs = NULL, queues = '{b}' WHERE id = $1`, old)
-	ids := k.MustInsert(storetest.Tree(keyed("a"), keyed("b a"), keyed("c a")))
-	k.CompleteNext(w, "a", 1)
-	require.NoError(t, control.UnblockUpgraded(t.Context(), pgdb.Of(k.Store)))
-	requireReady(k, "c")
-	require.Equal(t, old, k.Obstacle(ids[2], store.BecauseOldWorker).Worker)
-	k.Exec(`DELETE FROM coppice.workers WHERE id = $1`, old)
-	require.NoError(t, control.UnblockUpgraded(t.Context(), pgdb.Of(k.Store)))
-	requireReady(k, "b c")
-}
-
 func TestFanOutsHaveDependencies(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)

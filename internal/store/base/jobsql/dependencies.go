@@ -18,10 +18,8 @@ const (
 	ShownRound = `CASE WHEN ` + BlockedLeaf + ` THEN 0 ELSE round END`
 	// Open is true of a live job that takes more children, or a signal. It is a range of jobs_unsealed.
 	Open = `(NOT sealed AND closing IS NULL AND seal_by <= ` + blockedFrom + `)`
-	// AwaitsUpgrade is true of a blocked job that waits only for the workers of older releases to stop. It is a range of jobs_unsealed.
-	AwaitsUpgrade = `(NOT sealed AND closing IS NULL AND seal_by > ` + blockedFrom + ` AND seal_by <= ` + upgradeDeadline + `)`
-	// AwaitsDecryption is true of those of them that wait instead for a process that can read the result of a condition.
-	AwaitsDecryption = `(` + AwaitsUpgrade + ` AND waits_for IS NOT NULL)`
+	// AwaitsDecryption is true of a blocked job that waits for a process that can read the result of a condition. It is a range of jobs_unsealed.
+	AwaitsDecryption = `(NOT sealed AND closing IS NULL AND seal_by > ` + blockedFrom + ` AND seal_by <= ` + upgradeDeadline + `)`
 	// EvaluatedSoon is true for a step that has just begun to wait for its encrypted condition. After that, no process seems to have the key.
 	EvaluatedSoon = `(` + AwaitsDecryption + ` AND age_from > now() - interval '30 seconds') IS TRUE`
 	// Watched is the key of the one dependency whose end makes the triggers look at a blocked job. It follows parent_id in jobs_blocked.
@@ -33,10 +31,8 @@ const (
 		WHERE to_json(dependency)::text <> ALL (string_to_array(coalesce(meta ->> '` + reserved.PassedOn + `', ''), chr(10)))) ELSE ` + After + ` END`
 	// Conditions is the keys of the steps whose results decide whether a job runs, or NULL. They need not be its own dependencies.
 	Conditions = `CASE WHEN ` + hasConditions + ` THEN ARRAY(SELECT json_array_elements_text((meta ->> '` + reserved.If + `')::json)) END`
-	// IsGroup is true of a job that needs no handler. Every worker with reads_inputs completes those of its queues.
+	// IsGroup is true of a job that needs no handler. Every worker completes those of its queues.
 	IsGroup = `kind = '` + tree.GroupKind + `'`
-	// OlderWorkers is the FROM clause for the workers w that could run job j, but cannot give it its inputs.
-	OlderWorkers = `FROM {s}.workers w WHERE w.reads_inputs IS NULL AND j.queue = ANY (w.queues) AND j.kind = ANY (w.kinds || w.finalizes)`
 
 	// ResultByKey is a query for the row of results of the sibling of c with the key k.key. The range rules out results_pkey.
 	ResultByKey = `SELECT * FROM {s}.results WHERE parent_id = c.parent_id AND child_key >= k.key AND child_key <= k.key ORDER BY child_key LIMIT 1`

@@ -36,7 +36,8 @@ type jobGroup struct {
 
 const waitColumns = `id, root_id, queue, kind, coalesce(limit_key, '') AS key, round > 0 AS finalizes,
 	CASE WHEN run_at > now() THEN greatest(created_at, age_from) ELSE greatest(run_at, created_at) END AS since,
-	CASE WHEN held THEN '` + HeldJobs + `' WHEN ` + jobsql.AwaitsUpgrade + ` THEN '` + OldWorker + `' WHEN NOT sealed THEN '` + OpenJobs + `'
+	CASE WHEN held THEN '` + HeldJobs + `' WHEN ` + jobsql.AwaitsDecryption + ` THEN '` + EncryptedCondition + `'
+		WHEN NOT sealed THEN '` + OpenJobs + `'
 		WHEN state = 'scheduled' AND run_at > now() THEN '` + causeCircuit + `' WHEN NOT parked THEN ''
 		WHEN tree_parked THEN '` + causeTreeLimit + `' WHEN followed OR limit_key IS NULL THEN '` + causeGroup + `'
 		ELSE '` + causeLimit + `' END AS obstacle`
@@ -96,7 +97,7 @@ var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
 	headsSQL("limit_key", `limit_key IS NOT NULL AND parked AND NOT held AND NOT followed`, "queue, "+claimOrder, "group_key IS NULL"),
 	firstSQL(`group_key IS NOT NULL AND parked ORDER BY group_key, id DESC`, "NOT held", "$2::integer"),
 	firstSQL(jobsql.Open+` ORDER BY seal_by`, `NOT held AND kind <> '`+tree.SignalKind+`'`, "$2::integer"),
-	firstSQL(jobsql.AwaitsUpgrade+` AND NOT `+jobsql.EvaluatedSoon+` ORDER BY seal_by`, "NOT held", "$2::integer"),
+	firstSQL(jobsql.AwaitsDecryption+` AND NOT `+jobsql.EvaluatedSoon+` ORDER BY seal_by`, "NOT held", "$2::integer"),
 	firstSQL(`true ORDER BY id`, unindexed, "$2::integer"),
 	firstSQL(`id >= (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) ORDER BY id DESC`, unindexed, "$2::integer"),
 	probesSQL,

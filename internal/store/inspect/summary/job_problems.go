@@ -23,7 +23,7 @@ type subject struct{ problem, cause, queue, kind, limit string }
 func (g jobGroup) subject(fullLimits map[string]bool) subject {
 	s := subject{problem: Backlog, queue: g.Queue}
 	switch {
-	case g.Obstacle == HeldJobs, g.Obstacle == OpenJobs, g.Obstacle == OldWorker:
+	case g.Obstacle == HeldJobs, g.Obstacle == OpenJobs, g.Obstacle == EncryptedCondition:
 		s.problem = g.Obstacle
 	case g.Paused:
 		return subject{}
@@ -84,9 +84,8 @@ func (g jobGroup) problem(s subject) Problem {
 	case OpenJobs:
 		p.Text += "open to more children"
 		p.NeedsAttention = false
-	case OldWorker:
-		p.Text += "with dependencies, waiting for the workers of an older release to stop"
-		p.Command = []string{"worker", "list"}
+	case EncryptedCondition:
+		p.Text += "waiting for an encrypted condition; start a worker or reaper that has the key"
 	case NoWorker:
 		p.Wait, p.Command = g.Wait, []string{"job", "list", "--queue", g.Queue}
 		if strings.HasPrefix(g.Queue, backlog.LocalRunPrefix) {

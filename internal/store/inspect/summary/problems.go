@@ -16,26 +16,26 @@ import (
 
 // The types of a [Problem].
 const (
-	NoWorker        = "no_worker"
-	UnhandledKind   = "unhandled_kind"
-	OldWorker       = "old_worker"
-	HeldJobs        = "held_jobs"
-	OpenJobs        = "open_jobs"
-	Backlog         = "backlog"
-	BlockedSchedule = "blocked_schedule"
-	NoScheduler     = "no_scheduler"
-	MissingPeriods  = "missing_periods"
-	DroppedTicks    = "dropped_ticks"
-	BlockedSteps    = "blocked_steps"
-	UnmetNeed       = "unmet_need"
-	OutdatedSteps   = "outdated_steps"
-	SlowStep        = "slow_step"
-	Purge           = "purge"
-	NoArchive       = "no_archive"
-	PurgedChildren  = "purged_children" // about the past, so it has no gauge
-	StalledKey      = "stalled_key"     // it has no gauge, because that of stalled trees covers it
-	Undecided       = "undecided"       // it has no gauge, because that of dead letters covers it
-	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
+	NoWorker           = "no_worker"
+	UnhandledKind      = "unhandled_kind"
+	EncryptedCondition = "encrypted_condition"
+	HeldJobs           = "held_jobs"
+	OpenJobs           = "open_jobs"
+	Backlog            = "backlog"
+	BlockedSchedule    = "blocked_schedule"
+	NoScheduler        = "no_scheduler"
+	MissingPeriods     = "missing_periods"
+	DroppedTicks       = "dropped_ticks"
+	BlockedSteps       = "blocked_steps"
+	UnmetNeed          = "unmet_need"
+	OutdatedSteps      = "outdated_steps"
+	SlowStep           = "slow_step"
+	Purge              = "purge"
+	NoArchive          = "no_archive"
+	PurgedChildren     = "purged_children" // about the past, so it has no gauge
+	StalledKey         = "stalled_key"     // it has no gauge, because that of stalled trees covers it
+	Undecided          = "undecided"       // it has no gauge, because that of dead letters covers it
+	UnevenSettings     = "uneven_settings" // between the nodes of a cluster
 
 	PossiblyOutdated = "possibly_outdated" // only a note, so it has no gauge
 	PostponedPurge   = "postponed_purge"   // likewise
@@ -44,12 +44,13 @@ const (
 	DifferentFiles     = "different_files"
 	UndeclaredPipeline = "undeclared_pipeline"
 	LostPause          = "lost_pause"
+	OldWorker          = "old_worker"
 )
 
 // ProblemTypes returns the types that have gauges, in the order in which a status lists them.
 func ProblemTypes() []string {
 	return []string{
-		NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler,
+		NoWorker, UnhandledKind, EncryptedCondition, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler,
 		FailedReload, DifferentFiles, LostPause, UndeclaredPipeline,
 		BlockedSteps, UnmetNeed, OutdatedSteps, MissingPeriods, DroppedTicks, SlowStep, Purge, NoArchive,
 	}
@@ -94,7 +95,7 @@ func (p Problem) isSerious() bool {
 		return p.NeedsAttention && !p.underRepair
 	case UnhandledKind:
 		return p.Wait > restartTime
-	case OldWorker, UnevenSettings:
+	case EncryptedCondition, OldWorker, UnevenSettings:
 		return true
 	}
 	return false

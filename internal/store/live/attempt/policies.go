@@ -12,16 +12,14 @@ import (
 
 // Policy is what a job must know of itself to choose the options of its children.
 type Policy struct {
-	FailsFast bool // it dies with a child
-	// AllowsAfter is false if it tolerates dead children, or a worker of its kind cannot run jobs with dependencies.
-	AllowsAfter bool
+	FailsFast   bool // it dies with a child
+	AllowsAfter bool // it tolerates no dead children, so its children may have dependencies
 }
 
-// policiesSQL uses jobs_pkey, reads workers once, and takes no locks.
-const policiesSQL = `SELECT (j.on_dead = 'fail') IS TRUE, (j.on_dead <> 'proceed' AND j.tolerate_count = 0 AND j.tolerate_ratio = 0
-		AND j.kind <> ALL (ARRAY(SELECT unnest(kinds) FROM {s}.workers WHERE reads_inputs IS NULL))) IS TRUE
+// policiesSQL uses jobs_pkey, and takes no locks.
+const policiesSQL = `SELECT (j.on_dead = 'fail') IS TRUE, (j.on_dead <> 'proceed' AND j.tolerate_count = 0 AND j.tolerate_ratio = 0) IS TRUE
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
-	LEFT JOIN LATERAL (SELECT kind, on_dead, tolerate_count, tolerate_ratio FROM {s}.jobs WHERE id = u.id OFFSET 0) j ON true ORDER BY u.n`
+	LEFT JOIN LATERAL (SELECT on_dead, tolerate_count, tolerate_ratio FROM {s}.jobs WHERE id = u.id OFFSET 0) j ON true ORDER BY u.n`
 
 // Policies returns the policy of each job, in one round trip. That of a job that is no longer live is zero.
 func Policies(ctx context.Context, db *pgdb.DB, ids []tree.ID) ([]Policy, error) {

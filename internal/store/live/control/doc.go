@@ -16,5 +16,4 @@
 //   - batch*.go: one step of a bulk operation, in the caller's transaction
 //   - directives.go: how workers learn of holds and stop requests
 //   - finalizers.go: what a cancellation would do to other jobs
-//   - unblock.go: starting the jobs that waited only for older workers
 package control

@@ -11,7 +11,7 @@ import (
 )
 
 // HasWork is true for a live job unless it waits for other jobs, or for needs.
-const HasWork = `(state <> 'waiting' OR closing IS NOT NULL OR (stalled_at IS NULL AND ` + jobsql.Open + `) OR ` + jobsql.AwaitsUpgrade + `)`
+const HasWork = `(state <> 'waiting' OR closing IS NOT NULL OR (stalled_at IS NULL AND ` + jobsql.Open + `) OR ` + jobsql.AwaitsDecryption + `)`
 
 // WorkColumns are the columns that [HasWork] reads. A subquery with all columns of jobs takes much longer to plan.
 const WorkColumns = `state, closing, stalled_at, sealed, seal_by`

@@ -47,11 +47,10 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (Swept, error
 const nothingToSweepSQL = `SELECT coalesce(
 	(SELECT id FROM {s}.jobs WHERE deadline_at <= now() AND closing IS NULL ORDER BY deadline_at LIMIT $1::integer),
 	(` + openTooLong + ` ORDER BY seal_by LIMIT $1::integer),
-	(` + upgradedSQL + `),
 	(SELECT id FROM {s}.jobs WHERE ` + jobsql.AwaitsDecryption + ` ORDER BY seal_by LIMIT $1::integer),
 	(SELECT id FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > 0 ORDER BY root_id LIMIT $1::integer)) IS NULL`
 
-// NothingToSweep reports, with one query, that [TerminateOverdue], [UnblockUpgraded], [EvaluateConditions] and [TerminatingTrees] would find no job.
+// NothingToSweep reports, with one query, that [TerminateOverdue], [EvaluateConditions] and [TerminatingTrees] would find no job.
 // It returns false after an error, which is left for them to report.
 func NothingToSweep(ctx context.Context, db *pgdb.DB) bool {
 	nothing, err := pgdb.PollAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[bool], nothingToSweepSQL, int32(1))

@@ -197,8 +197,6 @@ func (j *job) resume(via, from *job) error {
 		j.next.keepsCheckpoint = false
 	}
 	switch {
-	case j.olderWorker:
-		return refuse("a worker of an older release could run %v without its inputs; upgrade it first", j)
 	case j.hasProducer() && (j.children[0] == via || j.children[0].state != tree.Completed):
 		j.repeatProducer()
 		return nil

@@ -35,7 +35,7 @@ type job struct {
 	counted, removed int32    // children, according to its counters
 	openMillis       int64    // how long it stays open; -1: not recorded
 
-	sealed, wasBlocked, hasInputs, olderWorker      bool
+	sealed, wasBlocked, hasInputs                   bool
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
 	hasUndo, hasPassedOn, skippedByOperator         bool
@@ -63,7 +63,7 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> '` + reserved.OpenMillis + `')::bigint
 		WHEN NOT sealed AND isfinite(seal_by) THEN (1000 * extract(epoch FROM ` + jobsql.TimeToSeal + `))::bigint END, -1),
-	sealed, ` + jobsql.Blocked + ` IS TRUE, ` + jobsql.HasInputs + `, ` + jobsql.HasInputs + ` AND EXISTS (SELECT ` + jobsql.OlderWorkers + `),
+	sealed, ` + jobsql.Blocked + ` IS TRUE, ` + jobsql.HasInputs + `,
 	` + jobsql.FannedOut + `, ` + jobsql.NeverRan + ` AND attempt + 1 < max_attempts AND on_lost <> 'dead_letter' AND once_ms IS NULL,
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, ` + jobsql.HasProducerKey + `,
@@ -79,7 +79,7 @@ func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args 
 		j := &job{}
 		jobs = append(jobs, j)
 		return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
-			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
+			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs,
 			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
 			&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
 			&j.conditions, &j.inSchedule, &j.isOnce)

@@ -5,7 +5,7 @@ import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 const (
 	// liveBlocked lists the blocked jobs whose parent is not terminating, and whether that is blocked too.
 	liveBlocked = `(SELECT c.*, p.blocked AS parent_blocked FROM (
-			SELECT id, root_id, parent_id, ` + jobsql.After + ` AS keys, ` + jobsql.Watched + ` AS watched, ` + jobsql.AwaitsUpgrade + ` AS upgrade
+			SELECT id, root_id, parent_id, ` + jobsql.After + ` AS keys, ` + jobsql.Watched + ` AS watched, ` + jobsql.AwaitsDecryption + ` AS encrypted
 			FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) c
 		CROSS JOIN LATERAL (SELECT ` + jobsql.Blocked + ` AS blocked FROM {s}.jobs WHERE id = c.parent_id AND closing IS NULL OFFSET 0) p)`
 
@@ -17,7 +17,7 @@ const (
 
 	// stuckDependentRule finds the blocked jobs that no trigger will look at again.
 	stuckDependentRule = `SELECT id AS job, root_id AS root, 'it is blocked, and waits for no live or dead job' AS detail
-		FROM ` + liveBlocked + ` c, LATERAL (SELECT watched AS key) k WHERE NOT parent_blocked AND NOT upgrade AND NOT ` + unfinishedSibling
+		FROM ` + liveBlocked + ` c, LATERAL (SELECT watched AS key) k WHERE NOT parent_blocked AND NOT encrypted AND NOT ` + unfinishedSibling
 
 	// earlyDependentRule finds the jobs that are unblocked although a dependency that is not optional is live or dead.
 	earlyDependentRule = `SELECT id AS job, root_id AS root, format('it is not blocked, and its dependency %L has not ended', k.key) AS detail

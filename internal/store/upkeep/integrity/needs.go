@@ -12,7 +12,7 @@ const StepNeeds Invariant = "step_needs"
 // stepNeedsRule finds the steps that were unblocked without a release, and those that no releaser will look at although they could start.
 const stepNeedsRule = `SELECT c.id AS job, c.root_id AS root,
 		CASE WHEN c.blocked THEN 'it is blocked, and waits for no unmet need' ELSE 'it is not blocked, and its needs were not checked' END AS detail
-	FROM (SELECT id, root_id, parent_id, ` + jobsql.After + ` AS keys, ` + jobsql.BlockedBeforeStart + ` AND NOT ` + jobsql.AwaitsUpgrade + ` AS blocked
+	FROM (SELECT id, root_id, parent_id, ` + jobsql.After + ` AS keys, ` + jobsql.BlockedBeforeStart + ` AS blocked
 		FROM {s}.jobs WHERE parent_id = root_id AND closing IS NULL AND ` + jobsql.HasNeeds + ` AND ` + jobsql.AwaitsDecryption + ` IS NOT TRUE OFFSET 0) c
 	LEFT JOIN {s}.need_steps s ON s.job_id = c.id
 	WHERE CASE WHEN NOT c.blocked THEN s.job_id IS NOT NULL AND s.released_at IS NULL
