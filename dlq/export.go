@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // ExportOptions configures [Letters.Export]. The zero value writes JSON Lines, with payloads as they are stored.
@@ -29,7 +30,7 @@ func (l *Letters) Export(ctx context.Context, w io.Writer, f Filter, o ExportOpt
 }
 
 // DecryptExport copies an export or archive in JSON Lines from r to w, with its payloads and logs as plaintext.
-func DecryptExport(codec payload.Codec, w io.Writer, r io.Reader) error {
+func DecryptExport(codec storetype.Codec, w io.Writer, r io.Reader) error {
 	return archive.Decrypt(payload.NewCipher(codec), w, r)
 }
 

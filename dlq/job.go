@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/internal/store/base/jobsql"
+import "github.com/coppicehq/coppice/store/storetype"
 
 // JobRow is everything stored about a job. Zero means none, or the worker's default. Fields for identity and state:
 //
@@ -74,13 +74,13 @@ import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 //   - FinishedAt (*time.Time): when it completed or was cancelled.
 //   - Result (json.RawMessage): its result.
 //   - Skipped (bool): whether its guard completed it without running it.
-type JobRow = jobsql.JobRow
+type JobRow = storetype.JobRow
 
 // Place names the table that has a job's row.
-type Place = jobsql.Place
+type Place = storetype.Place
 
 // PlaceDead is the [Place] of every dead letter.
-const PlaceDead Place = jobsql.PlaceDead
+const PlaceDead Place = storetype.PlaceDead
 
 // AttemptError is one failed attempt of a job. Fields:
 //
@@ -101,4 +101,4 @@ const PlaceDead Place = jobsql.PlaceDead
 // purged, and the job did not fail in the same round both before and after it. If the log was purged, a replacement by a
 // duplicate between two errors counts as a restore. A restore in a transaction that began before the job died also counts
 // for the errors since that beginning.
-type AttemptError = jobsql.AttemptError
+type AttemptError = storetype.AttemptError

@@ -3,10 +3,10 @@ package dlq
 import (
 	"context"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Letters provides access to a store's dead-letter queue. It is safe for concurrent use.
@@ -26,12 +26,12 @@ func New(st Store) *Letters { return &Letters{db: pgdb.Of(st)} }
 //
 //   - Actor (string): a person or a program, in at most [MaxActorBytes]. Required.
 //   - Reason (string): at most [MaxReasonBytes]. Optional.
-type By = jobsql.By
+type By = storetype.By
 
 // Limits of a [By], in bytes.
 const (
-	MaxActorBytes  = jobsql.MaxActorBytes  // 256
-	MaxReasonBytes = jobsql.MaxReasonBytes // 2,048
+	MaxActorBytes  = storetype.MaxActorBytes  // 256
+	MaxReasonBytes = storetype.MaxReasonBytes // 2,048
 )
 
 // MaxEntries is the maximum number of dead letter ids per call: 10,000.

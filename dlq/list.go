@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,7 +49,7 @@ type Entry = deadletter.DeadRow
 //   - Completed, Cancelled: ended in that state.
 //   - Dead: in the dead-letter queue.
 //   - Removed: deleted from the dead-letter queue.
-type Counters = jobsql.Counters
+type Counters = storetype.Counters
 
 // Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
 type Page struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -99,7 +100,7 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 	return func(yield func(Result[T], error) bool) {
 		var after tree.ID
 		for limit := min(firstResults, kids.Completed+1); ; {
-			var page []attempt.ResultRow
+			var page []storetype.ResultRow
 			var cut bool
 			// A lost claim is an error: the results are deleted when another run of the parent completes.
 			err := kids.runner.retryFenced(ctx, kids.fence, func(ctx context.Context) (held bool, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,7 +58,7 @@ func TestOpenCircuitPostponesJobsWithoutUsingAttemptsAndIsPublished(t *testing.T
 	require.Equal(t, "circuit task is open: boom", old.Error)
 	require.Equal(t, tree.OutcomePutOff, k.failures(young)[0].Outcome)
 
-	var seen []store.CircuitRow
+	var seen []storetype.CircuitRow
 	k.eventually(func() bool { // with a heartbeat
 		queues, err := k.Store().Queues(t.Context(), store.QueueFilter{})
 		require.NoError(t, err)
@@ -66,7 +67,7 @@ func TestOpenCircuitPostponesJobsWithoutUsingAttemptsAndIsPublished(t *testing.T
 	}, "the circuit is not published")
 	require.InDelta(t, time.Hour, seen[0].In, float64(time.Minute))
 	seen[0].In = 0
-	require.Equal(t, []store.CircuitRow{{Name: "task", State: store.CircuitOpen, Workers: 1, Error: "boom"}}, seen)
+	require.Equal(t, []storetype.CircuitRow{{Name: "task", State: store.CircuitOpen, Workers: 1, Error: "boom"}}, seen)
 	e, err := k.Store().Explain(t.Context(), row.ID)
 	require.NoError(t, err)
 	require.Len(t, e.Reasons, 1)

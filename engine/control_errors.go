@@ -8,7 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -150,10 +150,5 @@ func Failed(err error) bool {
 	return c == nil || c.action == actFatal || c.action == actRetryAfter
 }
 
-// DeadChildError is returned when a fan-out is rejected because a child has the key of a sibling in the dead-letter
-// queue. Its fields are:
-//
-//	Key    string  // of the first such child
-//	ID     tree.ID // the dead letter that has the key
-//	Places []int   // the plan indexes of all such children, ascending
-type DeadChildError = store.DeadChildError
+// DeadChildError is returned when a fan-out is rejected because a child has the key of a sibling in the dead-letter queue.
+type DeadChildError = storetype.DeadChildError

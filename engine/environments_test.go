@@ -22,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -293,7 +294,7 @@ func endsOfEveryKind(t *testing.T, k *fixture) {
 	require.Equal(t, "fatal", k.await(r.IDs[2], tree.Dead).DroppedKey)
 	require.Equal(t, tree.ReasonAgeSpent, k.await(r.IDs[8], tree.Dead).Reason)
 	stalled := k.await(r.ID, tree.Waiting)
-	require.Equal(t, store.Counters{Completed: 3, Dead: 4, Cancelled: 1}, stalled.Counters)
+	require.Equal(t, storetype.Counters{Completed: 3, Dead: 4, Cancelled: 1}, stalled.Counters)
 	require.NotNil(t, stalled.StalledAt)
 
 	kept, err := k.Store().Results(t.Context(), r.ID, 0, 0, 100)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/probe"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -64,18 +65,8 @@ type Hooks struct {
 	OnPass func(Pass)
 }
 
-// Pass is the record of a reaper's pass. It is the same type as reaper.Pass. Its fields are:
-//
-//	ID        int64
-//	Name      string         // "rescue", "upkeep", "purge" or "history"
-//	Host      string
-//	PID       int
-//	StartedAt time.Time      // by the database's clock
-//	Took      *time.Duration // never nil in a hook
-//	Rows      int64          // moved, changed or removed
-//	Queues    []string       // the affected queues, if known
-//	Error     string         // "": it succeeded
-type Pass = retention.Pass
+// Pass is the record of a reaper's pass. Its Took field is never nil in a hook.
+type Pass = storetype.Pass
 
 // DeadLetter describes a job that has just moved to the dead-letter queue.
 type DeadLetter struct {

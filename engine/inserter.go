@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -74,15 +75,7 @@ type SkippedNode struct {
 }
 
 // DuplicateError is returned when a whole tree is rejected because another job holds the dedup key of one of its nodes.
-// Its fields are:
-//
-//	Path      string  // the node, as returned by tree.Plan.Path
-//	Key       string  // its dedup key
-//	ID        tree.ID // the job that holds the key
-//	Waits     bool    // the holder is the job that fans out or an ancestor, so retrying is pointless
-//	Behind    bool    // the holder follows the job that fans out in its group, so retrying is pointless
-//	Completed bool    // the holder has completed, and keeps the key for a period
-type DuplicateError = store.DuplicateError
+type DuplicateError = storetype.DuplicateError
 
 // Insert inserts a job, or a whole tree, in one transaction. All limits are checked before anything is
 // written. If another job holds the dedup key of a single job, nothing is inserted and the [Receipt] names

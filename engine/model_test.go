@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -191,7 +192,7 @@ type endedRow struct {
 	ID     tree.ID         `db:"id"`
 	State  tree.State      `db:"state"`
 	Result json.RawMessage `db:"result"`
-	store.Counters
+	storetype.Counters
 }
 
 func readEnds(t *rapid.T, k *fixture, first tree.ID) map[tree.ID]endedRow {

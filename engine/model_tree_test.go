@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +40,7 @@ func endsAs(act string) tree.State {
 // expectation is how a job must end.
 type expectation struct {
 	State  tree.State
-	Counts store.Counters
+	Counts storetype.Counters
 	Value  int // of its result, which is the sum over what completed below it
 	Result bool
 	Calls  int // of its handler

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +23,7 @@ func TestJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args, nil })
 	k.work(engine.WorkerConfig{})
 	row := k.await(k.insert(tree.New(task{7})).ID, tree.Completed)
-	require.Equal(t, store.PlaceHistory, row.Place)
+	require.Equal(t, storetype.PlaceHistory, row.Place)
 	require.JSONEq(t, `{"n":7}`, string(row.Result))
 	require.Equal(t, 1, row.Attempt)
 	require.Empty(t, k.failures(row.ID))
@@ -255,7 +255,7 @@ func TestJobMayCancelItself(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	row := k.fails(engine.Cancel(errBoom), tree.Cancelled)
-	require.Equal(t, store.PlaceHistory, row.Place)
+	require.Equal(t, storetype.PlaceHistory, row.Place)
 	require.Equal(t, "boom", row.Error)
 	require.Empty(t, row.Result)
 	require.Empty(t, k.failures(row.ID), "a decision is no failure")

@@ -8,11 +8,11 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
-// Codec encrypts payloads: see [ClientConfig.Codec]. [store.Codec] describes its methods.
-type Codec = store.Codec
+// Codec encrypts payloads: see [ClientConfig.Codec].
+type Codec = storetype.Codec
 
 // ErrDecrypt is wrapped by the error for a payload that cannot be decrypted: the client has no codec, the codec lacks the
 // key, or the ciphertext is damaged or belongs to another kind or field.

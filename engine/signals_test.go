@@ -22,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -73,7 +74,7 @@ func rejectionOfOK() engine.Delivery {
 	return engine.Delivery{Name: "ok", Reject: true, Actor: "bob", Note: "wrong month"}
 }
 
-func (k *signalFixture) send(t *testing.T, to tree.ID, d engine.Delivery, want store.SignalStatus) engine.SignalReceipt {
+func (k *signalFixture) send(t *testing.T, to tree.ID, d engine.Delivery, want storetype.SignalStatus) storetype.SignalReceipt {
 	t.Helper()
 	r, err := k.SendSignal(t.Context(), to, d)
 	require.NoError(t, err)
@@ -139,11 +140,11 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		planned, err := k.Store().PlanSignal(t.Context(), root, rejectionOfOK())
 		require.NoError(t, err)
 		require.Equal(t, step, planned.JobID)
-		first := k.send(t, root, signalOK(7), store.SignalDelivered)
+		first := k.send(t, root, signalOK(7), storetype.SignalDelivered)
 		k.requireResult(t, root, 7)
 		k.requireResult(t, step, 7)
 		for _, to := range []tree.ID{root, step} {
-			again := k.send(t, to, engine.Delivery{Name: "ok", Payload: 8, Actor: "eve"}, store.SignalRepeated)
+			again := k.send(t, to, engine.Delivery{Name: "ok", Payload: 8, Actor: "eve"}, storetype.SignalRepeated)
 			require.Equal(t, []any{step, "ada", true}, []any{again.JobID, again.Actor, again.SentAt.Equal(first.SentAt)})
 		}
 		k.refuses(t, root, rejectionOfOK(), store.ErrSignalRefused, `ada has already sent "ok"`)
@@ -153,8 +154,8 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 
 	t.Run("a repeat is recognized without history", func(t *testing.T) {
 		id := k.insert(tree.WaitFor("ok", 0, tree.KeepFor(0))).ID
-		k.send(t, id, engine.Delivery{Actor: "ada"}, store.SignalDelivered)
-		k.send(t, id, signalOK(nil), store.SignalRepeated)
+		k.send(t, id, engine.Delivery{Actor: "ada"}, storetype.SignalDelivered)
+		k.send(t, id, signalOK(nil), storetype.SignalRepeated)
 	})
 
 	t.Run("bad signals change nothing", func(t *testing.T) {
@@ -185,10 +186,10 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		branch := func() *tree.Node { return tree.New(roll{}).Add(tree.WaitFor("ok", 0)) }
 		r := k.insert(tree.New(roll{}).Add(branch(), branch(), tree.New(task{}, tree.Expect("ok"), tree.Delay(time.Hour))))
 		k.refuses(t, r.ID, signalOK(1), store.ErrSignalRefused, "several jobs wait for")
-		k.send(t, r.IDs[1], signalOK(1), store.SignalDelivered)
-		k.send(t, r.IDs[1], signalOK(1), store.SignalRepeated)
-		k.send(t, r.IDs[5], signalOK(100), store.SignalKept)
-		k.send(t, r.IDs[3], signalOK(10), store.SignalDelivered)
+		k.send(t, r.IDs[1], signalOK(1), storetype.SignalDelivered)
+		k.send(t, r.IDs[1], signalOK(1), storetype.SignalRepeated)
+		k.send(t, r.IDs[5], signalOK(100), storetype.SignalKept)
+		k.send(t, r.IDs[3], signalOK(10), storetype.SignalDelivered)
 		_, err := k.RunNow(t.Context(), r.ID, engine.ScopeTree, by)
 		require.NoError(t, err)
 		k.requireResult(t, r.ID, 111)
@@ -197,24 +198,24 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 	t.Run("a signal is no repeat if another branch expects it", func(t *testing.T) {
 		later := func() *tree.Node { return tree.New(task{}, tree.Expect("ok"), tree.Delay(time.Hour)) }
 		r := k.insert(tree.New(roll{}).Add(later(), later()))
-		k.send(t, r.IDs[1], signalOK(1), store.SignalKept)
+		k.send(t, r.IDs[1], signalOK(1), storetype.SignalKept)
 		k.refuses(t, r.ID, signalOK(1), store.ErrSignalRefused, "expects it too")
 		_, err := k.Cancel(t.Context(), r.IDs[2], engine.ScopeJob, by)
 		require.NoError(t, err)
-		k.send(t, r.ID, signalOK(1), store.SignalRepeated)
+		k.send(t, r.ID, signalOK(1), storetype.SignalRepeated)
 		_, err = k.Cancel(t.Context(), r.ID, engine.ScopeTree, by)
 		require.NoError(t, err)
 	})
 
 	t.Run("after a rejection and a timeout, a retry waits again", func(t *testing.T) {
 		root, step := k.gated(tree.OnDead(tree.Fail))
-		k.send(t, root, rejectionOfOK(), store.SignalDelivered)
+		k.send(t, root, rejectionOfOK(), storetype.SignalDelivered)
 		require.Equal(t, tree.ReasonFailFast, k.await(root, tree.Dead).Reason)
 		row := k.await(step, tree.Dead)
 		require.Equal(t, []any{tree.ReasonRejected, "it was rejected by bob: wrong month", tree.Fingerprint("it was rejected")},
 			[]any{row.Reason, row.Error, row.Fingerprint})
 		k.eventually(func() bool { reason, _ := k.dead.Load(step); return reason == tree.ReasonRejected }, "the hook is not called")
-		k.send(t, root, rejectionOfOK(), store.SignalRepeated)
+		k.send(t, root, rejectionOfOK(), storetype.SignalRepeated)
 		k.refuses(t, root, signalOK(1), store.ErrSignalRefused, "retry it, and it waits again")
 
 		k.retry(t, step)
@@ -228,20 +229,20 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 
 		k.retry(t, root)
 		require.True(t, one[bool](k.fixture, `SELECT seal_by > now() FROM coppice.jobs WHERE id = $1`, step))
-		k.send(t, root, signalOK(3), store.SignalDelivered)
+		k.send(t, root, signalOK(3), storetype.SignalDelivered)
 		k.requireResult(t, root, 3)
 	})
 
 	t.Run("a parent may proceed without the signal", func(t *testing.T) {
 		root, step := k.gated(tree.OnDead(tree.Proceed))
-		k.send(t, step, rejectionOfOK(), store.SignalDelivered)
+		k.send(t, step, rejectionOfOK(), storetype.SignalDelivered)
 		k.requireResult(t, root, 0)
 	})
 
 	t.Run("an early signal is kept, also in the dead-letter queue", func(t *testing.T) {
 		root, _ := k.later(2)
-		require.Equal(t, root, k.send(t, root, signalOK(5), store.SignalKept).JobID)
-		k.send(t, root, signalOK(6), store.SignalRepeated)
+		require.Equal(t, root, k.send(t, root, signalOK(5), storetype.SignalKept).JobID)
+		k.send(t, root, signalOK(6), storetype.SignalRepeated)
 		_, err := k.DeadLetter(t.Context(), root, engine.ScopeJob, by)
 		require.NoError(t, err)
 		k.retry(t, root)
@@ -252,10 +253,10 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 	t.Run("a job that is replaced drops its early signal, and keeps the next", func(t *testing.T) {
 		node := tree.New(task{0}, tree.Expect("ok"), tree.Dedup("replaced"), tree.OnDuplicate(tree.Replace), tree.Delay(time.Hour))
 		root := k.insert(node).ID
-		k.send(t, root, rejectionOfOK(), store.SignalKept)
+		k.send(t, root, rejectionOfOK(), storetype.SignalKept)
 		require.Equal(t, root, k.insert(node).ID)
-		require.Equal(t, "ada", k.send(t, root, signalOK(7), store.SignalKept).Actor)
-		k.send(t, root, signalOK(8), store.SignalRepeated)
+		require.Equal(t, "ada", k.send(t, root, signalOK(7), storetype.SignalKept).Actor)
+		k.send(t, root, signalOK(8), storetype.SignalRepeated)
 		_, err := k.RunNow(t.Context(), root, engine.ScopeJob, by)
 		require.NoError(t, err)
 		k.requireResult(t, root, 7)
@@ -263,11 +264,11 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 
 	t.Run("an early rejection applies once", func(t *testing.T) {
 		root, start := k.later(0)
-		k.send(t, root, rejectionOfOK(), store.SignalKept)
+		k.send(t, root, rejectionOfOK(), storetype.SignalKept)
 		start()
 		k.eventually(func() bool { return k.await(root, tree.Waiting).Dead == 1 }, "the step is not rejected")
 		k.retry(t, one[tree.ID](k.fixture, `SELECT id FROM coppice.dead_jobs WHERE root_id = $1`, root))
-		k.send(t, root, signalOK(2), store.SignalDelivered)
+		k.send(t, root, signalOK(2), storetype.SignalDelivered)
 		k.requireResult(t, root, 2)
 	})
 
@@ -275,7 +276,7 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		root := k.insert(tree.New(roll{}, tree.Expect("ok")).Add(tree.New(task{}, tree.Delay(time.Hour)))).IDs
 		require.NoError(t, pgx.BeginFunc(t.Context(), k.db.Pool, func(tx pgx.Tx) error {
 			r, err := k.InTx(tx).SendSignal(t.Context(), root[0], signalOK(4))
-			require.Equal(t, store.SignalKept, r.Status)
+			require.Equal(t, storetype.SignalKept, r.Status)
 			_, runErr := k.RunNow(t.Context(), root[1], engine.ScopeJob, by)
 			k.eventually(func() bool {
 				return one[bool](k.fixture, `SELECT count(*) > 0 FROM pg_stat_activity
@@ -308,7 +309,7 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 					start()
 				}
 				r, err := k.SendSignal(t.Context(), root, signalOK(i))
-				if r.Status != store.SignalRepeated {
+				if r.Status != storetype.SignalRepeated {
 					_, twice := sent.LoadOrStore("payload", i)
 					assert.False(t, twice)
 				}
@@ -381,7 +382,7 @@ func TestSignalPayloadIsEncrypted(t *testing.T) {
 	const leaks = `SELECT count(*) FROM (SELECT j::text FROM coppice.jobs j UNION ALL SELECT a::text FROM coppice.audit a
 		UNION ALL SELECT h::text FROM coppice.history h) r(text) WHERE text LIKE '%987654321098%'`
 	root, start := k.later(0)
-	k.send(t, root, signalOK(secret), store.SignalKept)
+	k.send(t, root, signalOK(secret), storetype.SignalKept)
 	require.Zero(t, one[int](k.fixture, leaks))
 	start()
 	k.requireResult(t, root, secret)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,13 +30,8 @@ const (
 	firstStreamChunk = 100
 )
 
-// NotOpenError is returned when a job cannot be given children or sealed because it is not open. Its fields are:
-//
-//	ID      tree.ID
-//	State   tree.State // "": there is no record of the job
-//	Sealed  bool       // it is live and sealed
-//	Closing string     // it is live but terminating, with this outcome: "cancelled" or a tree.Reason
-type NotOpenError = store.NotOpenError
+// NotOpenError is returned when a job cannot be given children or sealed because it is not open.
+type NotOpenError = storetype.NotOpenError
 
 // Streamed counts what a stream, or [Inserter.AddChildren], did.
 type Streamed struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,7 +55,7 @@ func (k *fixture) fails(err error, state tree.State, options ...tree.Option) *st
 }
 
 // failures reads the failed attempts of a job, oldest first.
-func (k *fixture) failures(id tree.ID) []store.AttemptError {
+func (k *fixture) failures(id tree.ID) []storetype.AttemptError {
 	k.t.Helper()
 	rows, err := k.Store().Errors(k.t.Context(), id, 0)
 	require.NoError(k.t, err)

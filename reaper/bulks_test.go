@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // startBulk inserts n dead letters and creates a bulk retry of them, without executing it.
@@ -50,7 +51,7 @@ func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
 	retry := startBulk(t, s, db, 3, 0)
 	_, err := s.RunBulk(t.Context(), retry, nil)
 	require.NoError(t, err)
-	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: store.JobFilter{All: true}}
+	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: storetype.JobFilter{All: true}}
 	_, err = s.StartJobBulk(t.Context(), spec, testActor())
 	require.NoError(t, err)
 	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s"})

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Names of the passes.
@@ -21,18 +22,8 @@ const (
 	PassHistory = "history" // removes expired finished jobs, errors and audit rows
 )
 
-// Pass is the record of one pass, as given to [Config.OnPass]. Fields:
-//
-//   - ID (int64): identifies the record.
-//   - Name (string): [PassRescue], [PassUpkeep], [PassPurge] or [PassHistory].
-//   - Host (string): the host that ran it.
-//   - PID (int): the process that ran it.
-//   - StartedAt (time.Time): when it began, by the database clock.
-//   - Took (*time.Duration): how long it ran. It is never nil in OnPass.
-//   - Rows (int64): the rows moved, changed or removed.
-//   - Queues ([]string): the affected queues, if known, in ascending order.
-//   - Error (string): why it failed, or empty if it succeeded.
-type Pass = retention.Pass
+// Pass is the record of one pass. Its Took field is never nil in OnPass.
+type Pass = storetype.Pass
 
 // passTimeout is the timeout of one pass, so that a hung database does not stop the schedule forever.
 const passTimeout = time.Minute

@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/store/upkeep/membership"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // rescueLimit is the maximum number of jobs that one transaction rescues from one dead worker.
@@ -82,7 +83,7 @@ func (r *Reaper) recordOutage() {
 
 // rescueJobs rescues the jobs of dead workers. After an outage it extends the leases first, because the workers probably
 // could not reach the server either.
-func (r *Reaper) rescueJobs(ctx context.Context) (rescued lease.RescueResult, err error) {
+func (r *Reaper) rescueJobs(ctx context.Context) (rescued storetype.Rescued, err error) {
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if r.outage.Duration() > 0 {
@@ -96,7 +97,7 @@ func (r *Reaper) rescueJobs(ctx context.Context) (rescued lease.RescueResult, er
 }
 
 // terminateTrees terminates jobs past their deadline or seal deadline, and continues cascades that others left unfinished.
-func (r *Reaper) terminateTrees(ctx context.Context) (done control.Swept, err error) {
+func (r *Reaper) terminateTrees(ctx context.Context) (done storetype.Swept, err error) {
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
 	if control.NothingToSweep(ctx, r.db) {

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -131,7 +132,7 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 		}
 		for column, values := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
 			if values != nil {
-				q = q.Where(sq.Eq{column: pgdb.Column(values, func(v string) string { return tree.CleanText(v, jobsql.MaxReasonBytes) })})
+				q = q.Where(sq.Eq{column: pgdb.Column(values, func(v string) string { return tree.CleanText(v, storetype.MaxReasonBytes) })})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // auditPollInterval is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
@@ -72,7 +73,7 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 		}
 		if final == after {
 			if backoff.Sleep(ctx, auditPollInterval) != nil {
-				return nil, 0, fmt.Errorf("wait for %v: %w", Locker{}, ctx.Err())
+				return nil, 0, fmt.Errorf("wait for %v: %w", storetype.Locker{}, ctx.Err())
 			}
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // CheckSchema returns an error unless the schema has the version that this program was built for. The errors
@@ -12,21 +13,6 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 	return s.db.CheckSchema(ctx)
 }
 
-// Diagnosis is the result of [Store.Diagnose]. Fields:
-//
-//   - Problems ([]Problem): faults that make jobs fail or get lost.
-//   - Warnings ([]Problem): risks that do not stop jobs.
-//   - Untested (string): why writes were not tested, such as "the server is a standby". It is empty if they were.
-type Diagnosis = integrity.Diagnosis
-
-// Problem is a fault in how the database is set up. Fields:
-//
-//   - Check (string): the stable name of what was checked: "write", "privilege", "setting", "table", "index", "trigger",
-//     "replica_identity", "row_security", "unlogged", "autovacuum", "owner", "sequence" or "distributed".
-//   - Detail, Remedy (string): what is wrong, and what to do about it.
-//   - SQL ([]string): statements that apply the remedy, if any. Run them one by one, outside a transaction.
-type Problem = integrity.Problem
-
 // Diagnose checks the settings, privileges and schema objects that Coppice depends on, as the pool's role sees them. It
 // then inserts, runs, dead-letters, restores and purges a small tree with the statements that workers and reapers use,
 // in a queue of its own and in a transaction that it always rolls back. The only trace is a few skipped ids.
@@ -34,7 +20,7 @@ type Problem = integrity.Problem
 // It locks no row but its own, and takes the table locks of an ordinary write. It waits at most half a second for a
 // lock, three times. Reading the highest ids waits for DDL as any query does. An error means that the diagnosis could
 // not be completed, never that it found a problem.
-func (s *Store) Diagnose(ctx context.Context) (Diagnosis, error) {
+func (s *Store) Diagnose(ctx context.Context) (storetype.Diagnosis, error) {
 	return integrity.Diagnose(ctx, s.db)
 }
 
@@ -58,21 +44,7 @@ const (
 //   - Findings ([]Finding): the violated ones.
 type Report = integrity.Report
 
-// Finding is one violated invariant. Fields:
-//
-//   - Invariant ([Invariant]): its name.
-//   - Rule (string): the rule, as a sentence.
-//   - Total (int64): how many rows violate it.
-//   - Rows ([]Offender): some of those rows.
-type Finding = integrity.Finding
-
-// Offender is one row that violates an invariant. Fields:
-//
-//   - Job, RootID (tree.ID): the job and its tree. RootID is zero if the row does not identify its tree.
-//   - Detail (string): what is wrong, such as "pending is 3, live children are 2".
-type Offender = integrity.Offender
-
-// Check searches the whole schema for rows that violate an [Invariant]. It reads one snapshot, so concurrent work is
+// Check searches the whole schema for rows that violate an [storetype.Invariant]. It reads one snapshot, so concurrent work is
 // neither blocked nor seen half done. It changes nothing, and its locks conflict only with DDL.
 //
 // It scans the live jobs, dead letters and results a fixed number of times, with 64 MB of memory per hash table, and
@@ -81,9 +53,6 @@ type Offender = integrity.Offender
 func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 	return integrity.Check(ctx, s.db, opts)
 }
-
-// Invariant is the stable name of a rule that no committed state may violate, as a string.
-type Invariant = integrity.Invariant
 
 // The invariants that [Store.Check] verifies. Existing names never change their meaning.
 const (
@@ -120,12 +89,6 @@ const (
 	RemoteQueue    = integrity.RemoteQueue    // a remote worker runs only jobs of its queues
 )
 
-// Repaired is the result of repairing one invariant. Fields:
-//
-//   - Invariant ([Invariant]): its name.
-//   - Rows (int64): the rows changed, created or removed.
-type Repaired = integrity.Repaired
-
 // Repair corrects rows that violate an invariant, where the correct values follow from other rows, in one transaction.
 // It returns what it changed, which is empty if nothing was broken.
 //
@@ -141,7 +104,7 @@ type Repaired = integrity.Repaired
 //
 // Afterward it rescues jobs and ends terminating ones, like a reaper. Failures in that phase are not reported; reapers
 // finish the work.
-func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
+func (s *Store) Repair(ctx context.Context, by By) ([]storetype.Repaired, error) {
 	return integrity.Repair(ctx, s.db, by)
 }
 
@@ -165,6 +128,6 @@ func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error)
 //
 // It briefly blocks new ids from each lagging sequence. If a transaction that has used one stays open for half a
 // second, it changes nothing and returns an error ([IsLockedOut]).
-func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) {
+func (s *Store) RepairSequences(ctx context.Context, by By) ([]storetype.Repaired, error) {
 	return integrity.RepairSequences(ctx, s.db, by)
 }

@@ -12,28 +12,29 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/headline"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // ChildRow is one child in a list.
 type ChildRow struct {
-	Place       Place       `db:"place"`
-	ID          tree.ID     `db:"id"`
-	Kind        string      `db:"kind"`
-	State       tree.State  `db:"state"`
-	Queue       string      `db:"queue"`
-	ChildKey    string      `db:"child_key"` // "": none
-	Held        bool        `db:"held"`      // on hold; for an ended or dead job, as of its end
-	Closing     string      `db:"closing"`   // as in [JobRow]
-	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
-	Attempt     int         `db:"attempt"`
-	MaxAttempts int         `db:"max_attempts"`
-	Reason      tree.Reason `db:"reason"`   // of a dead letter
-	After       KeyList     `db:"after"`    // its dependencies
-	Blocked     bool        `db:"blocked"`  // as in [JobRow]
-	Skipped     bool        `db:"skipped"`  // as in [JobRow]
-	Optional    bool        `db:"optional"` // it is a step of a pipeline file whose run goes on if it dies
-	Counters
+	Place       storetype.Place `db:"place"`
+	ID          tree.ID         `db:"id"`
+	Kind        string          `db:"kind"`
+	State       tree.State      `db:"state"`
+	Queue       string          `db:"queue"`
+	ChildKey    string          `db:"child_key"` // "": none
+	Held        bool            `db:"held"`      // on hold; for an ended or dead job, as of its end
+	Closing     string          `db:"closing"`   // as in [JobRow]
+	Round       int             `db:"round"`     // above zero: it has, or had, children of its own
+	Attempt     int             `db:"attempt"`
+	MaxAttempts int             `db:"max_attempts"`
+	Reason      tree.Reason     `db:"reason"`   // of a dead letter
+	After       KeyList         `db:"after"`    // its dependencies
+	Blocked     bool            `db:"blocked"`  // as in [JobRow]
+	Skipped     bool            `db:"skipped"`  // as in [JobRow]
+	Optional    bool            `db:"optional"` // it is a step of a pipeline file whose run goes on if it dies
+	storetype.Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
 	LastError string `db:"last_error"`
@@ -177,7 +178,7 @@ const liveStatesSQL = `SELECT '' AS place, state, count(*) AS jobs FROM (
 	SELECT state FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 LIMIT $3
 ) AS counted GROUP BY state`
 
-// LiveStates counts live children of one parent by state. It counts up to limit of them; the parent's [Counters] have
+// LiveStates counts live children of one parent by state. It counts up to limit of them; the parent's [storetype.Counters] have
 // the totals.
 func (s *Store) LiveStates(ctx context.Context, root, parent tree.ID, limit int) (map[tree.State]int64, error) {
 	found, err := pgdb.QueryStructs[stateCount](ctx, s.db, liveStatesSQL, int64(root), int64(parent), limit)

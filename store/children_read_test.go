@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,11 +19,11 @@ func TestChildrenAreListedFromAllTablesInOrder(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, next)
 	require.Equal(t, []store.ChildRow{
-		{Place: store.PlaceLive, ID: 2, Kind: "k", State: tree.Ready, Queue: "q", MaxAttempts: 10},
-		{Place: store.PlaceLive, ID: 3, Kind: "k", State: tree.Running, Queue: "q", Attempt: 1, MaxAttempts: 10},
-		{Place: store.PlaceHistory, ID: 4, Kind: "k", State: tree.Completed, Queue: "q", ChildKey: "four", MaxAttempts: 10},
+		{Place: storetype.PlaceLive, ID: 2, Kind: "k", State: tree.Ready, Queue: "q", MaxAttempts: 10},
+		{Place: storetype.PlaceLive, ID: 3, Kind: "k", State: tree.Running, Queue: "q", Attempt: 1, MaxAttempts: 10},
+		{Place: storetype.PlaceHistory, ID: 4, Kind: "k", State: tree.Completed, Queue: "q", ChildKey: "four", MaxAttempts: 10},
 		{
-			Place: store.PlaceDead, ID: 5, Kind: "k", State: tree.Dead, Queue: "q", MaxAttempts: 10,
+			Place: storetype.PlaceDead, ID: 5, Kind: "k", State: tree.Dead, Queue: "q", MaxAttempts: 10,
 			Reason: tree.ReasonFatal, LastError: "no such file",
 		},
 	}, got)

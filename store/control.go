@@ -6,22 +6,22 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Scope is the part of a tree that an operation applies to, as a string. Only live jobs are affected.
-type Scope = control.Scope
+// Scope is the part of a tree that an operation applies to. Only live jobs are affected.
+type Scope = storetype.Scope
 
 // The scopes of an operation.
 const (
-	ScopeJob    = control.ScopeJob    // the job
-	ScopeBranch = control.ScopeBranch // the job and its descendants
-	ScopeTree   = control.ScopeTree   // the job's whole tree, even if the job itself is no longer live
+	ScopeJob    = storetype.ScopeJob    // the job
+	ScopeBranch = storetype.ScopeBranch // the job and its descendants
+	ScopeTree   = storetype.ScopeTree   // the job's whole tree, even if the job itself is no longer live
 )
 
-// NotLiveError is returned by an operation on a job or tree that has ended or does not exist. For the fields, see
-// [github.com/coppicehq/coppice/engine.NotLiveError].
-type NotLiveError = control.NotLiveError
+// NotLiveError is returned by an operation on a job or tree that has ended or does not exist.
+type NotLiveError = storetype.NotLiveError
 
 // Reach counts the live jobs in a scope. Fields:
 //
@@ -37,72 +37,56 @@ func (s *Store) Reach(ctx context.Context, id tree.ID, scope Scope) (Reach, erro
 	return control.CountScope(ctx, s.db, id, scope)
 }
 
-// Swept counts what a cancellation did as it cascaded through a tree. Its Add method adds another result. For the
-// fields, see [github.com/coppicehq/coppice/engine.Swept].
-type Swept = control.Swept
-
-// Cancelled is the result of [Store.Cancel] and [Store.DeadLetter]. For the fields, see
-// [github.com/coppicehq/coppice/engine.Cancelled].
-type Cancelled = control.CancelResult
-
-// HasChildrenError is returned for [ScopeJob] if the job has live children. For the fields, see
-// [github.com/coppicehq/coppice/engine.HasChildrenError].
-type HasChildrenError = control.HasChildrenError
-
 // Cancel cancels a job and its descendants. Jobs that are not running go to the history as cancelled. Running jobs are
 // asked to stop and are cancelled when their handlers return, or completed if these return no error. Dead letters are
 // unaffected. Parents outside the scope count a cancelled child as settled. [ScopeTree] cancels the whole tree, even if
 // the job itself has ended; [ScopeJob] is refused for a job with live children.
 //
 // Large trees take several transactions. When Cancel returns nil, everything that was not running has ended. After an
-// error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError].
-func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
+// error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*storetype.HasChildrenError].
+func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (storetype.Cancelled, error) {
 	return control.Cancel(ctx, s.db, id, scope, by, nil)
 }
 
 // CancelWithProgress is like [Store.Cancel], but calls progress, if not nil, with the running totals after each commit.
 // If ctx ends after the first call, reapers finish the cancellation. If it ends earlier, nothing was cancelled, unless
 // the connection broke during the first commit.
-func (s *Store) CancelWithProgress(ctx context.Context, id tree.ID, scope Scope, by By, progress func(Swept)) (Cancelled, error) {
+func (s *Store) CancelWithProgress(ctx context.Context, id tree.ID, scope Scope, by By, progress func(storetype.Swept)) (storetype.Cancelled, error) {
 	return control.Cancel(ctx, s.db, id, scope, by, progress)
 }
 
 // DeadLetter sends a job and its descendants to the dead-letter queue, with [tree.ReasonByHand] as the reason and by's
 // reason as the error. Running jobs follow when their handlers return, unless they complete. Parents outside the scope
 // count a dead child. Scopes, progress and errors are as for [Store.CancelWithProgress].
-func (s *Store) DeadLetter(ctx context.Context, id tree.ID, scope Scope, by By, progress func(Swept)) (Cancelled, error) {
+func (s *Store) DeadLetter(ctx context.Context, id tree.ID, scope Scope, by By, progress func(storetype.Swept)) (storetype.Cancelled, error) {
 	return control.DeadLetter(ctx, s.db, id, scope, by, progress)
 }
-
-// Steered is the result of an update: [Store.Hold], [Store.Release], [Store.RunNow] or [Store.SetPriority]. For the
-// fields, see [github.com/coppicehq/coppice/engine.Steered].
-type Steered = control.UpdateResult
 
 // Hold keeps live jobs from starting until they are released. Running jobs continue, and are held if they return to
 // their queue. Claimed but unstarted jobs are returned without consuming an attempt. A held finalizer stays held after
 // its children have settled. With [ScopeBranch] and [ScopeTree], descendants added later are held too.
 //
-// Large scopes take several transactions. Errors: [*NotLiveError]; [*LockedError] if another transaction keeps a job
+// Large scopes take several transactions. Errors: [*NotLiveError]; [*storetype.LockedError] if another transaction keeps a job
 // locked for two seconds, in which case the jobs held so far remain held.
-func (s *Store) Hold(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
+func (s *Store) Hold(ctx context.Context, id tree.ID, scope Scope, by By) (storetype.Steered, error) {
 	return control.Hold(ctx, s.db, id, scope, by)
 }
 
 // Release removes holds. An open job's time to be sealed restarts, for at most a day. Errors are as for [Store.Hold].
-func (s *Store) Release(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
+func (s *Store) Release(ctx context.Context, id tree.ID, scope Scope, by By) (storetype.Steered, error) {
 	return control.Release(ctx, s.db, id, scope, by)
 }
 
 // RunNow makes scheduled jobs ready immediately, including those waiting for a retry. A waiting finalizer with a later
 // due time will run as soon as its children have settled. Holds, pauses, groups and limits still apply. Errors are as
 // for [Store.Hold].
-func (s *Store) RunNow(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
+func (s *Store) RunNow(ctx context.Context, id tree.ID, scope Scope, by By) (storetype.Steered, error) {
 	return control.RunNow(ctx, s.db, id, scope, by)
 }
 
 // SetPriority changes the priority of jobs to a value from [tree.MinPriority] to [tree.MaxPriority]. For a running job
 // it takes effect if the job returns to its queue. Errors are as for [Store.Hold].
-func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priority int, by By) (Steered, error) {
+func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priority int, by By) (storetype.Steered, error) {
 	return control.SetPriority(ctx, s.db, id, scope, priority, by)
 }
 
@@ -110,36 +94,23 @@ func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priori
 //
 //   - Changed (bool): whether the job was open.
 //   - GivesUp (bool): whether it fails, because more of its children had died than it tolerates.
-//   - Swept (embedded [Swept]): the jobs that ended as a result, and the queues to wake.
+//   - Swept (embedded [storetype.Swept]): the jobs that ended as a result, and the queues to wake.
 type Sealed = enqueue.SealResult
-
-// NotOpenError is returned when a job cannot be sealed or given children because it is not open. For the fields, see
-// [github.com/coppicehq/coppice/engine.NotOpenError].
-type NotOpenError = enqueue.NotOpenError
 
 // SealJob declares that a job inserted with [tree.Open] gets no more children. Use it if the job's producer is gone. The
 // job becomes ready once its children have settled. If more have died than [tree.TolerateRatio] allows and the policy
 // is [tree.Fail], it fails and its descendants are stopped. Sealing a sealed or completed job does nothing and is not
-// audited. Errors: [*NotOpenError].
+// audited. Errors: [*storetype.NotOpenError].
 func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) {
 	return enqueue.SealJob(ctx, s.db, id, by)
 }
 
-// Rescued is the result of [Store.RescueJob]. For the fields, see [github.com/coppicehq/coppice/engine.Rescued].
-type Rescued = lease.RescueResult
-
-// SuspectAfter is how many workers (3) must die while running a job before a [Rescued] lists it among the Suspects.
+// SuspectAfter is how many workers (3) must die while running a job before a [storetype.Rescued] lists it among the Suspects.
 const SuspectAfter = lease.SuspectAfter
-
-// NotRunningError is returned when a job to be rescued is live but not running. Fields:
-//
-//   - ID (tree.ID): the job.
-//   - State (tree.State): its state.
-type NotRunningError = lease.NotRunningError
 
 // RescueJob takes a running job from its worker, as a reaper would if the worker had died. Use it for a handler that
 // never returns. The attempt counts as lost, any later outcome is discarded, and the handler's context is cancelled
-// within a heartbeat. A job that was asked to stop ends as requested. Errors: [*NotRunningError], [*NotLiveError].
-func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, error) {
+// within a heartbeat. A job that was asked to stop ends as requested. Errors: [*storetype.NotRunningError], [*NotLiveError].
+func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (storetype.Rescued, error) {
 	return lease.RescueJob(ctx, s.db, id, by)
 }

@@ -10,7 +10,7 @@ import (
 // dlq.Edit without StepDone and Move. The Check method validates the spec. Fields:
 //
 //   - Edits (map[tree.ID]dlq.Edit): an edit for each job.
-//   - Filter ([JobFilter]): selects the jobs to which Edit applies. Those that are running are counted and left as they are.
+//   - Filter ([storetype.JobFilter]): selects the jobs to which Edit applies. Those that are running are counted and left as they are.
 //   - Edit (dlq.Edit): the edit for all matches of Filter.
 //   - SkipUnavailable (bool): a job in Edits that is running or has ended is left out, as with a filter, and is not an error.
 //   - DryRun (bool): writes nothing.

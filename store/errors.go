@@ -12,21 +12,6 @@ var ErrNotFound = jobsql.ErrNotFound
 // ErrBadFilter is wrapped by the error returned for an invalid filter. The message gives the reason.
 var ErrBadFilter = jobsql.ErrBadFilter
 
-// LockedError reports that an operation skipped work because another transaction keeps a job locked. It satisfies
-// [IsLockedOut]. The operation may be repeated after that transaction ends. Fields:
-//
-//   - ID (tree.ID): the locked job, which is the requested one or another in its tree.
-//   - By ([Locker]): the transaction.
-type LockedError = jobsql.LockedError
-
-// Locker is the open transaction that keeps a job locked. The zero value means that there are several candidates or
-// that this role cannot see the transaction. Its String method says how to terminate it. Fields:
-//
-//   - PID (int): the backend process.
-//   - Role (string): its database role.
-//   - Since (time.Time): when the transaction began.
-type Locker = jobsql.Locker
-
 // IsRetryable reports whether the transaction was rolled back and may be retried unchanged. That covers a deadlock, a
 // serialization failure, a prepared statement that was lost (DISCARD ALL, a pooler) or whose tables have changed, and a
 // row routed to the history's default partition while its day's partition was being created.

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -140,9 +141,9 @@ func (s *Store) explainRow(ctx context.Context, job *JobRow, known stalls) (*Exp
 	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State, After: job.After, Blocked: job.Blocked}
 	x := explainer{db: s.db, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
-	case job.Place == PlaceDead:
+	case job.Place == storetype.PlaceDead:
 		x.add(Obstacle{Because: BecauseDead, Since: job.FailedAt, Why: string(job.Reason) + ": " + job.Error})
-	case job.Place == PlaceHistory:
+	case job.Place == storetype.PlaceHistory:
 		why := string(job.State)
 		if job.Skipped {
 			why = "skipped"

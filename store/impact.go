@@ -13,14 +13,6 @@ import (
 //   - Origins ([]OriginImpact): the jobs by origin, worst first. At most 100 origins are listed.
 type SubjectImpact = impact.Subject
 
-// OriginImpact counts a subject's jobs of one origin. Fields:
-//
-//   - Origin (string): empty for jobs without one.
-//   - Impact (tree.Impact): that of the origin.
-//   - Live, Dead (int): the jobs, each counted up to 100.
-//   - JobID (tree.ID): one of them, a dead letter if there is any.
-type OriginImpact = impact.Origin
-
 // SubjectImpact returns how a subject is affected by its live and dead jobs. It runs one indexed statement, whose cost
 // grows with the subject's origins and not with its jobs.
 func (s *Store) SubjectImpact(ctx context.Context, subject string) (SubjectImpact, error) {

@@ -22,25 +22,17 @@ import (
 //   - Completed (bool): the holder has completed, and keeps the key for a period ([tree.DedupFor]).
 type Inserted = enqueue.Inserted
 
-// DuplicateError is returned when a whole tree is rejected because another job holds the dedup key of one of its nodes.
-// For the fields, see [github.com/coppicehq/coppice/engine.DuplicateError].
-type DuplicateError = enqueue.DuplicateError
-
-// DeadChildError is returned when a new child has the key of a sibling in the dead-letter queue, which must be retried
-// or deleted first. For the fields, see [github.com/coppicehq/coppice/engine.DeadChildError].
-type DeadChildError = enqueue.DeadChildError
-
 // Insert writes a plan in one transaction, and returns a result for each of its jobs. Most programs should use an
 // engine client, which also builds the plan, batches concurrent inserts and wakes the workers.
 //
 // If another job holds the dedup key of a single job, nothing is inserted and the result has that job's id. A tree
-// with such a node is rejected with [*DuplicateError]. The job's [tree.DuplicatePolicy] can change both rules.
+// with such a node is rejected with [*storetype.DuplicateError]. The job's [tree.DuplicatePolicy] can change both rules.
 func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	return enqueue.Insert(ctx, s.db, plan)
 }
 
 // InsertTx is [Store.Insert] in the caller's transaction. Workers see the jobs after the commit. The transaction remains
-// usable after a [*DuplicateError].
+// usable after a [*storetype.DuplicateError].
 func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) (out []Inserted, err error) {
 	return enqueue.InsertTx(ctx, s.db, tx, plan)
 }

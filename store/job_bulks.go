@@ -30,28 +30,14 @@ var ErrAllJobs = control.ErrAllJobs
 // ErrTooManyMatches is wrapped by the error returned when more entries match than MaxMatched allows.
 var ErrTooManyMatches = deadletter.ErrTooManyMatches
 
-// JobFilter selects live jobs, or live trees by their roots. All of its conditions must hold. Its Check method validates it,
-// and IsZero reports whether nothing is set. Fields:
-//
-//   - Queues, Kinds ([]string), States ([]tree.State): one of at most 1,000 values. Nil matches any, and an empty non-nil
-//     list matches none.
-//   - Tags ([]string): all must be present.
-//   - RootID (tree.ID): the job's tree.
-//   - Held (bool): only jobs on hold.
-//   - Stalled (bool): only finalizers that a dead child blocks, or trees that have one.
-//   - CreatedAfter, CreatedBefore (time.Time): inserted at or after the first, and before the second.
-//   - Where ([]string): conditions such as "args.site=7" (docs/reference/selecting.md). For a tree, they apply to its root.
-//   - All (bool): confirms that a filter without conditions is meant.
-type JobFilter = control.JobFilter
-
 // JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
 //
 //   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove].
 //   - Scope ([Scope]): [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees.
-//   - Filter ([JobFilter]): the selection. Exactly one of Filter and IDs must be set.
+//   - Filter ([storetype.JobFilter]): the selection. Exactly one of Filter and IDs must be set.
 //   - IDs ([]tree.ID): at most [MaxBulkIDs] jobs. A tree may be named by any of its jobs.
 //   - Priority (int): for BulkPriority.
-//   - To ([MoveTarget]): for BulkMove, which may fail with [ErrMoveRefused].
+//   - To ([storetype.MoveTarget]): for BulkMove, which may fail with [ErrMoveRefused].
 //   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
 //     counts as one.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
@@ -62,8 +48,8 @@ type JobBulkSpec = bulk.JobBulkSpec
 // trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without their descendants,
 // cancelled. Fields:
 //
-//   - Scope ([Scope]), Priority (int), To ([MoveTarget]): as in [JobBulkSpec].
-//   - Filter ([*JobFilter]): nil if the entries were given by id.
+//   - Scope ([Scope]), Priority (int), To ([storetype.MoveTarget]): as in [JobBulkSpec].
+//   - Filter ([*storetype.JobFilter]): nil if the entries were given by id.
 type JobBulk = bulk.JobBulk
 
 // JobBulkCounts counts what a [JobBulkSpec] selects. Fields:
@@ -117,7 +103,7 @@ func (s *Store) CountJobBulk(ctx context.Context, spec JobBulkSpec) (JobBulkCoun
 
 // StartJobBulk starts a bulk operation on live jobs or trees. It stores the ids that match now: jobs that match later are
 // not included, and those that stop matching still are. Reapers or [Store.RunBulk] do the work, so it outlives the caller.
-// Errors: [ErrAllJobs], [ErrBadFilter]; [*HasChildrenError] if [ScopeJob] is to cancel a job with live children.
+// Errors: [ErrAllJobs], [ErrBadFilter]; [*storetype.HasChildrenError] if [ScopeJob] is to cancel a job with live children.
 func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*Bulk, error) {
 	return bulk.StartJobBulk(ctx, s.db, spec, by)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,9 +17,9 @@ func TestJobIsReadFromEveryTable(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	for id, want := range map[tree.ID]store.JobRow{
-		3: {Place: store.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: storetest.ForestWorker},
-		4: {Place: store.PlaceHistory, State: tree.Completed, RootID: 1, ParentID: 1, ChildKey: "four"},
-		5: {Place: store.PlaceDead, State: tree.Dead, RootID: 1, ParentID: 1, Reason: tree.ReasonFatal, Error: "no such file"},
+		3: {Place: storetype.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: storetest.ForestWorker},
+		4: {Place: storetype.PlaceHistory, State: tree.Completed, RootID: 1, ParentID: 1, ChildKey: "four"},
+		5: {Place: storetype.PlaceDead, State: tree.Dead, RootID: 1, ParentID: 1, Reason: tree.ReasonFatal, Error: "no such file"},
 	} {
 		got, err := f.Job(t.Context(), id)
 		require.NoError(t, err)
@@ -59,7 +60,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 		Snoozes: 9, ClaimSeq: 11, Timeout: 1500 * time.Millisecond, MaxAge: 2 * time.Second, BackoffBase: 3 * time.Second,
 		BackoffCap: 4 * time.Second, BackoffFactor: 1.5, BackoffJitter: 0.2, OnLost: tree.LostDeadLetter,
 		Progress: new(float32(0.7)),
-		Counters: store.Counters{Pending: 1, Completed: 2, Dead: 3, Cancelled: 4, Removed: 5}, Round: 10, ParentRound: 2,
+		Counters: storetype.Counters{Pending: 1, Completed: 2, Dead: 3, Cancelled: 4, Removed: 5}, Round: 10, ParentRound: 2,
 		Closing: "fail_fast", OnDead: tree.Proceed, TolerateCount: 11, TolerateRatio: 0.1, ChildKey: "c", GroupKey: "g",
 		LimitKey: "l", Effect: "e", KeepFor: new(time.Duration(0)), Tags: []string{"a", "b"},
 		Args: json.RawMessage(full["args"].(string)), Meta: json.RawMessage(`{"m": "1"}`),
@@ -82,14 +83,14 @@ func TestJobReadsEveryColumn(t *testing.T) {
 
 	want.Impact = tree.ImpactNone
 	live := want
-	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, storetest.ForestWorker, "d"
+	live.Place, live.State, live.WorkerID, live.DedupKey = storetype.PlaceLive, tree.Running, storetest.ForestWorker, "d"
 	got := put("jobs", storetest.Row{"state": "running", "worker_id": storetest.ForestWorker, "dedup_key": "d"})
 	require.Positive(t, got.RunningFor)
 	live.Age, live.RunningFor = got.Age, got.RunningFor
 	require.Equal(t, live, *got)
 
 	dead := want
-	dead.Place, dead.State, dead.FailedAt, dead.Kept, dead.Reason = store.PlaceDead, tree.Dead, &at, true, tree.ReasonLost
+	dead.Place, dead.State, dead.FailedAt, dead.Kept, dead.Reason = storetype.PlaceDead, tree.Dead, &at, true, tree.ReasonLost
 	dead.Fingerprint, dead.DroppedKey, dead.Error, dead.WorkerID = "fp", "d", "gone", 8
 	got = put("dead_jobs", storetest.Row{
 		"failed_at": at, "kept": true, "reason": "lost", "fingerprint": "fp", "dropped_key": "d",
@@ -99,7 +100,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 	require.Equal(t, dead, *got)
 
 	done := want
-	done.Place, done.State, done.FinishedAt, done.Actor = store.PlaceHistory, tree.Cancelled, &at, "ann"
+	done.Place, done.State, done.FinishedAt, done.Actor = storetype.PlaceHistory, tree.Cancelled, &at, "ann"
 	done.Error, done.Result = "no need", json.RawMessage(`"r"`)
 	got = put("history", storetest.Row{"state": "cancelled", "finished_at": at, "actor": "ann", "error": "no need", "result": `"r"`})
 	done.Age = got.Age
@@ -122,7 +123,7 @@ func TestJobWithoutOptionsReadsAsZeros(t *testing.T) {
 	got, err := f.Job(t.Context(), 80)
 	require.NoError(t, err)
 	require.Equal(t, store.JobRow{
-		Impact: tree.ImpactNone, Place: store.PlaceLive, ID: 80, RootID: 80, Kind: "k", Queue: "q", State: tree.Ready, CreatedAt: got.CreatedAt,
+		Impact: tree.ImpactNone, Place: storetype.PlaceLive, ID: 80, RootID: 80, Kind: "k", Queue: "q", State: tree.Ready, CreatedAt: got.CreatedAt,
 		RunAt: got.RunAt, Age: got.Age, MaxAttempts: 10, OnLost: "retry", ParentRound: 1, Sealed: true, OnDead: tree.Wait,
 		DedupKey: "d", Args: json.RawMessage("{}"),
 	}, *got)
@@ -159,7 +160,7 @@ func TestErrorsAreListedNewestFirst(t *testing.T) {
 	require.Len(t, got, 2)
 	require.InDelta(t, time.Hour, got[0].Age, float64(time.Minute))
 	got[0].At, got[0].Age = time.Time{}, 0
-	require.Equal(t, store.AttemptError{Attempt: 3, Outcome: tree.OutcomePanic, Error: "third", Stack: "main.go:1"}, got[0])
+	require.Equal(t, storetype.AttemptError{Attempt: 3, Outcome: tree.OutcomePanic, Error: "third", Stack: "main.go:1"}, got[0])
 	require.Equal(t, "second", got[1].Error)
 	require.Equal(t, tree.WorkerID(7), got[1].WorkerID)
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Limit restricts the jobs that share a limit key ([tree.Limit]), across all processes and queues. Its Check method
@@ -43,23 +44,13 @@ func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by 
 	return claim.LimitQueue(ctx, s.db, name, maxRunning, by)
 }
 
-// LimitRow is a key's limit and its current usage. Fields:
-//
-//   - Key (string): the limit key.
-//   - MaxRunning, Rate, Burst: as in [Limit].
-//   - Tokens (float64): the rate tokens available now.
-//   - NextToken (time.Duration): the time until the next token if a job is waiting for it, and otherwise zero.
-//   - Running (int): the running jobs with the key.
-//   - Parked (int): the jobs waiting for capacity, counted up to 1,000.
-type LimitRow = claim.LimitRow
-
-// LimitUse counts a key's jobs as [LimitRow] does, whether or not the key has a limit.
+// LimitUse counts a key's jobs as [storetype.LimitRow] does, whether or not the key has a limit.
 func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
 	return claim.LimitUse(ctx, s.db, key)
 }
 
 // Limits lists the limits with keys greater than after, in key order; "" starts at the first. limit is 1 to [MaxPage],
 // or zero for [DefaultPage]. Errors: [ErrBadFilter].
-func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow, error) {
+func (s *Store) Limits(ctx context.Context, after string, limit int) ([]storetype.LimitRow, error) {
 	return claim.Limits(ctx, s.db, after, limit)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // QueueRow is the state of one queue. Every live job is in exactly one of Ready, Scheduled, Due, Running,
@@ -42,7 +43,7 @@ type QueueRow struct {
 	Fair             bool           `db:"fair"`              // see [Store.SetQueueFair]; false while its index is missing
 
 	// Circuits lists the open and half-open circuits that affect the queue, ordered by name.
-	Circuits []CircuitRow `db:"-"`
+	Circuits []storetype.CircuitRow `db:"-"`
 }
 
 // queuesSQL scans jobs once, in parallel if the server allows it, and all dead-letter counts (one row per group). It
@@ -129,20 +130,7 @@ func (s *Store) ForgetQueue(ctx context.Context, name string) error {
 	return queues.Remove(ctx, s.db, name)
 }
 
-// CircuitState is the state of a circuit breaker that is not closed, as a string.
-type CircuitState = lease.CircuitState
-
 // The states of a circuit that is not closed.
 const (
-	CircuitOpen     = lease.CircuitOpen     // its jobs are postponed
-	CircuitHalfOpen = lease.CircuitHalfOpen // some jobs may run as probes; the others are postponed
+	CircuitOpen = storetype.CircuitOpen // its jobs are postponed
 )
-
-// CircuitRow is an open or half-open circuit, as reported by its workers' latest heartbeats. Fields:
-//
-//   - Name (string): the circuit's name.
-//   - State ([CircuitState]): [CircuitHalfOpen] only if no worker has it open.
-//   - In (time.Duration): if it is open, the time until the first worker allows a probe.
-//   - Workers (int): the workers on which it is not closed.
-//   - Error (string): the latest failure on one of them.
-type CircuitRow = lease.CircuitRow

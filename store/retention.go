@@ -6,18 +6,11 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
-// Retention holds how long a queue keeps dead and finished jobs. Fields, of type *time.Duration unless noted:
-//
-//   - Dead: for dead letters. Nil means forever.
-//   - DeadFloor: the minimum for Dead, which overrides a shorter value. Nil means none.
-//   - History: for finished jobs. Nil means [tree.DefaultHistoryRetention], and zero keeps none.
-//   - Archive (bool): whether dead letters must be archived before a purge.
-type Retention = retention.Policy
-
 // Retention returns a queue's retention settings. An unknown queue has the defaults.
-func (s *Store) Retention(ctx context.Context, queue string) (Retention, error) {
+func (s *Store) Retention(ctx context.Context, queue string) (storetype.Retention, error) {
 	return retention.ReadPolicy(ctx, s.db, queue)
 }
 

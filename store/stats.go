@@ -23,18 +23,6 @@ type StatsFilter = stats.Filter
 //   - Queues (map[string][]StatsPoint): the same by queue, if ByQueue is set.
 type Stats = stats.Result
 
-// StatsPoint is the statistics of one step. Fields:
-//
-//   - At (time.Time): the start of the step.
-//   - Completed, Failed, Dead (int64): attempts that completed their job, that failed, and that dead-lettered it (which
-//     count as failed too).
-//   - Claimed (int64), MeanWait, MaxWait (time.Duration): claims, and how long their jobs had been due.
-//   - Ready, Scheduled, Running (int64): each queue's highest sample, added up. Held and parked jobs are not included.
-//   - OldestReady (time.Duration): the longest time that a sampled ready job had been due.
-//   - Sampled (bool): a reaper took a sample. Otherwise the last four are unknown.
-//   - Capped (bool): a sample stopped counting, so they are lower bounds.
-type StatsPoint = stats.Point
-
 // Stats returns the recent throughput, failures, depth and waiting time of queues. Errors: [ErrBadFilter].
 func (s *Store) Stats(ctx context.Context, f StatsFilter) (Stats, error) {
 	out, err := stats.Read(ctx, s.db, f)

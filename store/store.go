@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DefaultSchema is the default schema of Coppice's tables, "coppice".
@@ -68,14 +69,11 @@ func (s *Store) Now(ctx context.Context) (now time.Time, err error) {
 	return deadletter.Now(ctx, s.db)
 }
 
-// By identifies the actor of a change and the reason for it, for the audit log. Its Check method validates it. Fields:
-//
-//   - Actor (string): a person or a program, in at most [MaxActorBytes]. Required.
-//   - Reason (string): at most [MaxReasonBytes]. Optional.
-type By = jobsql.By
+// By identifies the actor of a change and the reason for it, for the audit log.
+type By = storetype.By
 
 // Limits of a [By], in bytes.
 const (
-	MaxActorBytes  = jobsql.MaxActorBytes  // 256
-	MaxReasonBytes = jobsql.MaxReasonBytes // 2,048
+	MaxActorBytes  = storetype.MaxActorBytes  // 256
+	MaxReasonBytes = storetype.MaxReasonBytes // 2,048
 )

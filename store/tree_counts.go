@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,9 +25,9 @@ type TreeCounts struct {
 
 // stateCount is a number of jobs in one state.
 type stateCount struct {
-	Place Place      `db:"place"` // the table whose members were counted; "": the root or its counters
-	State tree.State `db:"state"`
-	Jobs  int64      `db:"jobs"`
+	Place storetype.Place `db:"place"` // the table whose members were counted; "": the root or its counters
+	State tree.State      `db:"state"`
+	Jobs  int64           `db:"jobs"`
 }
 
 // treeRootSQL returns two CTEs for the tree with the given id: root, read by primary key, and flat, which has the root's
@@ -86,7 +87,7 @@ func (s *Store) TreeCounts(ctx context.Context, root tree.ID) (TreeCounts, error
 		return TreeCounts{}, fmt.Errorf("count tree %d: %w", root, err)
 	}
 	counts := TreeCounts{States: map[tree.State]int64{}}
-	read := map[Place]int64{}
+	read := map[storetype.Place]int64{}
 	for _, r := range rows {
 		counts.States[r.State] += r.Jobs
 		if read[r.Place] += r.Jobs; r.Place != "" && read[r.Place] > TreeCountCap {

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
 	require.Len(t, trees, 3)
 	require.Equal(t, store.TreeTotals{Cancelled: 3}, trees[0].Totals)
 	require.Equal(t, store.TreeTotals{Live: 4, Completed: 1, Cancelled: 1, Dead: 2}, trees[1].Totals)
-	require.Equal(t, store.Counters{Pending: 1}, trees[1].Counters)
+	require.Equal(t, storetype.Counters{Pending: 1}, trees[1].Counters)
 	require.Equal(t, store.TreeTotals{Live: 2, Completed: 1, Cancelled: 1, Dead: 2}, trees[2].Totals)
 }
 

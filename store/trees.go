@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -42,8 +43,8 @@ type TreeFilter struct {
 }
 
 // root returns the conditions on the root that trees share with jobs.
-func (f TreeFilter) root() JobFilter {
-	root := JobFilter{Held: f.Held, CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore}
+func (f TreeFilter) root() storetype.JobFilter {
+	root := storetype.JobFilter{Held: f.Held, CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore}
 	if l := f.OneOf; l != nil {
 		root.Queues, root.Kinds, root.States, root.Tags = l.Queues, l.Kinds, l.States, l.Tags
 		root.Where = l.Where
@@ -77,20 +78,20 @@ type TreeLists struct {
 
 // TreeRow is one tree in a list, seen from its root.
 type TreeRow struct {
-	Place     Place         `db:"place"`
-	RootID    tree.ID       `db:"id"`
-	Kind      string        `db:"kind"`
-	Queue     string        `db:"queue"`
-	State     tree.State    `db:"state"`
-	Held      bool          `db:"held"`
-	Round     int           `db:"round"`
-	Sealed    bool          `db:"sealed"`  // no more children will come
-	Closing   string        `db:"closing"` // its outcome once its last child settles; "": not terminating
-	CreatedAt time.Time     `db:"created_at"`
-	Age       time.Duration `db:"age"`      // since CreatedAt
-	EndedAt   *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
-	Reason    tree.Reason   `db:"reason"`   // why the root is dead
-	Counters                // of the root's own children
+	Place              storetype.Place `db:"place"`
+	RootID             tree.ID         `db:"id"`
+	Kind               string          `db:"kind"`
+	Queue              string          `db:"queue"`
+	State              tree.State      `db:"state"`
+	Held               bool            `db:"held"`
+	Round              int             `db:"round"`
+	Sealed             bool            `db:"sealed"`  // no more children will come
+	Closing            string          `db:"closing"` // its outcome once its last child settles; "": not terminating
+	CreatedAt          time.Time       `db:"created_at"`
+	Age                time.Duration   `db:"age"`      // since CreatedAt
+	EndedAt            *time.Time      `db:"ended_at"` // when the root died or finished; nil: it is live
+	Reason             tree.Reason     `db:"reason"`   // why the root is dead
+	storetype.Counters                 // of the root's own children
 
 	StalledAt  *time.Time    `db:"stalled_at"` // when a dead child began to block the root or a descendant
 	StalledFor time.Duration `db:"stalled_for"`
@@ -203,16 +204,16 @@ func treeRoots(f TreeFilter, lowest tree.ID, compile func(where.Texts, where.Tab
 		}
 		parts = append(parts, roots)
 	}
-	finished := treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''")
+	finished := treesIn(storetype.PlaceHistory, "{s}.history r", "r.finished_at", "''")
 	switch {
 	case f.StalledOnly:
 		add(where.Jobs, stalledTrees(f))
 	case f.Incomplete:
 		add(where.History, finished)
 	default:
-		add(where.Jobs, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"))
+		add(where.Jobs, treesIn(storetype.PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"))
 		if f.admitsEnded(tree.Dead) {
-			add(where.DeadJobs, treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
+			add(where.DeadJobs, treesIn(storetype.PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
 		}
 		if f.admitsFinished() {
 			add(where.History, finished)
@@ -222,7 +223,7 @@ func treeRoots(f TreeFilter, lowest tree.ID, compile func(where.Texts, where.Tab
 }
 
 // treesIn selects the roots of trees in one table.
-func treesIn(place Place, table, endedAt, reason string) sq.SelectBuilder {
+func treesIn(place storetype.Place, table, endedAt, reason string) sq.SelectBuilder {
 	return sq.Select("'"+string(place)+"' AS place").Columns(treeColumns).
 		Columns(endedAt+" AS ended_at", reason+" AS reason").From(table).
 		Where("r.parent_id IS NULL AND r.round > 0").OrderBy("r.id DESC")

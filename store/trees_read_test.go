@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -95,22 +96,22 @@ func TestTreesShowTheirRoots(t *testing.T) {
 	for _, r := range rows {
 		require.NotZero(t, r.CreatedAt)
 		require.GreaterOrEqual(t, r.Age, time.Duration(0))
-		require.Equal(t, r.Place != store.PlaceLive, r.EndedAt != nil)
+		require.Equal(t, r.Place != storetype.PlaceLive, r.EndedAt != nil)
 		r.CreatedAt, r.Age, r.EndedAt, r.StalledAt, r.StalledFor = time.Time{}, 0, nil, nil, 0
 		byRoot[r.RootID] = r
 	}
 	require.Equal(t, store.TreeRow{
-		Place: store.PlaceLive, RootID: 1, Kind: "k", Queue: "q", State: tree.Waiting, Round: 1,
-		Sealed: true, Counters: store.Counters{Pending: 2, Completed: 1, Dead: 1},
+		Place: storetype.PlaceLive, RootID: 1, Kind: "k", Queue: "q", State: tree.Waiting, Round: 1,
+		Sealed: true, Counters: storetype.Counters{Pending: 2, Completed: 1, Dead: 1},
 		StalledBy: 5, StalledReason: tree.ReasonFatal,
 	}, byRoot[1])
 	require.Equal(t, store.TreeRow{
-		Place: store.PlaceDead, RootID: 40, Kind: "k", Queue: "q", State: tree.Dead, Round: 1,
-		Sealed: true, Reason: tree.ReasonFatal, Counters: store.Counters{Completed: 1, Dead: 1},
+		Place: storetype.PlaceDead, RootID: 40, Kind: "k", Queue: "q", State: tree.Dead, Round: 1,
+		Sealed: true, Reason: tree.ReasonFatal, Counters: storetype.Counters{Completed: 1, Dead: 1},
 	}, byRoot[40])
 	require.Equal(t, store.TreeRow{
-		Place: store.PlaceHistory, RootID: 70, Kind: "k", Queue: "q", State: tree.Completed,
-		Round: 1, Sealed: true, Counters: store.Counters{Dead: 1}, Incomplete: true,
+		Place: storetype.PlaceHistory, RootID: 70, Kind: "k", Queue: "q", State: tree.Completed,
+		Round: 1, Sealed: true, Counters: storetype.Counters{Dead: 1}, Incomplete: true,
 	}, byRoot[70])
 	require.Equal(t, "cancelled", byRoot[60].Closing)
 	require.False(t, byRoot[50].Sealed)

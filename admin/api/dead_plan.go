@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -87,7 +87,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 type editRequest struct {
 	param.DeadSelection
 	param.Action
-	store.MoveTarget
+	storetype.MoveTarget
 	param.EditValues
 	StepDone   string              `json:"step_done,omitempty" doc:"Marks this interrupted step as completed."`
 	StepResult json.RawMessage     `json:"step_result,omitempty" doc:"The result of that step for the handler."`

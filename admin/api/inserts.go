@@ -22,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/tracemeta"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -173,7 +174,7 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(v
 	if cluster.IsDrained(err) && cluster.Refresh(ctx, coordinator) == nil {
 		out, err = onNode()
 	}
-	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
+	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key")
 	}
 	if err == nil && !in.dryRun {

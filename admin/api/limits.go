@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +37,7 @@ type limitList struct {
 
 func listLimits(ctx context.Context, c *call, in *param.Page) (limitList, error) {
 	rows, err := c.ops.Limits(ctx, in.Cursor, in.Size())
-	return limitList{view.List(rows, view.NewLimit), nextCursor(rows, *in, func(l store.LimitRow) string { return l.Key })}, err
+	return limitList{view.List(rows, view.NewLimit), nextCursor(rows, *in, func(l storetype.LimitRow) string { return l.Key })}, err
 }
 
 type limitInput[Body any] struct {

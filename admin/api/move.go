@@ -7,30 +7,31 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 type jobMoveRequest struct {
 	param.Action
-	store.MoveTarget
+	storetype.MoveTarget
 	Below bool `json:"below,omitempty" doc:"Include the job's descendants."`
 }
 
 type treeMoveRequest struct {
 	param.Action
-	store.MoveTarget
+	storetype.MoveTarget
 }
 
 type jobsMoveRequest struct {
 	param.JobsAction
-	store.MoveTarget
+	storetype.MoveTarget
 }
 
 type treesMoveRequest struct {
 	param.TreesAction
-	store.MoveTarget
+	storetype.MoveTarget
 }
 
-func (a jobAction) move(scope store.Scope, to store.MoveTarget) ops.JobChange {
+func (a jobAction) move(scope store.Scope, to storetype.MoveTarget) ops.JobChange {
 	return ops.JobChange{JobAction: a.JobAction, Scope: scope, To: to}
 }
 
@@ -53,7 +54,7 @@ func (a jobAction) moveRoutesForMany(s *server, onJobs, onTrees operation) {
 }
 
 // checkTarget refuses a move that the caller may not make. The zero target passes.
-func (c *call) checkTarget(to store.MoveTarget) error {
+func (c *call) checkTarget(to storetype.MoveTarget) error {
 	switch {
 	case to.Force && c.Role != RoleAdmin:
 		return problemForbidden.errorf("force overrides a queue's retention, which requires the role admin")

@@ -23,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -213,7 +214,7 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return problemTooLarge.errorf("the body is larger than %d bytes", tooLarge.Limit)
 	}
-	if parent, ok := errors.AsType[*store.HasChildrenError](err); ok {
+	if parent, ok := errors.AsType[*storetype.HasChildrenError](err); ok {
 		return problemHasChildren.errorf(`job %d has live children; set "below": true to include its descendants`, parent.ID)
 	}
 	if isType[*ops.PlaintextError](err) {
@@ -292,13 +293,13 @@ func libraryProblem(err error) problemType {
 		return problemScheduleExists
 	case errors.Is(err, schedule.ErrConflict):
 		return problemScheduleState
-	case isType[*store.NotRunningError](err):
+	case isType[*storetype.NotRunningError](err):
 		return problemNotRunning
 	case errors.Is(err, store.ErrJobRunning):
 		return problemRunning
-	case isType[*store.NotOpenError](err):
+	case isType[*storetype.NotOpenError](err):
 		return problemNotOpen
-	case isType[*store.DuplicateError](err):
+	case isType[*storetype.DuplicateError](err):
 		return problemDuplicate
 	case isType[*dlq.FloorError](err):
 		return problemFloor

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -61,7 +61,7 @@ func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action
 	if err == nil && changed {
 		err = c.checkRuns(ctx, in.Name, s.Overlap)
 	}
-	var lifts []store.Pause
+	var lifts []storetype.Pause
 	if err == nil {
 		lifts, err = c.scheduler().Pauses(ctx, in.Name)
 	}

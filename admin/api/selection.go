@@ -15,8 +15,10 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +29,7 @@ func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter,
 }
 
 // jobFilter resolves a filter of live jobs or trees, and keeps it to the caller's queues.
-func (c *call) jobFilter(ctx context.Context, in param.JobFilter) (store.JobFilter, error) {
+func (c *call) jobFilter(ctx context.Context, in param.JobFilter) (storetype.JobFilter, error) {
 	f, err := c.ops.JobFilter(ctx, param.Values(in))
 	if err == nil {
 		f.Where, err = where.Restrict(f.Where, c.Queues)
@@ -53,9 +55,9 @@ func (c *call) filterProblem(err error) error {
 
 // checkSelection validates the selection of an action. For a filter, it sets c.evaluation and the bounds of c.ops, so it must
 // be called before the filter is resolved.
-func checkSelection[In any, F interface{ IsZero() bool }](
+func checkSelection[In, F any](
 	ctx context.Context, c *call, ids []tree.ID, filter *In, bounds param.Confirmed,
-	fields []ops.Field, parse func(ops.Values, time.Time) (F, error),
+	fields []ops.Field, parse func(ops.Values, time.Time) (F, error), isZero func(F) bool,
 ) error {
 	switch {
 	case (ids == nil) == (filter == nil):
@@ -69,7 +71,7 @@ func checkSelection[In any, F interface{ IsZero() bool }](
 		return err
 	}
 	values := param.Values(*filter)
-	if f, err := parse(values, c.evaluation.AsOf); err == nil && f.IsZero() { // before the caller's queues are added
+	if f, err := parse(values, c.evaluation.AsOf); err == nil && isZero(f) { // before the caller's queues are added
 		return dlq.ErrAll
 	}
 	for _, name := range values.Ignored(fields) {
@@ -115,7 +117,7 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 	if err := c.begin(action); err != nil {
 		return sel, err
 	}
-	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.DeadFields(), ops.ParseDeadFilter)
+	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.DeadFields(), ops.ParseDeadFilter, dlq.Filter.IsZero)
 	if err != nil || in.IDs != nil { // allowsBulk needs the queues
 		return ops.DeadSelection{Filter: dlq.Filter{IDs: in.IDs, Queues: slices.Clone(c.Queues)}, ByID: true}, err
 	}
@@ -143,8 +145,8 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 
 // selectJobs returns the IDs or the filter of an action on live jobs. For a caller that is limited to queues, a filter is
 // replaced by its current matches, whose trees must be within those queues.
-func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsAction) (ids []tree.ID, f store.JobFilter, err error) {
-	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.JobFields(), ops.ParseJobFilter)
+func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsAction) (ids []tree.ID, f storetype.JobFilter, err error) {
+	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.JobFields(), ops.ParseJobFilter, control.IsZeroFilter)
 	if err != nil || in.IDs != nil {
 		return in.IDs, f, err
 	}
@@ -164,9 +166,9 @@ func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsA
 	case more:
 		return nil, f, problemScope.errorf("credentials that are limited to queues can select at most %d matches of a filter", store.MaxPage)
 	case len(ids) == 0:
-		return nil, store.JobFilter{Queues: []string{}}, nil // matches nothing
+		return nil, storetype.JobFilter{Queues: []string{}}, nil // matches nothing
 	}
-	return ids, store.JobFilter{}, c.checkTrees(ctx, ids...)
+	return ids, storetype.JobFilter{}, c.checkTrees(ctx, ids...)
 }
 
 // matchesOfNodes joins the matches that list finds on each node. It reports whether a node has more, or they exceed limit.
@@ -182,7 +184,7 @@ func (c *call) matchesOfNodes(ctx context.Context, limit int, list func(*call) (
 }
 
 // firstMatches lists a page of the live jobs or trees that match f. next is zero if there are no more.
-func (c *call) firstMatches(ctx context.Context, f store.JobFilter, scope store.Scope) (ids []tree.ID, next tree.ID, err error) {
+func (c *call) firstMatches(ctx context.Context, f storetype.JobFilter, scope store.Scope) (ids []tree.ID, next tree.ID, err error) {
 	if scope != store.ScopeTree {
 		list := ops.JobList(f)
 		list.Limit = store.MaxPage

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -104,7 +105,7 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	d := store.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason, Strict: in.Body.Strict}
+	d := storetype.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason, Strict: in.Body.Strict}
 	send := c.store.SendSignal
 	if in.Body.DryRun {
 		send = c.store.PlanSignal
@@ -150,14 +151,14 @@ func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signals
 		if f.Where, err = c.resolveWhere(ctx, "body.where", in.Body.Where); err != nil {
 			return out, err
 		}
-		p, steps, err := c.ops.PlanSignals(ctx, f, store.Delivery{Payload: in.Body.Payload, Reject: reject, Strict: in.Body.Strict})
+		p, steps, err := c.ops.PlanSignals(ctx, f, storetype.Delivery{Payload: in.Body.Payload, Reject: reject, Strict: in.Body.Strict})
 		if err == nil {
 			err = c.checkTrees(ctx, steps...)
 		}
 		if err != nil {
 			return out, bodyProblem(err)
 		}
-		if err := c.server.plaintext.CheckSignal(ctx, c.store, store.Delivery{Payload: in.Body.Payload}, steps...); err != nil {
+		if err := c.server.plaintext.CheckSignal(ctx, c.store, storetype.Delivery{Payload: in.Body.Payload}, steps...); err != nil {
 			return out, err
 		}
 		err = p.Apply(ctx)

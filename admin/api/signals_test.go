@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,10 +48,10 @@ func TestSignalsAreListedSentAndRejected(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, w.Job)
 
 	send := json.RawMessage(`{"name": "ok", "payload": {"cents": 12345678901234567890}}`)
-	require.Equal(t, store.SignalDelivered, decode[view.SentSignal](f.post(path, send)).Status)
-	require.Equal(t, store.SignalRepeated, decode[view.SentSignal](f.post(path, send)).Status)
+	require.Equal(t, storetype.SignalDelivered, decode[view.SentSignal](f.post(path, send)).Status)
+	require.Equal(t, storetype.SignalRepeated, decode[view.SentSignal](f.post(path, send)).Status)
 	require.Equal(t, `{"cents":12345678901234567890}`, k.QueryText(`SELECT value::text FROM coppice.results`))
-	require.Equal(t, store.SignalKept, decode[view.SentSignal](f.post(path, body{"name": "later"})).Status)
+	require.Equal(t, storetype.SignalKept, decode[view.SentSignal](f.post(path, body{"name": "later"})).Status)
 	k.RequireState(tree.Ready, w.Tree)
 
 	for document, text := range map[string]string{

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +39,7 @@ type listTreesInput struct {
 	Quick bool `query:"quick" doc:"Examine a bounded number of trees, so a page may be short or empty although another follows."`
 }
 
-func (c *call) listedTrees(ctx context.Context, in param.TreeList) (out store.JobFilter, err error) {
+func (c *call) listedTrees(ctx context.Context, in param.TreeList) (out storetype.JobFilter, err error) {
 	if in.Stalled.Value() && in.Finished {
 		return out, invalidAt("query.finished", errors.New("cannot be used with stalled: a finished tree is never stalled"))
 	}

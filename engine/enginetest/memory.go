@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -105,7 +106,7 @@ func (m *memoryStore) Results(ctx context.Context, queries []attempt.ResultsQuer
 		page.Held = true
 		for _, c := range m.after(q.After) {
 			if len(page.Rows) < q.Limit && c.result != nil && (q.Round == 0 || q.Round == c.Round) {
-				page.Rows = append(page.Rows, attempt.ResultRow{ChildID: c.id, Kind: c.Kind, Key: c.Key, Value: c.result})
+				page.Rows = append(page.Rows, storetype.ResultRow{ChildID: c.id, Kind: c.Kind, Key: c.Key, Value: c.result})
 			}
 		}
 	}
@@ -149,7 +150,7 @@ func (m *memoryStore) FanOut(_ context.Context, _ tree.WorkerID, r enqueue.FanOu
 		}
 	}
 	var out enqueue.FanOutResult
-	var dead *enqueue.DeadChildError
+	var dead *storetype.DeadChildError
 	for i := range plan.Specs {
 		switch existing := byKey[plan.Specs[i].ChildKey]; {
 		case plan.Specs[i].Parent >= 0:
@@ -158,7 +159,7 @@ func (m *memoryStore) FanOut(_ context.Context, _ tree.WorkerID, r enqueue.FanOu
 		case existing.Err == nil:
 			out.Found++
 		default:
-			dead = cmp.Or(dead, &enqueue.DeadChildError{Key: existing.Key, ID: existing.id})
+			dead = cmp.Or(dead, &storetype.DeadChildError{Key: existing.Key, ID: existing.id})
 			dead.Places = append(dead.Places, i)
 		}
 	}

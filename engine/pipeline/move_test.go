@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/pipeline"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,7 +36,7 @@ func TestItemsFollowARunThatWasMovedBeforeTheyExisted(t *testing.T) {
 		err := dlq.New(k.Store()).Edit(k.ctx, by, list, dlq.Edit{Patch: []byte(`{"Text":"b"}`)})
 		require.ErrorContains(t, err, ".args.Text", "the stage would not read that field")
 
-		to := store.MoveTarget{Queue: "cpu"}
+		to := storetype.MoveTarget{Queue: "cpu"}
 		plan, err := k.Store().CountJobBulk(k.ctx, store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeTree, IDs: []tree.ID{id}, To: to})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, plan.Pipelines)

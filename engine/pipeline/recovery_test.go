@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,7 +25,7 @@ func (k *fixture) approved(each ...tree.Option) *pipeline.Pipeline[Report, strin
 		})
 }
 
-func (k *fixture) approve(id tree.ID, payload any) store.SignalStatus {
+func (k *fixture) approve(id tree.ID, payload any) storetype.SignalStatus {
 	k.t.Helper()
 	receipt, err := k.SendSignal(k.ctx, id, engine.Delivery{Name: "approve", Actor: "test", Payload: payload})
 	require.NoError(k.t, err)
@@ -142,8 +143,8 @@ func TestAPayloadOfTheWrongTypeIsCorrectedByANewSignal(t *testing.T) {
 	k.work(registered(p))
 	_, text := k.dead(id, "report")
 	require.Contains(t, text, `send the signal "approve" again`)
-	require.Equal(t, store.SignalRepeated, k.approve(id, 7))
-	require.Equal(t, store.SignalDelivered, k.approve(id, "ok"))
+	require.Equal(t, storetype.SignalRepeated, k.approve(id, 7))
+	require.Equal(t, storetype.SignalDelivered, k.approve(id, "ok"))
 	k.retry(id)
 	requireOutput(k, p, id, "1 words ok")
 }
@@ -161,7 +162,7 @@ func TestAPayloadIsCorrectedWhileItsParentBacksOff(t *testing.T) {
 		return engine.None{}, engine.RetryAfter(time.Hour, context.DeadlineExceeded)
 	})
 	k.work(reg)
-	for payload, want := range map[any]store.SignalStatus{7: store.SignalDelivered, "decodes": store.SignalRepeated} {
+	for payload, want := range map[any]storetype.SignalStatus{7: storetype.SignalDelivered, "decodes": storetype.SignalRepeated} {
 		id := k.insert(tree.New(parent{}).Add(tree.WaitFor("approve", 0)))
 		k.approve(id, payload)
 		k.live(id, `state = 'scheduled'`)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Create adds a schedule that is managed at run time. Any scheduler of the schema may run its ticks, the first of which
@@ -52,7 +52,7 @@ func (s *Scheduler) Pause(ctx context.Context, name string, by By) (Schedule, er
 
 // Pauses returns what [Scheduler.Resume] would lift, or nothing if no such schedule is paused. If it was paused again while it was
 // paused, these are the first pause and the latest.
-func (s *Scheduler) Pauses(ctx context.Context, name string) ([]store.Pause, error) {
+func (s *Scheduler) Pauses(ctx context.Context, name string) ([]storetype.Pause, error) {
 	home, err := s.home(ctx)
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -159,7 +160,7 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 			f.insertRun(f.client.InTx(tx), 7, "eu", tree.DefaultQueue)
 			require.NoError(f.t, tx.Commit(f.t.Context()))
 			root := f.insertRun(f.client.Inserter, 1, "eu", tree.DefaultQueue)
-			f.succeeds(f.client.Store().Move(f.t.Context(), root, store.ScopeTree, store.MoveTarget{Queue: "other"}, ann()))
+			f.succeeds(f.client.Store().Move(f.t.Context(), root, store.ScopeTree, storetype.MoveTarget{Queue: "other"}, ann()))
 			f.kill(root)
 			f.requireRecords("1 dead!", "2 running", "7 running")
 			for _, day := range []string{"02", "08", "09"} {

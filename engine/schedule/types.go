@@ -4,12 +4,12 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// By is the actor and the reason of a change, which the audit log records. See [store.By].
-type By = store.By
+// By identifies the actor of a change and the reason for it, for the audit log.
+type By = storetype.By
 
 // Definition says what a schedule inserts, and when. Name, Cron, and either Job or Document are required. Its fields are:
 //

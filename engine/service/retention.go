@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,8 +57,8 @@ func (r Retention) check() (errs []error) {
 	return errs
 }
 
-func (r Retention) policy() retention.Policy {
-	p := retention.Policy{Dead: pgdb.OrNull(r.Dead), DeadFloor: pgdb.OrNull(r.DeadFloor), History: pgdb.OrNull(r.History), Archive: r.Archive}
+func (r Retention) policy() storetype.Retention {
+	p := storetype.Retention{Dead: pgdb.OrNull(r.Dead), DeadFloor: pgdb.OrNull(r.DeadFloor), History: pgdb.OrNull(r.History), Archive: r.Archive}
 	if r.History == NoHistory {
 		p.History = new(time.Duration)
 	}

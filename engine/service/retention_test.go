@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -59,7 +59,7 @@ func TestRestartKeepsTheRetentionThatAnOperatorExtended(t *testing.T) {
 func TestEachSettingOfARetentionIsDeclaredOnItsOwn(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	stored := func(r service.Retention) store.Retention {
+	stored := func(r service.Retention) storetype.Retention {
 		restartWith(t, k, r)
 		got, err := k.Retention(t.Context(), tree.DefaultQueue)
 		require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestEachSettingOfARetentionIsDeclaredOnItsOwn(t *testing.T) {
 	k.MustSetDeadRetention(tree.DefaultQueue, oneWeek)
 	_, err := dlq.New(k.Store).KeepForEver(t.Context(), storetest.Actor(), tree.DefaultQueue)
 	require.NoError(t, err)
-	want := store.Retention{DeadFloor: new(time.Hour), History: new(time.Duration), Archive: true}
+	want := storetype.Retention{DeadFloor: new(time.Hour), History: new(time.Duration), Archive: true}
 	require.Equal(t, want, stored(service.Retention{Dead: oneWeek, DeadFloor: time.Hour, History: service.NoHistory, Archive: true}),
 		"an operator chose forever before the first declaration")
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
-	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // databaseGauges are the metrics that are read from the database.
@@ -231,7 +231,7 @@ func (g *databaseGauges) addQueues(ps points, labels *labeler, queues map[string
 		ps.add(g.serving, float64(q.Workers), queue)
 		ps.add(g.recentAttempts, float64(q.Completed), queue, "completed")
 		ps.add(g.recentAttempts, float64(q.Failed), queue, "failed")
-		for _, state := range []lease.CircuitState{lease.CircuitOpen, lease.CircuitHalfOpen} {
+		for _, state := range []storetype.CircuitState{storetype.CircuitOpen, storetype.CircuitHalfOpen} {
 			ps.add(g.circuits, float64(q.Circuits[state]), queue, string(state))
 		}
 	}

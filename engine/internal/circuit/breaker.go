@@ -11,6 +11,7 @@ import (
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -253,9 +254,9 @@ func (s *Circuits) open() []lease.CircuitReport {
 			continue
 		}
 		c.mu.Lock()
-		report := lease.CircuitReport{Name: c.name, State: lease.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
+		report := lease.CircuitReport{Name: c.name, State: storetype.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
 		if state == gobreaker.StateOpen {
-			report.State, report.For = lease.CircuitOpen, max(time.Until(c.until), 0)
+			report.State, report.For = storetype.CircuitOpen, max(time.Until(c.until), 0)
 		}
 		c.mu.Unlock()
 		out = append(out, report)

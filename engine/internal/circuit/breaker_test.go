@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 var errDown = errors.New("connection refused")
@@ -76,7 +77,7 @@ func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 		b.admit()(errDown)
 		b.admit()(errDown)
 		require.Equal(t, []lease.CircuitReport{{
-			Name: "mail", State: lease.CircuitOpen, For: DefaultCooldown, Queues: []string{"default"}, Error: "connection refused",
+			Name: "mail", State: storetype.CircuitOpen, For: DefaultCooldown, Queues: []string{"default"}, Error: "connection refused",
 		}}, b.open())
 		require.Equal(t, 1, b.changes)
 	})
@@ -118,7 +119,7 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 		first, second := b.admit(), b.admit()
 		soon := b.postponed()
 		require.LessOrEqual(t, soon.MinDelay, DefaultCooldown/10, "the third job is postponed briefly")
-		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State)
+		require.Equal(t, storetype.CircuitHalfOpen, b.open()[0].State)
 		first(nil)
 		_ = b.postponed()
 		second(nil)
@@ -128,11 +129,11 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 		b.advance(DefaultCooldown + 1)
 		first, second = b.admit(), b.admit()
 		first(errDown)
-		require.Equal(t, lease.CircuitOpen, b.open()[0].State, "one failure is enough")
+		require.Equal(t, storetype.CircuitOpen, b.open()[0].State, "one failure is enough")
 		b.advance(DefaultCooldown + 1)
 		b.admit()(nil)
 		second(nil)
-		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
+		require.Equal(t, storetype.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
 		b.admit()(nil)
 		require.Empty(t, b.open())
 	})
@@ -194,7 +195,7 @@ func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 		leave := b.admit()
 		old[2](errDown)
 		old[3](nil)
-		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State)
+		require.Equal(t, storetype.CircuitHalfOpen, b.open()[0].State)
 		leave(nil)
 		require.Empty(t, b.open())
 		require.Empty(t, b.byKey, "the circuit is discarded")

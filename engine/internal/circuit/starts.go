@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -103,7 +104,7 @@ func (s *Set) StartErr() error {
 func (s *startFaults) reports() (out []lease.CircuitReport) {
 	s.eachLasting(func(kind string, f *startFault) {
 		out = append(out, lease.CircuitReport{
-			Name: startCircuit(kind), State: lease.CircuitHalfOpen, Queues: slices.Clone(f.queues), Error: f.cause, CannotStart: kind,
+			Name: startCircuit(kind), State: storetype.CircuitHalfOpen, Queues: slices.Clone(f.queues), Error: f.cause, CannotStart: kind,
 		})
 	})
 	return out

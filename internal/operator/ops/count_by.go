@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,10 +39,10 @@ func DeadSource(f dlq.Filter, dismissed bool) Source {
 }
 
 // LiveSource is the source of [Session.LiveJobs].
-func LiveSource(f store.JobFilter) Source { return jobSource(f, nil, where.Jobs) }
+func LiveSource(f storetype.JobFilter) Source { return jobSource(f, nil, where.Jobs) }
 
 // TreeSource is the source of [Session.Trees]. The flags are those of [store.TreeFilter].
-func TreeSource(f store.JobFilter, finished, incomplete bool) Source {
+func TreeSource(f storetype.JobFilter, finished, incomplete bool) Source {
 	roots := sq.And{sq.Expr(`r.parent_id IS NULL AND r.round > 0`)}
 	switch {
 	case f.Stalled:
@@ -55,7 +56,7 @@ func TreeSource(f store.JobFilter, finished, incomplete bool) Source {
 	return jobSource(f, roots, where.Jobs, where.DeadJobs)
 }
 
-func jobSource(f store.JobFilter, also sq.And, tables ...where.Table) Source {
+func jobSource(f storetype.JobFilter, also sq.And, tables ...where.Table) Source {
 	selection, err := where.Parse(f.Where)
 	f.Where = nil
 	q := idscan.Query{Tables: tables, Filter: slices.Concat(also, control.JobConditions(f)), Where: selection}

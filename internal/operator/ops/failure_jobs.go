@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,8 +45,8 @@ func failingWithRescue(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, err
 
 // EffectsOfSignal counts the other jobs that a planned signal would make fail, and names the failure job that it would start. st is the
 // store of the step's node.
-func EffectsOfSignal(ctx context.Context, st *store.Store, d store.Delivery, plan store.SignalReceipt) (int64, *tree.FailurePreview, error) {
-	if !d.Reject || plan.Status != store.SignalDelivered {
+func EffectsOfSignal(ctx context.Context, st *store.Store, d storetype.Delivery, plan storetype.SignalReceipt) (int64, *tree.FailurePreview, error) {
+	if !d.Reject || plan.Status != storetype.SignalDelivered {
 		return 0, nil, nil
 	}
 	return effectsOfRejection(ctx, pgdb.Of(st), plan.JobID)

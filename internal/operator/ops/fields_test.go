@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 )
 
 // FuzzFilter checks that no value is dropped: a filter with one is rejected, or narrower than none.
@@ -27,7 +28,7 @@ func FuzzFilter(f *testing.F) {
 		}
 		for _, field := range ops.JobFields() {
 			got, err := ops.ParseJobFilter(ops.Values{field.Name: {text}}, now)
-			require.True(t, err != nil || !got.IsZero() || field.Type == "bool", field.Name)
+			require.True(t, err != nil || !control.IsZeroFilter(got) || field.Type == "bool", field.Name)
 		}
 		actions, err := ops.Actions([]string{text})
 		require.True(t, err != nil || len(actions) > 0)

@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -111,7 +112,7 @@ that stay behind.`,
 	}
 }
 
-func update(call func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (store.Steered, error)) applyFunc {
+func update(call func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (storetype.Steered, error)) applyFunc {
 	return func(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobAction]) error {
 		got, err := call(s.Store, ctx, p.Result.Job, r.Scope, s.By)
 		p.Result.Changed = got.Changed
@@ -135,10 +136,10 @@ func moveJobs(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobActi
 }
 
 func terminate(
-	call func(*store.Store, context.Context, tree.ID, store.Scope, store.By, func(store.Swept)) (store.Cancelled, error),
+	call func(*store.Store, context.Context, tree.ID, store.Scope, store.By, func(storetype.Swept)) (storetype.Cancelled, error),
 ) applyFunc {
 	return func(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobAction]) error {
-		got, err := call(s.Store, ctx, p.Result.Job, r.Scope, s.By, func(done store.Swept) { p.Progress(done.Cancelled + done.DeadLettered) })
+		got, err := call(s.Store, ctx, p.Result.Job, r.Scope, s.By, func(done storetype.Swept) { p.Progress(done.Cancelled + done.DeadLettered) })
 		p.Result.Changed, p.Result.Stopping, p.Result.Already = got.Cancelled+got.DeadLettered, got.Stopping, got.Already
 		s.Wake(ctx, got.Woken, got.Ended)
 		return err

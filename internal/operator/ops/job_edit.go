@@ -8,13 +8,14 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // JobSelection selects live jobs by ID, or by a filter from [Session.JobFilter].
 type JobSelection struct {
 	IDs     []tree.ID
-	Filter  store.JobFilter
+	Filter  storetype.JobFilter
 	Matches bool // IDs are the matches of a filter, and the user has not named them
 }
 

@@ -6,14 +6,16 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // JobFields lists the fields of a filter of live jobs. One of trees has all but "tree".
-func JobFields() []Field { return jobFields(&store.JobFilter{}, time.Time{}) }
+func JobFields() []Field { return jobFields(&storetype.JobFilter{}, time.Time{}) }
 
-func jobFields(f *store.JobFilter, now time.Time) []Field {
+func jobFields(f *storetype.JobFilter, now time.Time) []Field {
 	member := func(texts []string) (tree.ID, error) {
 		id, err := input.ID(texts[0])
 		return tree.ID(id), err
@@ -34,18 +36,18 @@ func jobFields(f *store.JobFilter, now time.Time) []Field {
 }
 
 // ParseJobFilter is the part of [Session.JobFilter] that needs no database. Errors: [*input.FieldError], [store.ErrBadFilter].
-func ParseJobFilter(v Values, now time.Time) (f store.JobFilter, err error) {
+func ParseJobFilter(v Values, now time.Time) (f storetype.JobFilter, err error) {
 	err = v.parse(jobFields(&f, now))
-	return f, cmp.Or(err, f.Check())
+	return f, cmp.Or(err, control.CheckFilter(f))
 }
 
 // JobFilter parses a filter of live jobs or trees, and resolves its ages and its tree.
-func (s *Session) JobFilter(ctx context.Context, v Values) (store.JobFilter, error) {
+func (s *Session) JobFilter(ctx context.Context, v Values) (storetype.JobFilter, error) {
 	f, err := parseNow(ctx, s, v, ParseJobFilter)
 	if err == nil && s.Destroys {
 		err = refuseIgnored(v, JobFields())
 	}
-	if !f.IsZero() { // an action must still refuse an empty filter
+	if !control.IsZeroFilter(f) { // an action must still refuse an empty filter
 		f.CreatedBefore = s.before(f.CreatedBefore)
 	}
 	if err != nil || f.RootID == 0 {
@@ -59,7 +61,7 @@ func (s *Session) JobFilter(ctx context.Context, v Values) (store.JobFilter, err
 }
 
 // JobList returns the filter that lists the jobs which f selects.
-func JobList(f store.JobFilter) store.LiveFilter {
+func JobList(f storetype.JobFilter) store.LiveFilter {
 	return store.LiveFilter{
 		Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, RootID: f.RootID, Held: f.Held, Stalled: f.Stalled,
 		CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore, Where: f.Where,
@@ -67,7 +69,7 @@ func JobList(f store.JobFilter) store.LiveFilter {
 }
 
 // TreeList returns the filter that lists the trees which f selects, and matching trees whose root is dead.
-func TreeList(f store.JobFilter) store.TreeFilter {
+func TreeList(f storetype.JobFilter) store.TreeFilter {
 	return store.TreeFilter{
 		OneOf: &store.TreeLists{Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, Where: f.Where},
 		Held:  f.Held, StalledOnly: f.Stalled, CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore,

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,9 +19,9 @@ type JobChange struct {
 	JobAction
 
 	Scope    store.Scope
-	Priority int              // if the action takes one
-	To       store.MoveTarget // of a move
-	Pace     float64          // of a bulk operation, in jobs per second; zero: no limit
+	Priority int                  // if the action takes one
+	To       storetype.MoveTarget // of a move
+	Pace     float64              // of a bulk operation, in jobs per second; zero: no limit
 }
 
 // refusesParents reports whether the change would end jobs without their descendants.
@@ -28,7 +29,7 @@ func (r JobChange) refusesParents() bool {
 	return r.Destructive && !r.JobOnly && r.Scope == store.ScopeJob
 }
 
-// PlanJob plans an action on one job, branch or tree. Errors: [*store.NotLiveError], [*store.HasChildrenError].
+// PlanJob plans an action on one job, branch or tree. Errors: [*store.NotLiveError], [*storetype.HasChildrenError].
 func (s *Session) PlanJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[view.JobAction], error) {
 	return planNodes(ctx, s, []tree.ID{id}, nil, func(node *Session, _ []tree.ID) (*Plan[view.JobAction], error) {
 		return node.planJob(ctx, r, id)
@@ -46,7 +47,7 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 			return nil, err
 		}
 		if job.Pending > 0 {
-			return nil, &store.HasChildrenError{ID: id, Children: job.Pending}
+			return nil, &storetype.HasChildrenError{ID: id, Children: job.Pending}
 		}
 	}
 	p := newPlan(s, view.NewJobAction(r.Name, id, r.Scope, reach, s.DryRun), 1)
@@ -95,7 +96,7 @@ func (e *ParentsError) Error() string {
 
 // PlanJobs plans a bulk operation on ids, or on a filter from [Session.JobFilter]. Errors: [store.ErrAllJobs], [*InvalidError],
 // [*ParentsError].
-func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f store.JobFilter) (*Plan[view.JobBulk], error) {
+func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f storetype.JobFilter) (*Plan[view.JobBulk], error) {
 	spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, To: r.To, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
 	if err := spec.Check(); errors.Is(err, store.ErrAllJobs) {
 		return nil, err

@@ -6,17 +6,18 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Limits is [store.Store.Limits] with the jobs and tokens of all nodes. The limits themselves are per node.
-func (s *Session) Limits(ctx context.Context, after string, limit int) ([]store.LimitRow, error) {
-	pages, err := Each(ctx, s, func(node *Session) ([]store.LimitRow, error) { return node.Store.Limits(ctx, after, limit) })
+func (s *Session) Limits(ctx context.Context, after string, limit int) ([]storetype.LimitRow, error) {
+	pages, err := Each(ctx, s, func(node *Session) ([]storetype.LimitRow, error) { return node.Store.Limits(ctx, after, limit) })
 	if err != nil || len(pages) == 1 {
 		return slices.Concat(pages...), err
 	}
 	// The database's collation orders the keys, so they are merged without sorting.
-	rows, _ := mergePages(pages, len(pages)*store.MaxPage, func(a, b store.LimitRow) int { return cmp.Compare(a.Key, b.Key) })
-	rows = mergeByKey([][]store.LimitRow{rows}, func(l store.LimitRow) string { return l.Key }, func(sum *store.LimitRow, l store.LimitRow) {
+	rows, _ := mergePages(pages, len(pages)*store.MaxPage, func(a, b storetype.LimitRow) int { return cmp.Compare(a.Key, b.Key) })
+	rows = mergeByKey([][]storetype.LimitRow{rows}, func(l storetype.LimitRow) string { return l.Key }, func(sum *storetype.LimitRow, l storetype.LimitRow) {
 		sum.Running, sum.Parked, sum.Tokens = sum.Running+l.Running, sum.Parked+l.Parked, sum.Tokens+l.Tokens
 		sum.NextToken = min(cmp.Or(sum.NextToken, l.NextToken), cmp.Or(l.NextToken, sum.NextToken))
 	})
@@ -25,7 +26,7 @@ func (s *Session) Limits(ctx context.Context, after string, limit int) ([]store.
 
 // LimitUse is [store.Store.LimitUse] for all nodes.
 func (s *Session) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
-	uses, err := Each(ctx, s, func(node *Session) (use store.LimitRow, err error) {
+	uses, err := Each(ctx, s, func(node *Session) (use storetype.LimitRow, err error) {
 		use.Running, use.Parked, err = node.Store.LimitUse(ctx, key)
 		return use, err
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,7 +21,7 @@ func (s *Session) LiveJobs(ctx context.Context, f store.LiveFilter, cursor strin
 	if err != nil || f.After != 0 || cursor != "" {
 		return page, err
 	}
-	listed := store.JobFilter{Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, RootID: f.RootID}
+	listed := storetype.JobFilter{Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, RootID: f.RootID}
 	if err := s.ReviewWhere(ctx, f.Where, LiveSource(listed), true); err != nil {
 		return page, err
 	}
@@ -41,7 +42,7 @@ func (s *Session) Trees(ctx context.Context, f store.TreeFilter, cursor string) 
 	if err != nil || f.After != 0 || cursor != "" || f.OneOf == nil {
 		return page, err
 	}
-	roots := store.JobFilter{Queues: f.OneOf.Queues, Kinds: f.OneOf.Kinds, Tags: f.OneOf.Tags, Stalled: f.StalledOnly}
+	roots := storetype.JobFilter{Queues: f.OneOf.Queues, Kinds: f.OneOf.Kinds, Tags: f.OneOf.Tags, Stalled: f.StalledOnly}
 	if err := s.ReviewWhere(ctx, f.OneOf.Where, TreeSource(roots, f.Finished, f.Incomplete), true); err != nil {
 		return page, err
 	}
@@ -53,11 +54,11 @@ func (s *Session) Trees(ctx context.Context, f store.TreeFilter, cursor string) 
 }
 
 // WaitingSignals is [store.Store.WaitingSignals] for all nodes.
-func (s *Session) WaitingSignals(ctx context.Context, f store.SignalFilter, cursor string) (Page[store.WaitingSignal, tree.ID], error) {
-	page, err := idList[store.SignalFilter, store.WaitingSignal, tree.ID]{
+func (s *Session) WaitingSignals(ctx context.Context, f store.SignalFilter, cursor string) (Page[storetype.WaitingSignal, tree.ID], error) {
+	page, err := idList[store.SignalFilter, storetype.WaitingSignal, tree.ID]{
 		read: (*store.Store).WaitingSignals, limit: f.Limit, within: pgdb.SliceOf(f.RootID),
 		from: func(f *store.SignalFilter) *tree.ID { return &f.After },
-		key:  func(r store.WaitingSignal) (tree.ID, time.Time) { return r.ID, r.Since },
+		key:  func(r storetype.WaitingSignal) (tree.ID, time.Time) { return r.ID, r.Since },
 	}.page(ctx, s, f, cursor)
 	if err != nil || f.After != 0 || cursor != "" {
 		return page, err

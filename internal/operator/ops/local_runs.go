@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // maxLocalRuns is how many runs of "coppice run" the plan of a retry names.
@@ -37,7 +38,7 @@ func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Fi
 		case errors.Is(err, store.ErrNotFound):
 		case err != nil:
 			return nil, err
-		case root.Place != store.PlaceHistory: // otherwise no command continues this tree
+		case root.Place != storetype.PlaceHistory: // otherwise no command continues this tree
 			commands = append(commands, localRunCommand(root))
 		}
 	}

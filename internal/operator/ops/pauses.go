@@ -7,12 +7,13 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // QueuePauses is [store.Store.QueuePauses] for all nodes.
-func (s *Session) QueuePauses(ctx context.Context, queue string) ([]store.Pause, error) {
-	found, err := Each(ctx, s, func(node *Session) ([]store.Pause, error) { return node.Store.QueuePauses(ctx, queue) })
+func (s *Session) QueuePauses(ctx context.Context, queue string) ([]storetype.Pause, error) {
+	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) { return node.Store.QueuePauses(ctx, queue) })
 	return pauses.Merge(found...), err
 }
 
@@ -29,7 +30,7 @@ func (s *Session) ResumeFindings(ctx context.Context, queue string) ([]tree.Find
 }
 
 // BulkPauses is [store.Store.BulkPauses] for all nodes.
-func (s *Session) BulkPauses(ctx context.Context, id store.BulkID) ([]store.Pause, error) {
-	found, err := Each(ctx, s, func(node *Session) ([]store.Pause, error) { return node.Store.BulkPauses(ctx, id) })
+func (s *Session) BulkPauses(ctx context.Context, id store.BulkID) ([]storetype.Pause, error) {
+	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) { return node.Store.BulkPauses(ctx, id) })
 	return pauses.Merge(found...), err
 }

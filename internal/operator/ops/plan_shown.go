@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // matchLister lists a node's matches of a filter, as the session bounds it now.
@@ -65,7 +65,7 @@ func (s *Session) deadMatches(sel DeadSelection) matchLister {
 }
 
 // liveMatches ignores the filter's states. Live jobs pass through these by themselves, so nothing could be confirmed on a busy queue.
-func (s *Session) liveMatches(f store.JobFilter) matchLister {
+func (s *Session) liveMatches(f storetype.JobFilter) matchLister {
 	f.States = nil
 	f.Stalled = false
 	return func(ctx context.Context, node *Session) ([]int64, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DueDead counts the dead letters that are past their retention.
@@ -25,7 +26,7 @@ func (s *Session) sumOfNodes(ctx context.Context, count func(*Session) (int64, e
 }
 
 // WarnOfPurges describes the queues in which passes that did not drain have left expired dead letters because of their limit.
-func (s *Session) WarnOfPurges(ctx context.Context, passes []store.Pass) (warnings []string, _ error) {
+func (s *Session) WarnOfPurges(ctx context.Context, passes []storetype.Pass) (warnings []string, _ error) {
 	var queues []string
 	for _, p := range passes {
 		if p.Name == reaper.PassPurge && p.Rows >= store.PurgeLimit {

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,9 +24,9 @@ import (
 var ErrTooShort = errors.New("less than " + store.MinDeadRetention.String())
 
 // RetentionFields lists the retention settings of a queue.
-func RetentionFields() []Field { return retentionFields(&store.Retention{}) }
+func RetentionFields() []Field { return retentionFields(&storetype.Retention{}) }
 
-func retentionFields(r *store.Retention) []Field {
+func retentionFields(r *storetype.Retention) []Field {
 	type words = map[string]*time.Duration
 	longest := new(tree.MaxDuration)
 	return []Field{
@@ -69,7 +70,7 @@ func period(to **time.Duration, forever *time.Duration, words map[string]*time.D
 }
 
 // ParseRetention returns r with the given settings. Errors: [*input.FieldError], [*dlq.FloorError].
-func ParseRetention(queue string, v Values, r store.Retention) (store.Retention, error) {
+func ParseRetention(queue string, v Values, r storetype.Retention) (storetype.Retention, error) {
 	err := v.parse(retentionFields(&r))
 	if err == nil && v["dead"] != nil && r.Dead != nil && *r.Dead < floorOf(r) {
 		err = &dlq.FloorError{Queue: queue, Keep: *r.Dead, Floor: floorOf(r)}
@@ -77,15 +78,15 @@ func ParseRetention(queue string, v Values, r store.Retention) (store.Retention,
 	return r, err
 }
 
-func floorOf(r store.Retention) time.Duration { return *cmp.Or(r.DeadFloor, new(time.Duration)) }
+func floorOf(r storetype.Retention) time.Duration { return *cmp.Or(r.DeadFloor, new(time.Duration)) }
 
 // RetentionPlan is the plan of a change to a queue's retention. The count to confirm is of the expired dead letters.
 type RetentionPlan struct {
 	*Plan[view.RetentionChange]
 
-	Settings        store.Retention // after the change
-	PurgesDead      bool            // dead letters are expired under a setting that this change makes
-	ShortensHistory bool            // Result.History counts the finished jobs
+	Settings        storetype.Retention // after the change
+	PurgesDead      bool                // dead letters are expired under a setting that this change makes
+	ShortensHistory bool                // Result.History counts the finished jobs
 }
 
 // Deletes reports whether the change lets reapers delete something that they would otherwise keep.
@@ -202,7 +203,7 @@ func (s *Session) planNodeRetention(ctx context.Context, queue string, v Values)
 }
 
 // setRetention stores the settings of r that v names.
-func (s *Session) setRetention(ctx context.Context, queue string, v Values, r store.Retention) (err error) {
+func (s *Session) setRetention(ctx context.Context, queue string, v Values, r storetype.Retention) (err error) {
 	if v["archive"] != nil && r.Archive { // set first and lifted last, so that no purge gets in between
 		_, err = s.letters().RequireArchive(ctx, s.By, queue, true)
 	}

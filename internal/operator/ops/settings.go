@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -70,8 +71,8 @@ func setting[T any](ctx context.Context, s *Session, read func(*store.Store) (T,
 }
 
 // Retention is [store.Store.Retention] of the first node.
-func (s *Session) Retention(ctx context.Context, queue string) (store.Retention, error) {
-	return setting(ctx, s, func(st *store.Store) (store.Retention, error) { return st.Retention(ctx, queue) })
+func (s *Session) Retention(ctx context.Context, queue string) (storetype.Retention, error) {
+	return setting(ctx, s, func(st *store.Store) (storetype.Retention, error) { return st.Retention(ctx, queue) })
 }
 
 // Impacts is [store.Store.Impacts] of the first node.

@@ -12,11 +12,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // PlanSignals plans sending d to all steps that match f now, and returns them. The session is the sender.
-func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d store.Delivery) (*Plan[view.SentSignals], []tree.ID, error) {
+func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d storetype.Delivery) (*Plan[view.SentSignals], []tree.ID, error) {
 	if f.Name == "" {
 		return nil, nil, invalid(errors.New("the signal's name is required"))
 	}
@@ -43,7 +44,7 @@ func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d store
 	return p, all, deadletter.CheckMatched(p.count, s.MaxMatched)
 }
 
-func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store.Delivery) (*Plan[view.SentSignals], []tree.ID, error) {
+func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d storetype.Delivery) (*Plan[view.SentSignals], []tree.ID, error) {
 	var ids []tree.ID
 	f.Limit = store.MaxPage
 	for more := true; more; more = f.After != 0 {

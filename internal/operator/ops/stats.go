@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // busiestQueues is for how many queues a node returns statistics.
@@ -34,7 +35,7 @@ func (s *Session) Stats(ctx context.Context, f store.StatsFilter) (store.Stats, 
 	return out, err
 }
 
-func activity(points []store.StatsPoint) int64 {
+func activity(points []storetype.StatsPoint) int64 {
 	var claimed, ready int64
 	for _, p := range points {
 		claimed, ready = claimed+p.Claimed, max(ready, p.Ready)
@@ -43,12 +44,12 @@ func activity(points []store.StatsPoint) int64 {
 }
 
 // mergeStats adds up the points at the times of steps. The nodes' own steps differ if a new one began between their reads.
-func mergeStats(steps []store.StatsPoint, parts []store.Stats) store.Stats {
-	out := store.Stats{Step: parts[0].Step, Queues: map[string][]store.StatsPoint{}}
-	add := func(sum, points []store.StatsPoint) []store.StatsPoint {
+func mergeStats(steps []storetype.StatsPoint, parts []store.Stats) store.Stats {
+	out := store.Stats{Step: parts[0].Step, Queues: map[string][]storetype.StatsPoint{}}
+	add := func(sum, points []storetype.StatsPoint) []storetype.StatsPoint {
 		first := sum == nil
 		for i, step := range steps {
-			p := store.StatsPoint{At: step.At}
+			p := storetype.StatsPoint{At: step.At}
 			if j := int(step.At.Sub(points[0].At) / out.Step); j >= 0 && j < len(points) {
 				p = points[j]
 			}
@@ -69,9 +70,9 @@ func mergeStats(steps []store.StatsPoint, parts []store.Stats) store.Stats {
 	return out
 }
 
-func addPoints(a, b store.StatsPoint) store.StatsPoint {
+func addPoints(a, b storetype.StatsPoint) storetype.StatsPoint {
 	waited := float64(a.MeanWait)*float64(a.Claimed) + float64(b.MeanWait)*float64(b.Claimed)
-	return store.StatsPoint{
+	return storetype.StatsPoint{
 		At: a.At, Completed: a.Completed + b.Completed, Failed: a.Failed + b.Failed, Dead: a.Dead + b.Dead, Claimed: a.Claimed + b.Claimed,
 		MeanWait: time.Duration(waited / float64(max(a.Claimed+b.Claimed, 1))), MaxWait: max(a.MaxWait, b.MaxWait),
 		Ready: a.Ready + b.Ready, Scheduled: a.Scheduled + b.Scheduled, Running: a.Running + b.Running,

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // whereField is the field of a filter that takes conditions. Their ages count from now, so that a plan, its change and all nodes of
@@ -57,7 +58,7 @@ func (s *Session) UnevaluatedOnPage(ctx context.Context, f dlq.Filter, p dlq.Pag
 }
 
 // UnevaluatedLive is [Session.UnevaluatedDead] for the selection of an action on live jobs or trees.
-func (s *Session) UnevaluatedLive(ctx context.Context, f store.JobFilter, scope store.Scope) (view.LeftOut, error) {
+func (s *Session) UnevaluatedLive(ctx context.Context, f storetype.JobFilter, scope store.Scope) (view.LeftOut, error) {
 	if err := s.reviewLive(ctx, f, scope); err != nil {
 		return view.LeftOut{}, err
 	}

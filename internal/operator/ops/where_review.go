@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,7 +64,7 @@ func (s *Session) review(ctx context.Context, conditions where.Selection, source
 }
 
 // reviewLive is [Session.ReviewWhere] for an action on live jobs or trees.
-func (s *Session) reviewLive(ctx context.Context, f store.JobFilter, scope store.Scope) error {
+func (s *Session) reviewLive(ctx context.Context, f storetype.JobFilter, scope store.Scope) error {
 	source := LiveSource(f)
 	if scope == store.ScopeTree {
 		f.Stalled = false // of a tree, this does not describe the root
@@ -74,7 +75,7 @@ func (s *Session) reviewLive(ctx context.Context, f store.JobFilter, scope store
 
 func signalSource(f store.SignalFilter) Source {
 	waiting := sq.And{sq.Expr(signals.Waits), sq.Expr(`?::text IN ('', `+signals.NameSQL+`)`, f.Name)}
-	return jobSource(store.JobFilter{Queues: f.Queues, RootID: f.RootID}, waiting, where.Jobs)
+	return jobSource(storetype.JobFilter{Queues: f.Queues, RootID: f.RootID}, waiting, where.Jobs)
 }
 
 // candidates implements [where.Candidates] for all nodes. It reveals nothing of the queues outside the session's scope.

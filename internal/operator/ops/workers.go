@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,15 +26,17 @@ func (s *Session) Workers(ctx context.Context, after tree.WorkerID, limit int) (
 }
 
 // Passes is [store.Store.Passes] for all nodes.
-func (s *Session) Passes(ctx context.Context, name string, limit int) ([]store.Pass, error) {
-	pages, err := Each(ctx, s, func(node *Session) ([]store.Pass, error) { return node.Store.Passes(ctx, name, limit) })
-	rows, _ := mergePages(pages, jobsql.PageSize(limit), func(a, b store.Pass) int { return b.StartedAt.Compare(a.StartedAt) })
+func (s *Session) Passes(ctx context.Context, name string, limit int) ([]storetype.Pass, error) {
+	pages, err := Each(ctx, s, func(node *Session) ([]storetype.Pass, error) { return node.Store.Passes(ctx, name, limit) })
+	rows, _ := mergePages(pages, jobsql.PageSize(limit), func(a, b storetype.Pass) int { return b.StartedAt.Compare(a.StartedAt) })
 	return rows, err
 }
 
 // Circuits returns the open and half-open circuits of all nodes, by queue.
-func (s *Session) Circuits(ctx context.Context) (map[string][]store.CircuitRow, error) {
-	parts, err := Each(ctx, s, func(node *Session) (map[string][]store.CircuitRow, error) { return lease.OpenCircuits(ctx, node.db()) })
+func (s *Session) Circuits(ctx context.Context) (map[string][]storetype.CircuitRow, error) {
+	parts, err := Each(ctx, s, func(node *Session) (map[string][]storetype.CircuitRow, error) {
+		return lease.OpenCircuits(ctx, node.db())
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -46,13 +49,13 @@ func (s *Session) Circuits(ctx context.Context) (map[string][]store.CircuitRow, 
 	return open, nil
 }
 
-func mergeCircuits(lists ...[]store.CircuitRow) []store.CircuitRow {
-	rows := mergeByKey(lists, func(c store.CircuitRow) string { return c.Name }, func(sum *store.CircuitRow, c store.CircuitRow) {
+func mergeCircuits(lists ...[]storetype.CircuitRow) []storetype.CircuitRow {
+	rows := mergeByKey(lists, func(c storetype.CircuitRow) string { return c.Name }, func(sum *storetype.CircuitRow, c storetype.CircuitRow) {
 		if c.State == store.CircuitOpen && (sum.State != store.CircuitOpen || c.In < sum.In) {
 			sum.State, sum.In = c.State, c.In
 		}
 		sum.Workers = max(sum.Workers, c.Workers) // a worker reports to each of its nodes
 	})
-	slices.SortFunc(rows, func(a, b store.CircuitRow) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(rows, func(a, b storetype.CircuitRow) int { return cmp.Compare(a.Name, b.Name) })
 	return rows
 }

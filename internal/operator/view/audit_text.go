@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Limits of an audit summary.
@@ -60,7 +60,7 @@ func summarizeAudit(action string, detail json.RawMessage) string {
 		return strings.Trim(human.OneLine(string(detail), summaryText), `"`)
 	}
 	var parts []string
-	var lifted []store.Pause
+	var lifted []storetype.Pause
 	before, after := valueOf(members, "before"), valueOf(members, "after")
 	for _, m := range members {
 		switch {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -53,10 +54,10 @@ type Bulk struct {
 
 // LiveBulk is the settings of a bulk operation on live jobs or trees.
 type LiveBulk struct {
-	Scope    store.Scope      `json:"scope"`
-	Priority *int             `json:"priority"`      // null unless the kind is priority
-	Move     store.MoveTarget `json:"move,omitzero"` // the target of a move
-	Filter   *store.JobFilter `json:"filter"`        // null: selected by ID
+	Scope    store.Scope          `json:"scope"`
+	Priority *int                 `json:"priority"`      // null unless the kind is priority
+	Move     storetype.MoveTarget `json:"move,omitzero"` // the target of a move
+	Filter   *storetype.JobFilter `json:"filter"`        // null: selected by ID
 }
 
 // JobBulk is the result of an action on many live jobs or trees, or its plan in a dry run.
@@ -86,8 +87,8 @@ type JobBulk struct {
 
 	NotLiveErrors []string `json:"-"` // what became of each in NotLive
 
-	Lifts    []store.Pause  `json:"lifts,omitempty"`    // the holds that a release lifts, by actor and reason, oldest first
-	Findings []tree.Finding `json:"findings,omitempty"` // the steps that a release lets run on outdated work
+	Lifts    []storetype.Pause `json:"lifts,omitempty"`    // the holds that a release lifts, by actor and reason, oldest first
+	Findings []tree.Finding    `json:"findings,omitempty"` // the steps that a release lets run on outdated work
 }
 
 // SetBulk records the operation that was started.
@@ -132,7 +133,7 @@ type BulkChange struct {
 	Changed bool `json:"changed"` // false: it was already in that state, or has ended
 	Bulk    Bulk `json:"bulk"`
 
-	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
+	Lifts []storetype.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
 
 	Spared int64 `json:"spared,omitempty"` // of a cancellation: the expired dead letters that reapers then purge
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -110,7 +111,7 @@ type Retry struct {
 	localRuns    []string
 	orphanAdvice []OrphanAdvice
 
-	Lifts []store.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
+	Lifts []storetype.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
 }
 
 // NewRetry returns the plan of a retry. matched is the number of dead letters that match its filter, or nil if they

@@ -6,22 +6,23 @@ import (
 
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Diagnosis is the result of checking a database.
 type Diagnosis struct {
-	Database Database         `json:"database"`
-	Healthy  bool             `json:"healthy"` // there are no findings and no problems
-	At       time.Time        `json:"at"`      // by the database's clock
-	Checked  int              `json:"checked"` // invariants
-	Findings []Finding        `json:"findings"`
-	Problems []Problem        `json:"problems"`
-	Writes   string           `json:"writes"`                      // the result of testing the write paths
-	Untested string           `json:"writes_not_tested,omitempty"` // why they were not tested
-	Repaired []store.Repaired `json:"repaired"`                    // fixed by a repair; Findings lists what remains
-	Notes    []string         `json:"notes"`                       // conditions that do not affect Healthy
-	Status   *Status          `json:"status,omitempty"`            // does not affect Healthy either; omitted if a problem kept it from being read
+	Database Database             `json:"database"`
+	Healthy  bool                 `json:"healthy"` // there are no findings and no problems
+	At       time.Time            `json:"at"`      // by the database's clock
+	Checked  int                  `json:"checked"` // invariants
+	Findings []Finding            `json:"findings"`
+	Problems []Problem            `json:"problems"`
+	Writes   string               `json:"writes"`                      // the result of testing the write paths
+	Untested string               `json:"writes_not_tested,omitempty"` // why they were not tested
+	Repaired []storetype.Repaired `json:"repaired"`                    // fixed by a repair; Findings lists what remains
+	Notes    []string             `json:"notes"`                       // conditions that do not affect Healthy
+	Status   *Status              `json:"status,omitempty"`            // does not affect Healthy either; omitted if a problem kept it from being read
 }
 
 // The values of [Diagnosis.Writes].
@@ -43,10 +44,10 @@ type Database struct {
 
 // Finding is an invariant that does not hold, with the first rows that violate it.
 type Finding struct {
-	Invariant store.Invariant `json:"invariant"`
-	Rule      string          `json:"rule"`
-	Total     int64           `json:"total"`
-	Rows      []Offender      `json:"rows"` // the first few
+	Invariant storetype.Invariant `json:"invariant"`
+	Rule      string              `json:"rule"`
+	Total     int64               `json:"total"`
+	Rows      []Offender          `json:"rows"` // the first few
 }
 
 // Offender is one row that violates an invariant.
@@ -66,7 +67,7 @@ type Problem struct {
 
 // NewDiagnosis combines the checks of a database. repaired is what was fixed before they ran, and notes are the
 // caller's own observations.
-func NewDiagnosis(db Database, setup store.Diagnosis, report store.Report, repaired []store.Repaired, notes []string) Diagnosis {
+func NewDiagnosis(db Database, setup storetype.Diagnosis, report store.Report, repaired []storetype.Repaired, notes []string) Diagnosis {
 	d := Diagnosis{
 		Database: db, Healthy: report.OK() && len(setup.Problems) == 0, At: report.At, Checked: report.Checked,
 		Findings: List(report.Findings, newFinding), Problems: []Problem{},
@@ -87,7 +88,7 @@ func NewDiagnosis(db Database, setup store.Diagnosis, report store.Report, repai
 	return d
 }
 
-func newFinding(f store.Finding) Finding {
+func newFinding(f storetype.Violation) Finding {
 	out := Finding{Invariant: f.Invariant, Rule: f.Rule, Total: f.Total, Rows: []Offender{}}
 	for _, o := range f.Rows {
 		out.Rows = append(out.Rows, Offender{o.Job, o.RootID, o.Detail})
@@ -96,7 +97,7 @@ func newFinding(f store.Finding) Finding {
 }
 
 // ProblemNote formats a problem as one line, which ends with its statements.
-func ProblemNote(p store.Problem) string {
+func ProblemNote(p storetype.Problem) string {
 	note := p.Detail + "; " + p.Remedy
 	if len(p.SQL) > 0 {
 		note += ": " + strings.Join(p.SQL, "; ")

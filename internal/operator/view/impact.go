@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,7 +45,7 @@ type OriginChange struct {
 
 // NewSubjectImpact returns the view of the impact on a subject.
 func NewSubjectImpact(subject string, s store.SubjectImpact) SubjectImpact {
-	return SubjectImpact{subject, s.Impact, List(s.Origins, func(o store.OriginImpact) OriginCount {
+	return SubjectImpact{subject, s.Impact, List(s.Origins, func(o storetype.OriginImpact) OriginCount {
 		return OriginCount{o.Origin, o.Impact, o.Live, o.Dead, o.JobID}
 	})}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -13,7 +14,7 @@ import (
 type Job struct {
 	RunLabel
 	ID             tree.ID         `json:"id"`
-	Place          store.Place     `json:"place"`
+	Place          storetype.Place `json:"place"`
 	Tree           tree.ID         `json:"tree"`
 	Parent         tree.ID         `json:"parent,omitempty"`
 	Kind           string          `json:"kind"`
@@ -138,7 +139,7 @@ type LiveJob struct {
 }
 
 // NewJob returns the view of a job and its failed attempts. stalledBy is its entry in store.StalledJobs, or 0.
-func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job {
+func NewJob(j *store.JobRow, stalledBy tree.ID, failed []storetype.AttemptError) Job {
 	out := Job{
 		ID: j.ID, Place: j.Place, Tree: j.RootID, Parent: j.ParentID, Kind: j.Kind, Queue: j.Queue, State: j.State,
 		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: *encodable(&j.RunAt), StartedAt: j.StartedAt,
@@ -166,7 +167,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 }
 
 // NewCounters returns the view of a job's child counters.
-func NewCounters(c store.Counters) Counters {
+func NewCounters(c storetype.Counters) Counters {
 	return Counters{c.Pending, c.Completed, c.Dead, c.Cancelled, c.Removed}
 }
 

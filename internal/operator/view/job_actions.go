@@ -2,6 +2,7 @@ package view
 
 import (
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,8 +28,8 @@ type JobAction struct {
 
 	Pipelines int64 `json:"pipelines,omitempty"` // moved runs of Go pipelines, whose stages do not follow if they are running or name a queue
 
-	Lifts    []store.Pause  `json:"lifts,omitempty"`    // the holds that a release lifts, by actor and reason, oldest first
-	Findings []tree.Finding `json:"findings,omitempty"` // the steps that a release lets run on outdated work
+	Lifts    []storetype.Pause `json:"lifts,omitempty"`    // the holds that a release lifts, by actor and reason, oldest first
+	Findings []tree.Finding    `json:"findings,omitempty"` // the steps that a release lets run on outdated work
 
 	Blocks *tree.Blocks `json:"blocks,omitempty"` // for a cancellation: steps that wait for the jobs through needs
 

@@ -1,6 +1,9 @@
 package view
 
-import "github.com/coppicehq/coppice/store"
+import (
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
+)
 
 // Limit is the settings and current use of a named limit.
 type Limit struct {
@@ -28,7 +31,7 @@ type QueueLimit struct {
 }
 
 // NewLimit returns the view of a named limit.
-func NewLimit(l store.LimitRow) Limit {
+func NewLimit(l storetype.LimitRow) Limit {
 	return Limit{l.Key, l.MaxRunning, l.Rate, l.Burst, l.Tokens, l.NextToken.Seconds(), l.Running, l.Parked}
 }
 

@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DescribePause says whose pause or hold it is, since when and why. noun is "pause" or "hold".
-func DescribePause(noun string, p store.Pause) string {
+func DescribePause(noun string, p storetype.Pause) string {
 	if p.Jobs > 0 {
 		noun += " on " + human.Plural(p.Jobs, "job")
 	}

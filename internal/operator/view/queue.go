@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -37,11 +38,11 @@ type Queue struct {
 
 // Circuit is a circuit breaker that is not closed.
 type Circuit struct {
-	Name      string             `json:"name"`
-	State     store.CircuitState `json:"state"`
-	InSeconds float64            `json:"in_seconds"` // until trial jobs are allowed
-	Workers   int                `json:"workers"`    // workers on which it is not closed
-	Error     string             `json:"error"`
+	Name      string                 `json:"name"`
+	State     storetype.CircuitState `json:"state"`
+	InSeconds float64                `json:"in_seconds"` // until trial jobs are allowed
+	Workers   int                    `json:"workers"`    // workers on which it is not closed
+	Error     string                 `json:"error"`
 }
 
 // QueuePause is the result of pausing or resuming a queue.
@@ -52,8 +53,8 @@ type QueuePause struct {
 	Ready   int64  `json:"ready"`   // before the change
 	Running int64  `json:"running"`
 
-	Lifts    []store.Pause  `json:"lifts,omitempty"`    // the pauses that a resume lifts, oldest first
-	Findings []tree.Finding `json:"findings,omitempty"` // the steps that a resume lets run on outdated work
+	Lifts    []storetype.Pause `json:"lifts,omitempty"`    // the pauses that a resume lifts, oldest first
+	Findings []tree.Finding    `json:"findings,omitempty"` // the steps that a resume lets run on outdated work
 }
 
 // QueueHide is the result of turning the redaction of a queue on or off.
@@ -100,7 +101,7 @@ func NewQueue(q store.QueueRow) Queue {
 }
 
 // NewRetention returns the view of a queue's retention settings. changed reports whether the request altered them.
-func NewRetention(queue string, r store.Retention, changed bool) Retention {
+func NewRetention(queue string, r storetype.Retention, changed bool) Retention {
 	return Retention{
 		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor), Archive: archiveSetting(r.Archive),
 		HistorySeconds: HistoryRetention(r.History).Seconds(), HistoryDefault: r.History == nil, Changed: changed,

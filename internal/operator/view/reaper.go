@@ -5,7 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +22,7 @@ type Pass struct {
 }
 
 // NewPass returns the view of a maintenance pass.
-func NewPass(p store.Pass) Pass {
+func NewPass(p storetype.Pass) Pass {
 	return Pass{p.Name, p.StartedAt, orNullSeconds(p.Took), p.Rows, p.Queues, p.Host, p.PID, p.Error}
 }
 

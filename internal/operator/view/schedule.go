@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -110,7 +110,7 @@ type ScheduleChange struct {
 	Changed  bool     `json:"changed"`  // false: it already was as requested
 	Schedule Schedule `json:"schedule"` // as it now is, or as it was if it is deleted
 
-	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
+	Lifts []storetype.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
 
 	Warnings []string `json:"warnings,omitempty"` // likely mistakes, the settings that a pipeline file replaces, or what needs a deleted schedule
 }

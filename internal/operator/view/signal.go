@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +24,7 @@ type WaitingSignal struct {
 }
 
 // NewWaitingSignal returns the view of a waiting step.
-func NewWaitingSignal(s store.WaitingSignal) WaitingSignal {
+func NewWaitingSignal(s storetype.WaitingSignal) WaitingSignal {
 	return WaitingSignal{s.ID, s.RootID, s.RootKind, s.Name, s.Prompt, s.Queue, s.Since, s.TimeoutAt, s.Held}
 }
 
@@ -31,14 +32,14 @@ func NewWaitingSignal(s store.WaitingSignal) WaitingSignal {
 type SentSignal struct {
 	Outlook
 
-	Status   store.SignalStatus `json:"status" enum:"delivered,kept,repeated"`
-	Name     string             `json:"name"`
-	Rejected bool               `json:"rejected"`
-	Job      tree.ID            `json:"job"` // the step, or the job that keeps the signal until the step exists
-	Tree     tree.ID            `json:"tree"`
-	Actor    string             `json:"actor"`            // of a repeated signal, its first sender
-	SentAt   time.Time          `json:"sent_at,omitzero"` // likewise; absent if a dry run would send it
-	DryRun   bool               `json:"dry_run"`
+	Status   storetype.SignalStatus `json:"status" enum:"delivered,kept,repeated"`
+	Name     string                 `json:"name"`
+	Rejected bool                   `json:"rejected"`
+	Job      tree.ID                `json:"job"` // the step, or the job that keeps the signal until the step exists
+	Tree     tree.ID                `json:"tree"`
+	Actor    string                 `json:"actor"`            // of a repeated signal, its first sender
+	SentAt   time.Time              `json:"sent_at,omitzero"` // likewise; absent if a dry run would send it
+	DryRun   bool                   `json:"dry_run"`
 
 	Corrected bool `json:"corrected,omitempty"` // it replaced a payload that the step's parent had failed on
 
@@ -48,8 +49,8 @@ type SentSignal struct {
 }
 
 // NewSentSignal returns the view of a signal's receipt.
-func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
-	return SentSignal{Outlook{r.Findings(), r.Releases()}, r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, 0, nil}
+func NewSentSignal(r storetype.SignalReceipt, rejected, dryRun bool) SentSignal {
+	return SentSignal{Outlook{r.Findings, r.Releases}, r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, 0, nil}
 }
 
 // SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Stats is a time series of statistics.
@@ -46,7 +47,7 @@ func NewStats(s store.Stats) Stats {
 	})}
 }
 
-func newStatsPoint(p store.StatsPoint) StatsPoint {
+func newStatsPoint(p storetype.StatsPoint) StatsPoint {
 	out := StatsPoint{At: p.At, Completed: p.Completed, Failed: p.Failed, Dead: p.Dead, Claimed: p.Claimed, AtLeast: p.Capped}
 	if p.Claimed > 0 {
 		out.MeanWaitSeconds, out.MaxWaitSeconds = new(p.MeanWait.Seconds()), new(p.MaxWait.Seconds())

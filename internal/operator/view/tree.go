@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -19,19 +20,19 @@ type Trees struct {
 
 // Tree summarizes a tree: the state of its root and the number of its jobs.
 type Tree struct {
-	ID        tree.ID     `json:"id"`
-	Place     store.Place `json:"place"`
-	Kind      string      `json:"kind"`
-	Queue     string      `json:"queue"`
-	State     tree.State  `json:"state"`
-	Held      bool        `json:"held"`
-	Sealed    bool        `json:"sealed"`
-	Closing   string      `json:"closing,omitempty"`
-	Round     int         `json:"round"`
-	CreatedAt time.Time   `json:"created_at"`
-	EndedAt   *time.Time  `json:"ended_at"`
-	StalledAt *time.Time  `json:"stalled_at"`
-	StalledBy tree.ID     `json:"stalled_by,omitempty"` // the oldest dead child that blocks it
+	ID        tree.ID         `json:"id"`
+	Place     storetype.Place `json:"place"`
+	Kind      string          `json:"kind"`
+	Queue     string          `json:"queue"`
+	State     tree.State      `json:"state"`
+	Held      bool            `json:"held"`
+	Sealed    bool            `json:"sealed"`
+	Closing   string          `json:"closing,omitempty"`
+	Round     int             `json:"round"`
+	CreatedAt time.Time       `json:"created_at"`
+	EndedAt   *time.Time      `json:"ended_at"`
+	StalledAt *time.Time      `json:"stalled_at"`
+	StalledBy tree.ID         `json:"stalled_by,omitempty"` // the oldest dead child that blocks it
 	// StalledReason is why that child is dead.
 	StalledReason tree.Reason `json:"stalled_reason,omitempty"`
 	Reason        tree.Reason `json:"reason,omitempty"`
@@ -55,23 +56,23 @@ type Totals struct {
 
 // Child is the short form of a job, used in trees and lists.
 type Child struct {
-	ID          tree.ID     `json:"id"`
-	Place       store.Place `json:"place"`
-	Kind        string      `json:"kind"`
-	Key         string      `json:"key,omitempty"`
-	State       tree.State  `json:"state"`
-	Stalled     bool        `json:"stalled,omitempty"`    // by a dead child of its own
-	StalledBy   tree.ID     `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
-	Held        bool        `json:"held,omitempty"`
-	Closing     string      `json:"closing,omitempty"` // how a terminating job will end
-	Queue       string      `json:"queue"`
-	Round       int         `json:"round"`
-	Attempt     int         `json:"attempt"`
-	MaxAttempts int         `json:"max_attempts"`
-	Reason      tree.Reason `json:"reason,omitempty"`
-	LastError   string      `json:"last_error,omitempty"`
-	Headline    string      `json:"headline,omitempty"` // the part of the error that says what went wrong
-	Counters    *Counters   `json:"counters,omitempty"` // of its children, if it has or had any
+	ID          tree.ID         `json:"id"`
+	Place       storetype.Place `json:"place"`
+	Kind        string          `json:"kind"`
+	Key         string          `json:"key,omitempty"`
+	State       tree.State      `json:"state"`
+	Stalled     bool            `json:"stalled,omitempty"`    // by a dead child of its own
+	StalledBy   tree.ID         `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
+	Held        bool            `json:"held,omitempty"`
+	Closing     string          `json:"closing,omitempty"` // how a terminating job will end
+	Queue       string          `json:"queue"`
+	Round       int             `json:"round"`
+	Attempt     int             `json:"attempt"`
+	MaxAttempts int             `json:"max_attempts"`
+	Reason      tree.Reason     `json:"reason,omitempty"`
+	LastError   string          `json:"last_error,omitempty"`
+	Headline    string          `json:"headline,omitempty"` // the part of the error that says what went wrong
+	Counters    *Counters       `json:"counters,omitempty"` // of its children, if it has or had any
 
 	After    []string `json:"after,omitempty"`    // the keys of its dependencies
 	Blocked  bool     `json:"blocked,omitempty"`  // it waits for its or an ancestor's dependencies, or did when it ended

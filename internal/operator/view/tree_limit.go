@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +28,7 @@ func LimitTree(ctx context.Context, st *store.Store, id tree.ID, maxRunning int,
 	if err != nil {
 		return out, err
 	}
-	if root == nil || root.Place == store.PlaceHistory {
+	if root == nil || root.Place == storetype.PlaceHistory {
 		return out, &store.NotLiveError{ID: job.RootID, Tree: true}
 	}
 	out = TreeLimit{Tree: root.ID, MaxRunning: maxRunning, Before: root.MaxRunning, Changed: maxRunning != root.MaxRunning, DryRun: dryRun}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -68,7 +69,7 @@ func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	for _, v := range []any{
 		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(store.DeletePlan{}, nil, false),
 		NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
-		NewDiagnosis(Database{}, store.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
+		NewDiagnosis(Database{}, storetype.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),
 	} {
 		encoded, err := json.Marshal(v)

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -70,7 +70,7 @@ func (b *backfillState) finish(now time.Time) {
 
 // StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
 // the plan with a [*tree.StrictError], and has then started nothing.
-func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by jobsql.By) (Backfill, error) {
+func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by storetype.By) (Backfill, error) {
 	p, err := planBackfill(ctx, r.DB, name, o, backfillRules{continueRun: r.Client.Continue})
 	if err != nil {
 		return Backfill{}, err
@@ -100,7 +100,7 @@ func (s *locked) checkCanBackfill() error {
 	return nil
 }
 
-func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.By) error {
+func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by storetype.By) error {
 	if err := s.checkCanBackfill(); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.
 }
 
 // CancelBackfill ends the backfill in progress.
-func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (b Backfill, err error) {
+func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by storetype.By) (b Backfill, err error) {
 	if err := by.Check(); err != nil {
 		return b, err
 	}
@@ -151,7 +151,7 @@ func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by jobsql.By)
 	return b, err
 }
 
-func (s *locked) cancelBackfill(ctx context.Context, by jobsql.By) error {
+func (s *locked) cancelBackfill(ctx context.Context, by storetype.By) error {
 	b := s.backfill
 	if b.Plan != nil {
 		b.Plan.Remaining = nil

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -103,7 +104,7 @@ type Continuation struct {
 	Definition *treedoc.Job // the schedule's current one
 	Skip       []string
 	DryRun     bool
-	By         jobsql.By
+	By         storetype.By
 }
 
 // Continued is the answer to a [Continuation].
@@ -292,6 +293,6 @@ func (r *backfillRules) finish(ctx context.Context, c *BackfillPeriod, dryRun bo
 	return r.continueRun(ctx, r.tx, Continuation{Old: c.record.Root, Definition: definition, Skip: c.Skip, DryRun: dryRun, By: r.operator()})
 }
 
-func (r *backfillRules) operator() jobsql.By {
-	return jobsql.By{Actor: r.state.Actor, Reason: r.state.Plan.Reason}
+func (r *backfillRules) operator() storetype.By {
+	return storetype.By{Actor: r.state.Actor, Reason: r.state.Plan.Reason}
 }

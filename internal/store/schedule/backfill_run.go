@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 func (p *backfillPlan) timeline() (timeline, error) {
@@ -81,7 +81,7 @@ func (s *step) startBackfill(ctx context.Context) error {
 		}
 		if errors.Is(err, ErrInvalid) { // an error would be tried again forever, and hold up the regular ticks
 			b.Warning = "the backfill ended because the schedule has changed: " + err.Error()
-			return s.cancelBackfill(ctx, jobsql.By{Actor: systemActor, Reason: b.Warning})
+			return s.cancelBackfill(ctx, storetype.By{Actor: systemActor, Reason: b.Warning})
 		}
 		if err == nil {
 			err = s.backfillNext(ctx, rules, t)
@@ -193,7 +193,7 @@ func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *Backfil
 	if err := once.Repeat(ctx, s.db, s.tx, r.JobID, SplitList(s.backfill.Repeat)); err != nil {
 		return err
 	}
-	by := jobsql.By{Actor: s.backfill.Actor, Reason: BackfillRerunReason(s.Name)}
+	by := storetype.By{Actor: s.backfill.Actor, Reason: BackfillRerunReason(s.Name)}
 	for _, old := range c.Trees {
 		s.superseded = true
 		if c.Continues() && old == c.record.Root { // it was superseded when it was continued

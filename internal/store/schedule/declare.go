@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 const (
@@ -155,7 +155,7 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 func (d *Declarations) declare(ctx context.Context, db *pgdb.DB, p *Prepared, trustExpiry bool) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	by := jobsql.By{Actor: d.Owner, Reason: "declared in code"}
+	by := storetype.By{Actor: d.Owner, Reason: "declared in code"}
 	for {
 		err := modify(ctx, db, "declare", p.Name(), func(s *locked) error {
 			// The list drops its oldest version when it is full. A process that has missed all those deployments must not seem new.
@@ -175,7 +175,7 @@ func (d *Declarations) declare(ctx context.Context, db *pgdb.DB, p *Prepared, tr
 
 // declare applies one declaration, whose owner is by.Actor. Of the versions that processes declare, the one that first
 // appeared last is in effect, so the definition changes once in a rolling deployment and once in its rollback.
-func (s *locked) declare(ctx context.Context, p *Prepared, by jobsql.By, trustExpiry bool) error {
+func (s *locked) declare(ctx context.Context, p *Prepared, by storetype.By, trustExpiry bool) error {
 	owner, rank := by.Actor, slices.Index(s.versions, p.version)
 	unowned := s.Owner == "" || s.removed() || trustExpiry && !s.isDeclared()
 	if s.Owner != owner && !unowned && rank < 0 {
@@ -210,7 +210,7 @@ func (d *Declarations) remove(ctx context.Context, db *pgdb.DB, name string) err
 			return pgdb.ErrRollback
 		}
 		s.removedAt = s.clock
-		by := jobsql.By{Actor: d.Owner, Reason: "no longer declared in code"}
+		by := storetype.By{Actor: d.Owner, Reason: "no longer declared in code"}
 		return s.audit(ctx, by, "schedule_remove")
 	})
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // GiveUp records that missing periods need not be made up. It changes no job. Locks: the schedule, then the periods.
-func GiveUp(ctx context.Context, db *pgdb.DB, name string, o GiveUpOptions, by jobsql.By) (out GiveUpResult, err error) {
+func GiveUp(ctx context.Context, db *pgdb.DB, name string, o GiveUpOptions, by storetype.By) (out GiveUpResult, err error) {
 	err = modify(ctx, db, "give up periods of", name, func(s *locked) error {
 		if err := s.checkGiveUp(o, by); err != nil {
 			return err
@@ -42,7 +42,7 @@ func GiveUp(ctx context.Context, db *pgdb.DB, name string, o GiveUpOptions, by j
 	return out, nil
 }
 
-func (s *locked) checkGiveUp(o GiveUpOptions, by jobsql.By) error {
+func (s *locked) checkGiveUp(o GiveUpOptions, by storetype.By) error {
 	switch {
 	case s.timing == nil:
 		return s.timingErr

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 const (
@@ -47,7 +48,7 @@ func (p *Prepared) args() []any {
 }
 
 // Create adds a schedule that is managed at run time.
-func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) error {
+func Create(ctx context.Context, db *pgdb.DB, def Definition, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) erro
 }
 
 // create inserts a schedule. Errors: [ErrExists].
-func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobsql.By) error {
+func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by storetype.By) error {
 	return pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
 		s, err := insert(ctx, db, tx, p, owner, by)
 		if err != nil {
@@ -71,7 +72,7 @@ func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobs
 }
 
 // insert adds the row of a schedule, which the caller must plan and save.
-func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner string, by jobsql.By) (*locked, error) {
+func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner string, by storetype.By) (*locked, error) {
 	if owner == "" { // a program's schedules are checked together, since the stored ones may be about to change
 		if err := checkStoredNeeds(ctx, db, tx, p); err != nil {
 			return nil, err
@@ -94,12 +95,12 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner str
 }
 
 // Update changes a schedule that is managed at run time.
-func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) error {
+func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by storetype.By) error {
 	return UpdateSeen(ctx, db, name, time.Time{}, edit, by)
 }
 
 // UpdateSeen is [Update] with [CheckSeen], under the schedule's lock.
-func UpdateSeen(ctx context.Context, db *pgdb.DB, name string, seen time.Time, edit func(*Definition) error, by jobsql.By) error {
+func UpdateSeen(ctx context.Context, db *pgdb.DB, name string, seen time.Time, edit func(*Definition) error, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func CheckSeen(seen, updatedAt time.Time) error {
 		jobsql.ErrEditConflict, updatedAt.UTC().Format(time.RFC3339Nano))
 }
 
-func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jobsql.By) (err error) {
+func (s *locked) update(ctx context.Context, edit func(*Definition) error, by storetype.By) (err error) {
 	if s.Owner != "" {
 		return conflictf("it is declared in the code of %s; change it there, or pause it", s.Owner)
 	}
@@ -154,7 +155,7 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 
 // redefine replaces the definition if it differs. The new one has no ticks in the past, except for those that are
 // pending under the same expression and zone.
-func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error {
+func (s *locked) redefine(ctx context.Context, p *Prepared, by storetype.By) error {
 	described, err := s.descriptions(ctx)
 	if err != nil {
 		return err
@@ -204,7 +205,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 }
 
 // Delete deletes a schedule and its runs.
-func Delete(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+func Delete(ctx context.Context, db *pgdb.DB, name string, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -231,7 +232,7 @@ func (s *locked) checkDelete() error {
 }
 
 // Pause pauses a schedule, with by.Reason as the note.
-func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+func Pause(ctx context.Context, db *pgdb.DB, name string, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -251,7 +252,7 @@ func PauseWarnings(ctx context.Context, db *pgdb.DB, name string) ([]string, err
 	}), err
 }
 
-func (s *locked) pause(ctx context.Context, by jobsql.By) error {
+func (s *locked) pause(ctx context.Context, by storetype.By) error {
 	if !s.paused() {
 		s.PausedAt = s.now
 	}
@@ -267,7 +268,7 @@ func (s *locked) pause(ctx context.Context, by jobsql.By) error {
 }
 
 // Resume lifts a pause, and skips the ticks that fell into it.
-func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+func Resume(ctx context.Context, db *pgdb.DB, name string, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}

@@ -6,14 +6,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // The dry runs in this file make their change and roll it back, so they fail exactly when the change would.
 
 // PreviewCreate returns the schedule that [Create] would add.
-func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) (out Schedule, err error) {
+func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by storetype.By) (out Schedule, err error) {
 	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
 		err = pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
@@ -28,7 +28,7 @@ func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.B
 }
 
 // PreviewUpdate returns a schedule as [Update] would leave it.
-func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) (out Schedule, err error) {
+func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by storetype.By) (out Schedule, err error) {
 	err = modify(ctx, db, "update", name, func(s *locked) error {
 		if err := s.update(ctx, edit, by); err != nil {
 			return err

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 var errOldTicks = errors.New("the ticks of the old definition cannot start")
@@ -51,7 +51,7 @@ func (r *Runner) newRedeclaration(next []*Prepared) *redeclaration {
 	d := r.Declared
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	change := &redeclaration{Runner: r, previous: map[string]string{}, by: jobsql.By{Actor: d.Owner, Reason: "declared in code"}}
+	change := &redeclaration{Runner: r, previous: map[string]string{}, by: storetype.By{Actor: d.Owner, Reason: "declared in code"}}
 	for _, p := range d.Schedules {
 		change.previous[p.Name()] = p.version
 	}
@@ -64,7 +64,7 @@ func (r *Runner) newRedeclaration(next []*Prepared) *redeclaration {
 type redeclaration struct {
 	*Runner
 	dryRun   bool
-	by       jobsql.By
+	by       storetype.By
 	previous map[string]string // the versions that the process has declared so far, by name
 	changed  []*Prepared
 	failing  []string // the schedules whose old definition starts no run, which the new one may be meant to fix

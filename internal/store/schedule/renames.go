@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // PausedPipeline is a pipeline whose schedule is paused, or whose own queue is.
@@ -70,7 +70,7 @@ const lostPauseSQL = `UPDATE {s}.schedules SET lost_pause_of = $2::text WHERE na
 
 // Succeed creates the schedule of a pipeline that replaces a paused one, unless it exists. In the same transaction, so that no tick
 // can come between, it either keeps the pause or records for the status that the pause was lost.
-func Succeed(ctx context.Context, db *pgdb.DB, p *Prepared, old PausedPipeline, keepPause bool, by jobsql.By) error {
+func Succeed(ctx context.Context, db *pgdb.DB, p *Prepared, old PausedPipeline, keepPause bool, by storetype.By) error {
 	return wrap(db, "declare", p.Name(), pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
 		s, err := insert(ctx, db, tx, p, PipelineOwner, by)
 		if errors.Is(err, ErrExists) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -300,7 +300,7 @@ func (s *locked) document(ctx context.Context) (document []byte, err error) {
 }
 
 // audit records a change. detail alternates keys and values, and must not contain args.
-func (s *locked) audit(ctx context.Context, by jobsql.By, action string, detail ...any) error {
+func (s *locked) audit(ctx context.Context, by storetype.By, action string, detail ...any) error {
 	fields := map[string]any{"schedule": s.Name}
 	for i := 0; i+1 < len(detail); i += 2 {
 		fields[detail[i].(string)] = detail[i+1]

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // pendingStart is the run that a process has yet to trigger for a schedule with RunOnStart.
@@ -121,7 +121,7 @@ func (s *step) runOnStart(ctx context.Context) error {
 		s.skip(r, SkipPaused, 0)
 		return nil
 	}
-	if err := s.audit(ctx, jobsql.By{Actor: s.Owner, Reason: "run on start"}, "schedule_trigger", "overlap", s.Overlap); err != nil {
+	if err := s.audit(ctx, storetype.By{Actor: s.Owner, Reason: "run on start"}, "schedule_trigger", "overlap", s.Overlap); err != nil {
 		return err
 	}
 	return s.offer(ctx, r)

@@ -10,10 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,7 +23,7 @@ type Client interface {
 	// Continue finishes a cancelled run in tx. Package rerun does that, and imports this package.
 	Continue(ctx context.Context, tx pgdb.Tx, c Continuation) (Continued, error)
 	// Cancel cancels a tree.
-	Cancel(ctx context.Context, root tree.ID, by jobsql.By) error
+	Cancel(ctx context.Context, root tree.ID, by storetype.By) error
 	// Wake notifies the workers of queues.
 	Wake(queues ...string)
 }
@@ -204,7 +203,7 @@ func (s *step) observe(ctx context.Context) error {
 		return nil
 	}
 	s.note = fmt.Sprintf("the run of %s failed: job %d is %s", failed.ScheduledAt.Format(time.RFC3339), failed.JobID, failed.State)
-	return s.pause(ctx, jobsql.By{Actor: systemActor, Reason: s.note})
+	return s.pause(ctx, storetype.By{Actor: systemActor, Reason: s.note})
 }
 
 // afterCommit wakes workers, cancels the runs that a queued one replaces, and releases the next retried run. If the
@@ -231,7 +230,7 @@ func (s *step) afterCommit(ctx context.Context) error {
 
 // cancelFor cancels the runs that a queued one replaces. An undo job is left to finish, or its work would stay half undone.
 func (s *step) cancelFor(ctx context.Context, queued *run) error {
-	by := jobsql.By{
+	by := storetype.By{
 		Actor:  systemActor,
 		Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
 	}
@@ -240,7 +239,7 @@ func (s *step) cancelFor(ctx context.Context, queued *run) error {
 			continue
 		}
 		err := s.client.Cancel(ctx, r.JobID, by)
-		if _, ended := errors.AsType[*control.NotLiveError](err); err != nil && !ended {
+		if _, ended := errors.AsType[*storetype.NotLiveError](err); err != nil && !ended {
 			return err
 		}
 	}

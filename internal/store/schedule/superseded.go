@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,10 +55,10 @@ func CancelSupersededRuns(ctx context.Context, db *pgdb.DB) error {
 	if err != nil {
 		return fmt.Errorf("list superseded runs: %w", err)
 	}
-	by := jobsql.By{Actor: systemActor, Reason: "a later run of its tick has superseded it"}
+	by := storetype.By{Actor: systemActor, Reason: "a later run of its tick has superseded it"}
 	for _, root := range roots {
-		_, cancelErr := control.Cancel(ctx, db, tree.ID(root), control.ScopeTree, by, nil)
-		if _, ended := errors.AsType[*control.NotLiveError](cancelErr); !ended {
+		_, cancelErr := control.Cancel(ctx, db, tree.ID(root), storetype.ScopeTree, by, nil)
+		if _, ended := errors.AsType[*storetype.NotLiveError](cancelErr); !ended {
 			err = errors.Join(err, cancelErr)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +27,7 @@ type TriggerOptions struct {
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.
-func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by jobsql.By) (Run, error) {
+func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by storetype.By) (Run, error) {
 	if err := cmp.Or(by.Check(), checkOverlap(cmp.Or(o.Overlap, OverlapSkip))); err != nil {
 		return Run{}, err
 	}

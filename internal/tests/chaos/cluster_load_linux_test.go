@@ -18,7 +18,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -69,7 +69,7 @@ func goProducer(t *testing.T, name, url string, timeout time.Duration) *producer
 		defer cancel()
 		root := tree.New(sum{}, withRetries(tree.Meta("leaves", "2"), tree.Meta("key", key), tree.Dedup(key))...)
 		_, err := client.Insert(ctx, root.Add(chainTree(1, 2, 20_000, "")))
-		return err == nil || errors.As(err, new(*store.DuplicateError))
+		return err == nil || errors.As(err, new(*storetype.DuplicateError))
 	}}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // beforeQuery is a tracer that is called with each statement before it is sent.
@@ -54,7 +55,7 @@ func TestRescuesResumeWhenConnectionsAreBlackholedDuringAPass(t *testing.T) {
 	ctx, succeeded := context.WithTimeout(t.Context(), 58*time.Second) // after a minute any pass ends
 	defer succeeded()
 	log := newLogRecorder(t)
-	onPass := func(pass store.Pass) {
+	onPass := func(pass storetype.Pass) {
 		if pass.Error == "" {
 			succeeded()
 		}

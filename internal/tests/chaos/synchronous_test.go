@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -181,7 +181,7 @@ func (s *absentStandby) testFailovers(t *testing.T) {
 				_, err := enqueue.Insert(t.Context(), db, plan)
 				return err
 			})
-			if err != nil && !errors.As(err, new(*store.DuplicateError)) {
+			if err != nil && !errors.As(err, new(*storetype.DuplicateError)) {
 				require.ErrorContains(t, err, "synchronous standby", "%s, connection %d", name, n)
 				continue
 			}

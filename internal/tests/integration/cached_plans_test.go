@@ -24,6 +24,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -250,7 +251,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 
 func signalNewJob(k *storetest.Fixture, s *store.Store) error {
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")).Add(tree.WaitFor("go", time.Hour)))[0]
-	_, err := s.SendSignal(k.T.Context(), id, store.Delivery{Name: "go", Actor: "ann"})
+	_, err := s.SendSignal(k.T.Context(), id, storetype.Delivery{Name: "go", Actor: "ann"})
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -169,7 +170,7 @@ func TestASignalStepAmongDependencies(t *testing.T) {
 	requireReady(k, "")
 
 	ids = k.MustInsert(approval)
-	_, err := k.SendSignal(t.Context(), ids[0], store.Delivery{Name: "ok", Actor: "me"})
+	_, err := k.SendSignal(t.Context(), ids[0], storetype.Delivery{Name: "ok", Actor: "me"})
 	require.NoError(t, err)
 	requireReady(k, "a")
 	k.CompleteNext(w, "a", 1)

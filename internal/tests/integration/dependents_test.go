@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -68,13 +69,13 @@ func TestASignalCorrectsThePayloadThatADependentFailedOn(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Tree(tree.WaitFor("approve", 0, tree.Key("s")), keyed("g s").Add(keyed("x")), keyed("b s"), keyed("c s")))
 	approve(t, k, ids[0], 1)
-	require.Equal(t, store.SignalRepeated, approve(t, k, ids[0], 2))
+	require.Equal(t, storetype.SignalRepeated, approve(t, k, ids[0], 2))
 	k.Kill(w, "x", 1)
-	require.Equal(t, store.SignalDelivered, approve(t, k, ids[0], 3))
+	require.Equal(t, storetype.SignalDelivered, approve(t, k, ids[0], 3))
 	k.CompleteNext(w, "b", 1)
-	require.Equal(t, store.SignalRepeated, approve(t, k, ids[0], 4), "another dependent has acted on it")
+	require.Equal(t, storetype.SignalRepeated, approve(t, k, ids[0], 4), "another dependent has acted on it")
 	k.KillWithError(w, "c", "decode the result of dependency "+ids[1].String()+` ("s"): no number`)
-	require.Equal(t, store.SignalDelivered, approve(t, k, ids[0], 5))
+	require.Equal(t, storetype.SignalDelivered, approve(t, k, ids[0], 5))
 	require.Equal(t, "5", k.QueryText(`SELECT value::text FROM coppice.results WHERE child_key = 's'`))
 }
 

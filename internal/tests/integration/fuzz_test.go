@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -52,7 +53,7 @@ func (k kindArgs) Kind() string { return string(k) }
 // namesOf returns a job's kind, queue, keys and tags.
 func namesOf(row *store.JobRow) []string {
 	key := row.DedupKey
-	if row.Place == store.PlaceDead {
+	if row.Place == storetype.PlaceDead {
 		key = row.DroppedKey
 	}
 	return []string{row.Kind, row.Queue, key, row.ChildKey, row.GroupKey, row.LimitKey, strings.Join(row.Tags, "|")}

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -174,9 +175,9 @@ func TestARequiredChildIsNotSkippedForItsDedupKey(t *testing.T) {
 		storetest.OpenParent():          tree.WaitFor("approve", time.Hour, skip...),
 	} {
 		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k.Store), k.MustInsert(parent)[0], k.MustFanOut(child))
-		require.ErrorAs(t, err, new(*store.DuplicateError))
+		require.ErrorAs(t, err, new(*storetype.DuplicateError))
 		_, err = enqueue.Insert(t.Context(), pgdb.Of(k.Store), storetest.PlanOf(t, parent.Add(child)))
-		require.ErrorAs(t, err, new(*store.DuplicateError))
+		require.ErrorAs(t, err, new(*storetype.DuplicateError))
 	}
 	const skipped = `"dedup_key": "key", "on_duplicate": "skip"}]}`
 	for _, document := range []string{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -191,9 +192,9 @@ func (m *model) refused(t *rapid.T, f *conflicts, d *drawn, plan *tree.Plan, bel
 	if f.node < 0 {
 		return false
 	}
-	var held *store.DuplicateError
+	var held *storetype.DuplicateError
 	require.ErrorAs(t, err, &held)
-	require.Equal(t, store.DuplicateError{Path: plan.Path(f.node), Key: d.jobs[f.node].Key, ID: f.held[f.node], Waits: m.above(below, f.held[f.node]), Behind: m.behind(f.held[f.node], below)}, *held)
+	require.Equal(t, storetype.DuplicateError{Path: plan.Path(f.node), Key: d.jobs[f.node].Key, ID: f.held[f.node], Waits: m.above(below, f.held[f.node]), Behind: m.behind(f.held[f.node], below)}, *held)
 	return true
 }
 

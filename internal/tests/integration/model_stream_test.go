@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +40,7 @@ func (m *machine) addSome(t *rapid.T) {
 	}
 	got, err := enqueue.AddChildren(m.T.Context(), pgdb.Of(m), j.ID, plan)
 	if !j.open() {
-		var refused *store.NotOpenError
+		var refused *storetype.NotOpenError
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, j.State, refused.State)
 		return
@@ -78,7 +78,7 @@ func (m *machine) sealSome(t *rapid.T) {
 	case j.State.Live() && j.Sealed, j.State == tree.Completed:
 		require.NoError(t, err)
 	default:
-		var refused *store.NotOpenError
+		var refused *storetype.NotOpenError
 		require.ErrorAs(t, err, &refused)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -31,7 +32,7 @@ func (m *machine) target(t *rapid.T) (id tree.ID, scope store.Scope, live []*mod
 }
 
 // checkUpdate compares the result of an update with the model, and reports whether the update was applied.
-func checkUpdate(t *rapid.T, got store.Steered, err error, live []*modelJob, changed int) bool {
+func checkUpdate(t *rapid.T, got storetype.Steered, err error, live []*modelJob, changed int) bool {
 	if len(live) == 0 {
 		var gone *store.NotLiveError
 		require.ErrorAs(t, err, &gone)
@@ -110,7 +111,7 @@ func (m *machine) cancelSome(t *rapid.T) {
 		require.ErrorAs(t, err, &gone)
 		return
 	case scope == store.ScopeJob && j.Pending > 0:
-		var has *store.HasChildrenError
+		var has *storetype.HasChildrenError
 		require.ErrorAs(t, err, &has)
 		require.Equal(t, j.Pending, has.Children)
 		return

@@ -16,12 +16,13 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func approve(t *testing.T, k *storetest.Fixture, id tree.ID, payload any) store.SignalStatus {
+func approve(t *testing.T, k *storetest.Fixture, id tree.ID, payload any) storetype.SignalStatus {
 	t.Helper()
-	receipt, err := k.SendSignal(t.Context(), id, store.Delivery{Name: "approve", Actor: "ada", Payload: payload})
+	receipt, err := k.SendSignal(t.Context(), id, storetype.Delivery{Name: "approve", Actor: "ada", Payload: payload})
 	require.NoError(t, err)
 	return receipt.Status
 }
@@ -65,11 +66,11 @@ func TestASignalCorrectsThePayloadOnceTheParentHasDied(t *testing.T) {
 	for _, wrong := range []any{nil, "five"} {
 		ids := k.MustInsert(storetest.Tree(tree.WaitFor("approve", 0)))
 		approve(t, k, ids[0], wrong)
-		require.Equal(t, store.SignalRepeated, approve(t, k, ids[0], 5))
+		require.Equal(t, storetype.SignalRepeated, approve(t, k, ids[0], 5))
 		k.Kill(w, tree.DefaultQueue, 1)
-		require.Equal(t, store.SignalDelivered, approve(t, k, ids[1], 5))
-		require.Equal(t, store.SignalRepeated, approve(t, k, ids[0], 5))
-		require.Equal(t, store.SignalRepeated, approve(t, k, ids[0], nil))
+		require.Equal(t, storetype.SignalDelivered, approve(t, k, ids[1], 5))
+		require.Equal(t, storetype.SignalRepeated, approve(t, k, ids[0], 5))
+		require.Equal(t, storetype.SignalRepeated, approve(t, k, ids[0], nil))
 		require.Equal(t, "5", k.QueryText(`SELECT value::text FROM coppice.results WHERE child_id = $1`, ids[1]))
 		require.Equal(t, "5", string(k.MustJob(ids[1]).Result))
 		require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE job_id = $1`, ids[1]))
@@ -85,7 +86,7 @@ func TestAnEarlySignalIsHiddenAndEndsWithItsJob(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('default', true) ON CONFLICT (name) DO UPDATE SET hidden = true`)
 	for _, id := range ids {
 		approve(t, k, id, strings.Repeat(`secret",\`, 5_000))
-		_, err := k.SendSignal(t.Context(), id, store.Delivery{Name: "other", Actor: "ada", Payload: "secret"})
+		_, err := k.SendSignal(t.Context(), id, storetype.Delivery{Name: "other", Actor: "ada", Payload: "secret"})
 		require.NoError(t, err)
 	}
 	row, err := k.Redacted().Job(t.Context(), ids[0])

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -72,7 +73,7 @@ func TestTreesSelectedByKindIncludeRootsThatHaveNotFannedOut(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Rare{}))
-	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, Filter: store.JobFilter{All: true}}
+	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, Filter: storetype.JobFilter{All: true}}
 	counts, err := k.CountJobBulk(t.Context(), spec)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, counts.Matched)

@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/migrations"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // onPrivateServer returns an application on a new private server, where the role has the name of Coppice's schema.
@@ -39,12 +39,12 @@ func onPrivateServer(t *testing.T) *application {
 }
 
 // pathWarnings returns what doctor says about the search path of a new connection.
-func (a *application) pathWarnings() []store.Problem {
+func (a *application) pathWarnings() []storetype.Problem {
 	a.db.Pool.Reset()
 	d, err := a.store().Diagnose(a.t.Context())
 	require.NoError(a.t, err)
 	require.Empty(a.t, d.Problems)
-	return slices.DeleteFunc(d.Warnings, func(p store.Problem) bool { return !strings.Contains(p.Detail, "search_path") })
+	return slices.DeleteFunc(d.Warnings, func(p storetype.Problem) bool { return !strings.Contains(p.Detail, "search_path") })
 }
 
 // Each part continues from the one before.

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -225,7 +225,7 @@ func (u *localUser) invoke(in invocation) {
 	for id, why := range u.evidence {
 		if row, err := u.store.Job(u.ctx(), id); err != nil || row.State == tree.Cancelled {
 			u.breachf(decisionsStand, "the dead letter %d disappears, although %s", id, why)
-		} else if row.Place != store.PlaceDead {
+		} else if row.Place != storetype.PlaceDead {
 			delete(u.evidence, id)
 		}
 	}

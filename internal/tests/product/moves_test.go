@@ -3,6 +3,7 @@ package product
 import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Moves takes a job to a queue without workers and back, which must not change what becomes of it.
@@ -12,7 +13,7 @@ func (s features) Moves() feature {
 		row, err := s.store.Job(s.ctx(), j.id)
 		s.check(row, err)
 		for _, queue := range []string{"detour", row.Queue} {
-			to := store.MoveTarget{Queue: queue, Force: true}
+			to := storetype.MoveTarget{Queue: queue, Force: true}
 			if j.dead() {
 				s.check(nil, s.letters.Edit(s.ctx(), operator(), j.id, dlq.Edit{Move: to}))
 			} else {

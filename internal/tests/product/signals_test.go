@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +24,7 @@ func (s features) Signals() feature {
 	share := oneOf(s.scenario, 0, 0.3)
 	early := map[*job]engine.Delivery{} // by the job that keeps it
 	skips := map[*plan]bool{}           // every other step is skipped by its timeout
-	send := func(to *job, name string, reject bool) (engine.Delivery, store.SignalStatus) {
+	send := func(to *job, name string, reject bool) (engine.Delivery, storetype.SignalStatus) {
 		d := engine.Delivery{Name: name, Reject: reject, Actor: "operator"}
 		if !reject {
 			d.Payload = s.newValue()
@@ -37,10 +38,10 @@ func (s features) Signals() feature {
 	}
 	approve := func(j *job) bool {
 		d, status := send(j, j.signalName(), false)
-		if status == store.SignalDelivered {
+		if status == storetype.SignalDelivered {
 			j.value = d.Payload.(string)
 		}
-		return status == store.SignalDelivered
+		return status == storetype.SignalDelivered
 	}
 	expects := func(j *job) bool {
 		return j.live() && j.plan.fields["expect"] != nil && len(j.children) == 0 && !j.restored && early[j].Name == ""
@@ -68,14 +69,14 @@ func (s features) Signals() feature {
 			{"approve", 6, s.onAny((*job).awaitsSignal, approve)},
 			{"reject", 3, s.onAny((*job).awaitsSignal, func(j *job) bool {
 				_, status := send(j, j.signalName(), true)
-				return status == store.SignalDelivered
+				return status == storetype.SignalDelivered
 			})},
 			{"approve early", 6, s.onAny(expects, func(j *job) bool {
 				d, status := send(j, j.plan.fields["expect"].([]string)[0], false)
-				if status == store.SignalKept {
+				if status == storetype.SignalKept {
 					early[j] = d
 				}
-				return status == store.SignalKept
+				return status == storetype.SignalKept
 			})},
 		},
 		afterAction: func() {

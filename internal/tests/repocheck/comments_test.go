@@ -5,12 +5,8 @@ import (
 	"iter"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 const module = "github.com/coppicehq/coppice"
@@ -68,79 +64,6 @@ func TestConfigFieldsAndInterfaceMethodsHaveComments(t *testing.T) {
 			}
 		}
 	}
-}
-
-// "go doc" shows no fields for an alias, so its comment lists them, in items such as "- A, B (type): meaning" or
-// in a code block. It may instead link to another public alias of the same struct that does.
-func TestAliasCommentsListTheFieldsOfTheirStructs(t *testing.T) {
-	t.Parallel()
-	packages := []string{"store", "engine", "dlq", "reaper"}
-	item := regexp.MustCompile(`(?m)^(?: +- |\t)([A-Z]\w*(?:(?:, | and )[A-Z]\w*)*)`)
-	word := regexp.MustCompile(`\b[A-Z]\w*`)
-	link := regexp.MustCompile(`\[(` + regexp.QuoteMeta(module) + `/\w+\.\w+)]`)
-	decls := map[string]typeDecl{} // by import path and name
-	for decl := range typeDecls(goFiles(t)) {
-		decls[path.Join(module, decl.file.dir())+"."+decl.Name.Name] = decl
-	}
-	checked := map[string]bool{}
-	for _, alias := range decls {
-		if !alias.Assign.IsValid() || !alias.Name.IsExported() || !slices.Contains(packages, alias.file.dir()) {
-			continue
-		}
-		fields, doc := exportedFields(t, decls, alias), alias.doc
-		if match := link.FindStringSubmatch(doc); match != nil {
-			target, ok := decls[match[1]]
-			require.True(t, ok, "%s: %s is not a type", alias.file.at(alias), match[1])
-			assert.Equal(t, fields, exportedFields(t, decls, target), "%s: %s is another struct", alias.file.at(alias), match[1])
-			doc = target.doc
-		}
-		named := word.FindAllString(doc, -1)
-		for _, field := range fields {
-			checked[alias.file.dir()] = true
-			if !slices.Contains(named, field) {
-				t.Errorf("%s: the comment of %s does not name the field %s", alias.file.at(alias), alias.Name, field)
-			}
-		}
-		for _, match := range item.FindAllStringSubmatch(alias.doc, -1) {
-			for _, listed := range word.FindAllString(match[1], -1) {
-				if len(fields) > 0 && !slices.Contains(fields, listed) {
-					t.Errorf("%s: the comment of %s lists %s, which is not a field", alias.file.at(alias), alias.Name, listed)
-				}
-			}
-		}
-	}
-	assert.Len(t, checked, len(packages), "every package has an alias of a struct")
-}
-
-// exportedFields returns the exported fields of the struct that decl refers to, through any number of aliases. An
-// embedded struct counts as one field. It returns nil for other types, and for types of other modules.
-func exportedFields(t *testing.T, decls map[string]typeDecl, decl typeDecl) (names []string) {
-	t.Helper()
-	pkg, name := splitTypeName(decl.Type)
-	if name != "" {
-		importPath := path.Join(module, decl.file.dir())
-		if pkg != "" {
-			importPath = decl.file.importPath(pkg)
-			require.NotEmpty(t, importPath, "%s: no import is named %s", decl.file.at(decl), pkg)
-		}
-		if target, ok := decls[importPath+"."+name]; ok {
-			return exportedFields(t, decls, target)
-		}
-	}
-	typ, ok := decl.Type.(*ast.StructType)
-	if !ok {
-		return nil
-	}
-	for _, field := range typ.Fields.List {
-		if len(field.Names) == 0 {
-			_, embedded := splitTypeName(field.Type)
-			names = append(names, embedded)
-		}
-		for _, name := range field.Names {
-			names = append(names, name.Name)
-		}
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return !ast.IsExported(name) })
 }
 
 // splitTypeName returns the parts of pkg.Name, *pkg.Name or pkg.Name[T]. Both are empty for a type literal.

@@ -16,6 +16,7 @@ import (
 const layers = `
 internal/reserved  internal/offset  internal/startgate  internal/reload
 tree
+store/storetype
 internal/util/...
 internal/input/...  internal/store/base/payload  admin/console
 internal/params

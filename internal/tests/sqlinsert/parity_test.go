@@ -26,6 +26,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -124,7 +125,7 @@ func (c comparer) throughGo(tx pgx.Tx, document string) (int64, effect) {
 	}
 	require.NoError(c.T, err)
 	out, err := enqueue.InsertTx(c.T.Context(), pgdb.Of(c.Store), pgdb.PgxTx(tx), p)
-	if held, ok := errors.AsType[*enqueue.DuplicateError](err); ok {
+	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
 		return 0, effect{Outcome: "held", Path: strings.TrimPrefix(treedoc.Path(held.Path)+".dedup_key", ".")}
 	}
 	require.NoError(c.T, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,7 +47,7 @@ func (k *Fixture) ExpireLease(w tree.WorkerID) {
 }
 
 // MustRescue runs one rescue.
-func (k *Fixture) MustRescue(limit int) store.Rescued {
+func (k *Fixture) MustRescue(limit int) storetype.Rescued {
 	k.T.Helper()
 	got, err := lease.Rescue(k.T.Context(), pgdb.Of(k), limit)
 	require.NoError(k.T, err)

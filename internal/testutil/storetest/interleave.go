@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Rounds returns how often to run a race: n, or a tenth of that with -short. Use -count for more.
@@ -51,8 +52,8 @@ func Concurrently(t testing.TB, n int, f func(i int) error) {
 // IsNilOrLostRace reports whether err is nil, or says only that a concurrent operation came first.
 func IsNilOrLostRace(err error) bool {
 	var notLive *store.NotLiveError
-	var hasChildren *store.HasChildrenError
-	var notOpen *store.NotOpenError
+	var hasChildren *storetype.HasChildrenError
+	var notOpen *storetype.NotOpenError
 	return err == nil || errors.As(err, &notLive) || errors.As(err, &hasChildren) || errors.As(err, &notOpen)
 }
 

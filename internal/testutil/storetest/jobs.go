@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +33,7 @@ func (k *Fixture) MustAddChildren(parent tree.ID, nodes ...*tree.Node) *enqueue.
 }
 
 // MustCancel cancels a job with the given scope.
-func (k *Fixture) MustCancel(id tree.ID, scope store.Scope) store.Cancelled {
+func (k *Fixture) MustCancel(id tree.ID, scope store.Scope) storetype.Cancelled {
 	k.T.Helper()
 	out, err := k.Cancel(k.T.Context(), id, scope, Actor())
 	require.NoError(k.T, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // maxHeartbeatInterval bounds how long a request to stop a job takes to reach its worker.
@@ -40,7 +41,7 @@ func (s *Service) heartbeat(ctx context.Context, w *remote.Worker, beat Beat) (o
 		return out, cmp.Or(err, remote.ErrGone)
 	}
 	if w.Unacked && beat.Cursor != nil {
-		if err := s.checkReceived(ctx, w, beat); err != nil && !errors.Is(err, pgdb.ErrLocked) { // the next heartbeat tries again
+		if err := s.checkReceived(ctx, w, beat); err != nil && !errors.Is(err, storetype.ErrLocked) { // the next heartbeat tries again
 			return out, err
 		}
 	}

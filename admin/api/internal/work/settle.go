@@ -21,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/tracemeta"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -276,7 +277,7 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 		case pgdb.IsStatementCancelled(err): // it exceeds statement_timeout, which the user needs to know
 			failed = append(failed, t.refuse(f.report, err))
 		case pgdb.IsLockTimeout(err), errors.Is(err, context.DeadlineExceeded):
-			t.deferred[f.Fence] = pgdb.ErrLocked
+			t.deferred[f.Fence] = storetype.ErrLocked
 		case err != nil:
 			return nil, err
 		default:

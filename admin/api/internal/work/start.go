@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +37,7 @@ func (p *poll) start(ctx context.Context, jobs []*claim.Claim) (map[tree.ID]bool
 	admissions, alone := map[jobsql.Fence]claim.Admission{}, jobsql.Fence{}
 	for try := 0; len(pending) > 0; try++ {
 		if try == maxBeginRetries {
-			return nil, pgdb.ErrLocked
+			return nil, storetype.ErrLocked
 		}
 		got, err := claim.Start(ctx, p.db, p.worker.ID, pending)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +37,7 @@ func (s *Service) newWriter(w *remote.Worker) *writer {
 	return &writer{Service: s, worker: w, lost: map[jobsql.Fence]bool{}, deferred: map[jobsql.Fence]error{}, woken: map[string]bool{}}
 }
 
-// writeAll records outcomes that the server has decided on. It returns [pgdb.ErrLocked] if some must be tried again.
+// writeAll records outcomes that the server has decided on. It returns [storetype.ErrLocked] if some must be tried again.
 func (s *Service) writeAll(ctx context.Context, worker *remote.Worker, outcomes []settle.Outcome) error {
 	if len(outcomes) == 0 {
 		return nil
@@ -45,7 +46,7 @@ func (s *Service) writeAll(ctx context.Context, worker *remote.Worker, outcomes 
 	defer w.finish(ctx)
 	err := w.write(ctx, outcomes)
 	if err == nil && len(w.deferred) > 0 {
-		return pgdb.ErrLocked
+		return storetype.ErrLocked
 	}
 	return err
 }
@@ -88,7 +89,7 @@ func (w *writer) write(ctx context.Context, batch []settle.Outcome) error {
 			return w.write(ctx, batch)
 		}
 		for i := range batch {
-			w.deferred[batch[i].Fence] = pgdb.ErrLocked
+			w.deferred[batch[i].Fence] = storetype.ErrLocked
 		}
 	case rejected && len(batch) > 1:
 		if err := w.write(ctx, batch[:len(batch)/2]); err != nil {
@@ -120,7 +121,7 @@ func (w *writer) deferLocked(ctx context.Context, batch []settle.Outcome) []sett
 	w.lockedAt.Store(new(time.Now()))
 	return slices.DeleteFunc(slices.Clone(batch), func(o settle.Outcome) bool {
 		if locks.Block(&o) {
-			w.deferred[o.Fence] = pgdb.ErrLocked
+			w.deferred[o.Fence] = storetype.ErrLocked
 		}
 		return locks.Block(&o)
 	})

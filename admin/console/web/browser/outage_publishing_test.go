@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -64,7 +64,7 @@ func newPublishingOutage(t *testing.T) *outage {
 	for n := range 30 {
 		withdrawn.Add(item{N: n}.job("cover.upload", "books"))
 	}
-	rejection := store.Delivery{Name: "rights", Reject: true, Actor: "legal", Note: "the license has lapsed"}
+	rejection := storetype.Delivery{Name: "rights", Reject: true, Actor: "legal", Note: "the license has lapsed"}
 	_, err := o.Client.Store().SendSignal(ctx, o.insert(t, withdrawn), rejection)
 	require.NoError(t, err)
 	o.batch(t, "books", 9, func(i int) *tree.Node { return item{N: i}.job("book.index", "books") })

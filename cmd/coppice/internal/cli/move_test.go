@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,7 +40,7 @@ func TestMoveLeavesRunningJobsAndKeepsHoldsAndKeys(t *testing.T) {
 	require.Equal(t, ids[2:], storetest.IDsOf(k.MustClaim(w, "mail", 5)))
 	require.Equal(t, "key", k.MustJob(ids[2]).DedupKey)
 	require.Contains(t, run("audit --job %d --json", ids[1]).ok(), `queue: \"default\"`)
-	moved, err := k.Move(t.Context(), ids[1], store.ScopeJob, store.MoveTarget{Queue: "other"}, storetest.Actor())
+	moved, err := k.Move(t.Context(), ids[1], store.ScopeJob, storetype.MoveTarget{Queue: "other"}, storetest.Actor())
 	require.NoError(t, err)
 	require.Contains(t, moved.Woken, "other")
 }
@@ -89,7 +90,7 @@ func TestMoveProtectsHiddenDataAndEvidence(t *testing.T) {
 	run("job move --all --to-kind other --to-queue=").fails(exitUsage, "empty")
 
 	// The queue is hidden after the operation has started.
-	to := store.MoveTarget{Queue: "open"}
+	to := storetype.MoveTarget{Queue: "open"}
 	b, err := k.StartJobBulk(t.Context(), store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeJob, IDs: live, To: to}, storetest.Actor())
 	require.NoError(t, err)
 	run("queue hide default").ok()
@@ -125,12 +126,12 @@ func TestMoveEncryptsAgainForTheNewKind(t *testing.T) {
 	run("dlq move %d --to-kind second", id).fails(exitFailed, "no encryption keys")
 	run("dlq move %d --to-queue mail", id).ok()
 
-	edit := dlq.Edit{Move: store.MoveTarget{Queue: "other", Kind: "second"}, Patch: json.RawMessage(`{"a":1}`)}
+	edit := dlq.Edit{Move: storetype.MoveTarget{Queue: "other", Kind: "second"}, Patch: json.RawMessage(`{"a":1}`)}
 	retried, err := dlq.New(k.WithCodec(keys)).EditAndRetry(t.Context(), storetest.Actor(), id, edit, dlq.Options{})
 	require.NoError(t, err)
 	require.Contains(t, retried.Woken, "other")
 
-	spec := store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeJob, IDs: []tree.ID{id}, To: store.MoveTarget{Kind: "third"}}
+	spec := store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeJob, IDs: []tree.ID{id}, To: storetype.MoveTarget{Kind: "third"}}
 	b, err := k.WithCodec(keys).StartJobBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
 	_, err = bulk.Step(t.Context(), pgdb.Of(k), b.ID)

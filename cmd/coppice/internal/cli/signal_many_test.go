@@ -7,7 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,10 +21,10 @@ func TestManySignalsAreCountedAndAnswered(t *testing.T) {
 	require.Equal(t, "1 of 1 step rejected\n", run("signal reject --signal approve --tree %d --yes", ids[0]).ok())
 	require.Equal(t, "2 of 2 steps completed\n", run("signal send --signal approve --payload 5 --yes").ok())
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Completed, tree.Waiting}, k.States(ids...))
-	_, err := k.SendSignals(t.Context(), ids, store.Delivery{Actor: "ann", Strict: true})
+	_, err := k.SendSignals(t.Context(), ids, storetype.Delivery{Actor: "ann", Strict: true})
 	require.ErrorIs(t, err, tree.ErrStrict)
 	k.RequireState(tree.Waiting, ids[3])
-	delivered, err := k.SendSignals(t.Context(), ids, store.Delivery{Actor: "ann"})
+	delivered, err := k.SendSignals(t.Context(), ids, storetype.Delivery{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, 1, delivered, "those that no longer wait are skipped")
 }

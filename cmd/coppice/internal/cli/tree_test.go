@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -110,7 +111,7 @@ func TestTreeShowPrintsJSON(t *testing.T) {
 	f.addAlbumTree()
 	got := readJSON[view.TreeDetail](f.run("tree", "show", "1", "--json", "--children", "2", "--depth", "1"))
 	require.Equal(t, int64(2), got.States[tree.Dead])
-	require.Equal(t, store.PlaceLive, got.Job.Place)
+	require.Equal(t, storetype.PlaceLive, got.Job.Place)
 	require.Equal(t, tree.ID(4), got.Job.Children[0].ID)
 	require.Equal(t, "no such file\n\x1b[2J", got.Job.Children[0].LastError)
 	require.True(t, got.Job.Children[1].Stalled)

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -88,6 +88,6 @@ func (im *Import) supersede(ctx context.Context, tx pgdb.Tx, queue string) error
 	if err != nil || len(dead) == 0 {
 		return err
 	}
-	by := jobsql.By{Actor: "coppice tree insert", Reason: fmt.Sprintf("tree %d imports the same rows", im.ID)}
+	by := storetype.By{Actor: "coppice tree insert", Reason: fmt.Sprintf("tree %d imports the same rows", im.ID)}
 	return endstate.Supersede(ctx, im.db, tx, endstate.Replacement{Old: im.Replaces, New: im.ID, Queue: queue}, by)
 }

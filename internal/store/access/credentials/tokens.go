@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // ErrNoToken is wrapped by the error for a token that does not exist.
@@ -54,7 +54,7 @@ const createTokenSQL = `WITH token AS (
 	) SELECT ` + tokenColumns + ` FROM token`
 
 // CreateToken stores a token with the name, role and queues of t. A lifetime of zero means that it never expires.
-func CreateToken(ctx context.Context, db *pgdb.DB, t Token, lifetime time.Duration, hash []byte, by jobsql.By) (Token, error) {
+func CreateToken(ctx context.Context, db *pgdb.DB, t Token, lifetime time.Duration, hash []byte, by storetype.By) (Token, error) {
 	t, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{Commit: pgdb.DurableCommit}, scanToken, createTokenSQL,
 		t.Name, t.Role, t.Queues, pgdb.OrNull(pgdb.MicrosUp(lifetime)), hash, by.Actor, pgdb.OrNull(by.Reason))
 	if err != nil {
@@ -97,7 +97,7 @@ const revokeTokenSQL = `WITH token AS (
 	) SELECT id FROM token`
 
 // RevokeToken revokes a token. It returns false if it was revoked already. Errors: [ErrNoToken].
-func RevokeToken(ctx context.Context, db *pgdb.DB, id int64, by jobsql.By) (bool, error) {
+func RevokeToken(ctx context.Context, db *pgdb.DB, id int64, by storetype.By) (bool, error) {
 	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Commit: pgdb.DurableCommit}, pgx.RowTo[int64], revokeTokenSQL,
 		id, by.Actor, pgdb.OrNull(by.Reason))
 	if err != nil {

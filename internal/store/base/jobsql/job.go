@@ -33,25 +33,6 @@ func FenceArrays(fences []Fence) (ids, seqs []int64) {
 	return ids, seqs
 }
 
-// Place is the table that has a job's row.
-type Place string
-
-// The places of a job. It moves from one to another in one transaction and is never in two.
-const (
-	PlaceLive    Place = "live"    // jobs
-	PlaceDead    Place = "dead"    // dead_jobs
-	PlaceHistory Place = "history" // history
-)
-
-// Counters are a parent's counts of its children.
-type Counters struct {
-	Pending   int `db:"pending"` // not yet settled
-	Completed int `db:"completed"`
-	Dead      int `db:"dead"` // in the dead-letter queue
-	Cancelled int `db:"cancelled"`
-	Removed   int `db:"removed"` // deleted from the dead-letter queue
-}
-
 // Position is a point in a queue's order: by priority, then due time, then id.
 type Position struct {
 	Priority int16

@@ -2,44 +2,14 @@ package jobsql
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// Locker is the open transaction that keeps a job locked. The zero value means that there are several candidates or
-// that this role cannot see the transaction.
-type Locker struct {
-	PID   int // the backend process, for terminating it
-	Role  string
-	Since time.Time // when the transaction began
-}
-
-// String describes who owns the transaction and how to terminate it.
-func (l Locker) String() string {
-	if l.PID == 0 {
-		return "another open transaction; coppice doctor lists open transactions"
-	}
-	return fmt.Sprintf("the transaction that %s has had open since %s; SELECT pg_terminate_backend(%d) ends it",
-		l.Role, l.Since.UTC().Format(time.DateTime+" MST"), l.PID)
-}
-
-// LockedError reports that an operation skipped work because another transaction keeps a job locked. It satisfies
-// [pgdb.IsLockTimeout]. The operation may be repeated after that transaction ends.
-type LockedError struct {
-	ID tree.ID // the locked live or dead job: the requested one, or another in its tree
-	By Locker
-}
-
-func (e *LockedError) Error() string { return fmt.Sprintf("job %d is locked by %s", e.ID, e.By) }
-
-// Unwrap returns the error that [pgdb.IsLockTimeout] recognizes.
-func (e *LockedError) Unwrap() error { return pgdb.ErrLocked }
 
 // LockerSQL identifies the transaction that has locked a live or dead job, if it is at least $2 seconds old. It returns
 // no row if there is none, and a pid of 0 if there are several candidates.
@@ -73,7 +43,7 @@ const LockerSQL = `
 	WHERE NOT EXISTS (SELECT FROM candidates WHERE xact_start > clock_timestamp() - $2::float8 * interval '1 second') LIMIT 1`
 
 // FindLocker identifies the transaction that keeps a job locked, after a lock timeout.
-func FindLocker(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locker, err error) {
+func FindLocker(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l storetype.Locker, err error) {
 	var since pgtype.Timestamptz
 	err = pgdb.QueryTx(ctx, tx, db.SQL(LockerSQL), []any{id, 0.0}, pgdb.ScanTxRow(&l.PID, &l.Role, &since))
 	l.Since = since.Time
@@ -81,8 +51,8 @@ func FindLocker(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locke
 }
 
 // NewLockedError returns the error for a locked job, identifying the lock's holder if possible.
-func NewLockedError(ctx context.Context, db *pgdb.DB, id int64) *LockedError {
-	out := &LockedError{ID: tree.ID(id)}
+func NewLockedError(ctx context.Context, db *pgdb.DB, id int64) *storetype.LockedError {
+	out := &storetype.LockedError{ID: tree.ID(id)}
 	_ = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, PoolWait: pgdb.ShortPoolWait}, func(tx pgx.Tx) (err error) {
 		out.By, err = FindLocker(ctx, db, pgdb.PgxTx(tx), id)
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -86,7 +87,7 @@ func restoreTimes(events []restoreEvent) (times []time.Time) {
 }
 
 // restoreNumbersStep returns a step that sets Restore in the errors of a job, which an earlier step has read.
-func restoreNumbersStep(db *pgdb.DB, id tree.ID, failed *[]AttemptError) pgdb.Step {
+func restoreNumbersStep(db *pgdb.DB, id tree.ID, failed *[]storetype.AttemptError) pgdb.Step {
 	return pgdb.Step{SQL: db.SQL(restoreEventsSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) error {
 		events, err := pgx.CollectRows(rows, pgx.RowToStructByPos[restoreEvent])
 		times := restoreTimes(events)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 
 // event is a hold or a release in the audit log.
 type event struct {
-	Pause
+	storetype.Pause
 	id      int64
 	release bool
 }
@@ -43,7 +44,7 @@ type target struct {
 
 // OfJobs returns the holds on the given held jobs, merged as by [Merge]. A job is under every hold on itself, an enclosing branch or
 // its tree that came after its last release.
-func OfJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, held []int64) (all []Pause, err error) {
+func OfJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, held []int64) (all []storetype.Pause, err error) {
 	for ids := range slices.Chunk(held, jobsPerRead) {
 		parents, roots := map[int64]int64{}, map[int64]int64{}
 		var id, parent, root int64
@@ -82,17 +83,17 @@ func readEvents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (ma
 }
 
 // replay returns the holds that remain after the events of one held job, or else one without an actor.
-func replay(events []event) (holds []Pause) {
+func replay(events []event) (holds []storetype.Pause) {
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.id, b.id) })
 	for _, e := range events {
 		if e.release {
-			holds = slices.DeleteFunc(holds, func(h Pause) bool { return e.Actor != scheduler || h.Actor == scheduler })
-		} else if !slices.ContainsFunc(holds, func(h Pause) bool { return h.Actor == e.Actor && h.Reason == e.Reason }) {
+			holds = slices.DeleteFunc(holds, func(h storetype.Pause) bool { return e.Actor != scheduler || h.Actor == scheduler })
+		} else if !slices.ContainsFunc(holds, func(h storetype.Pause) bool { return h.Actor == e.Actor && h.Reason == e.Reason }) {
 			holds = append(holds, e.Pause)
 		}
 	}
 	if len(holds) == 0 {
-		return []Pause{{Jobs: 1}}
+		return []storetype.Pause{{Jobs: 1}}
 	}
 	return holds
 }

@@ -8,23 +8,15 @@ import (
 	"database/sql"
 	"encoding/json"
 	"slices"
-	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
-// Pause is a pause or a hold that is in force.
-type Pause struct {
-	Actor  string    `json:"actor"`          // empty if the audit log does not have it
-	Since  time.Time `json:"since,omitzero"` // of several holds, the earliest; absent if unknown
-	Reason string    `json:"reason"`
-	Jobs   int64     `json:"jobs,omitempty"` // under a hold; a job may be under several
-}
-
 // Merge combines the pauses that have the same actor and reason, and returns them oldest first.
-func Merge(lists ...[]Pause) (merged []Pause) {
+func Merge(lists ...[]storetype.Pause) (merged []storetype.Pause) {
 	all := slices.Concat(lists...)
-	slices.SortFunc(all, func(a, b Pause) int {
+	slices.SortFunc(all, func(a, b storetype.Pause) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Actor, b.Actor), cmp.Compare(a.Reason, b.Reason))
 	})
 	index := map[[2]string]int{}
@@ -40,7 +32,7 @@ func Merge(lists ...[]Pause) (merged []Pause) {
 }
 
 // OfQueue returns the pause of a queue, if any. It uses queues_pkey and audit_at.
-func OfQueue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]Pause, error) {
+func OfQueue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]storetype.Pause, error) {
 	return read(ctx, db, tx, name, `SELECT q.paused_by, q.paused_at,
 			(SELECT reason FROM {s}.audit WHERE at = q.paused_at AND action = 'queue_pause' AND queue = q.name LIMIT 1)
 		FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL`)
@@ -48,7 +40,7 @@ func OfQueue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]Pause
 
 // OfSchedule returns the pause of a schedule, if any. Pausing a paused schedule replaces its actor and note. In that case the result
 // has the first pause, followed by the latest without a time. It uses schedules_pkey and audit_at.
-func OfSchedule(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]Pause, error) {
+func OfSchedule(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]storetype.Pause, error) {
 	return read(ctx, db, tx, name, `WITH s AS (
 			SELECT name, paused_by, paused_at, note FROM {s}.schedules WHERE name = $1::text AND paused_at IS NOT NULL
 		), replaced AS (
@@ -68,7 +60,7 @@ func OfSchedule(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, name string) ([]Pa
 const nearSchedulePause = `a.at BETWEEN s.paused_at - interval '1 minute' AND s.paused_at`
 
 // OfBulk returns the pause of a bulk operation, if any. It uses the primary keys, and reads audit_at back to the pause.
-func OfBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) ([]Pause, error) {
+func OfBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) ([]storetype.Pause, error) {
 	return read(ctx, db, tx, id, `SELECT a.actor, a.at, a.reason FROM `+pausedBulks+` LEFT JOIN LATERAL (
 			SELECT * FROM {s}.audit WHERE at >= b.started_at AND CASE WHEN action = 'bulk_pause' THEN detail ->> 'bulk' = b.id::text END
 			ORDER BY at DESC LIMIT 1) a ON true
@@ -86,17 +78,17 @@ const InForce = `CASE a.action
 	WHEN 'bulk_pause' THEN (SELECT true FROM ` + pausedBulks + ` WHERE b.id = (a.detail ->> 'bulk')::bigint) END`
 
 // read runs a query for actors, times and reasons, any of which may be NULL.
-func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, subject any, query string) (found []Pause, err error) {
+func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, subject any, query string) (found []storetype.Pause, err error) {
 	var actor, reason sql.NullString
 	var since sql.NullTime
 	err = pgdb.QueryTx(ctx, tx, db.SQL(query), []any{subject}, pgdb.ScanEach([]any{&actor, &since, &reason}, func() {
-		found = append(found, Pause{Actor: actor.String, Since: since.Time.UTC(), Reason: reason.String})
+		found = append(found, storetype.Pause{Actor: actor.String, Since: since.Time.UTC(), Reason: reason.String})
 	}))
 	return found, err
 }
 
 // AsJSON encodes the result of a lookup for the audit row of a resume.
-func AsJSON(found []Pause, err error) (string, error) {
+func AsJSON(found []storetype.Pause, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}

@@ -11,19 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Codec encrypts and decrypts. Package store documents it.
-type Codec interface {
-	// Encrypt returns the id of the key that it used, and the ciphertext.
-	Encrypt(plaintext, additionalData []byte) (keyID string, ciphertext []byte, err error)
-	// Decrypt fails unless additionalData is what Encrypt was given.
-	Decrypt(keyID string, ciphertext, additionalData []byte) (plaintext []byte, err error)
-}
-
 // DecryptOnly is a codec with which new values are stored as plaintext.
-type DecryptOnly struct{ Codec }
+type DecryptOnly struct{ storetype.Codec }
 
 // MaxOverhead is how many bytes a codec may add to a value.
 const MaxOverhead = 4 << 10
@@ -59,13 +52,13 @@ func (f Field) additionalData() []byte {
 }
 
 // Cipher applies a codec to JSON values. The zero value has none: it stores plaintext, and refuses to read ciphertext.
-type Cipher struct{ codec Codec }
+type Cipher struct{ codec storetype.Codec }
 
 // NewCipher returns a cipher that uses codec, which may be nil.
-func NewCipher(codec Codec) Cipher { return Cipher{codec} }
+func NewCipher(codec storetype.Codec) Cipher { return Cipher{codec} }
 
 // Codec returns the cipher's codec, or nil.
-func (c Cipher) Codec() Codec { return c.codec }
+func (c Cipher) Codec() storetype.Codec { return c.codec }
 
 // HasCodec reports whether the cipher can decrypt.
 func (c Cipher) HasCodec() bool { return c.codec != nil }

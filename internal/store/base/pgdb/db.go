@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/migrations"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DefaultSchema is the schema that Coppice's tables live in by default.
@@ -72,7 +73,7 @@ func (db *DB) Redacted() *DB {
 }
 
 // WithCodec returns a copy of db whose [DB.Cipher] uses codec, which may be nil.
-func (db *DB) WithCodec(codec payload.Codec) *DB {
+func (db *DB) WithCodec(codec storetype.Codec) *DB {
 	encrypting := *db
 	encrypting.cipher = payload.NewCipher(codec)
 	return &encrypting

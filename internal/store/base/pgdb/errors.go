@@ -11,6 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/puddle/v2"
+
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // These functions classify database errors, so that the caller can decide whether to retry the same transaction, try a
@@ -158,7 +160,7 @@ func IsUnencodable(err error) bool { return HasCode(err, "22P05", "22021") }
 // IsLockTimeout reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
 // transaction keeps it locked. The blocked transaction had no effect.
 func IsLockTimeout(err error) bool {
-	return errors.Is(err, ErrLocked) || isLockNotAvailable(err)
+	return errors.Is(err, storetype.ErrLocked) || isLockNotAvailable(err)
 }
 
 // isLockNotAvailable reports whether lock_timeout expired or NOWAIT found a lock held.
@@ -174,9 +176,6 @@ func IsUndefinedTable(err error) bool { return HasCode(err, "42P01") }
 func IsItemError(err error) bool {
 	return IsRejected(err) || IsStatementCancelled(err) || errors.Is(err, ErrTreeChanged) || errors.Is(err, ErrCounterMismatch)
 }
-
-// ErrLocked means that work was skipped because of another transaction's locks.
-var ErrLocked = errors.New("an open transaction keeps them locked; coppice doctor names it")
 
 // ErrTreeChanged means that a job died or ended between reading its tree and locking it.
 var ErrTreeChanged = errors.New("coppice: the tree changed during the restore; try again")

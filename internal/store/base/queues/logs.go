@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // The attempts whose logs a queue keeps.
@@ -16,7 +16,7 @@ const (
 )
 
 // KeepLogs sets which logs a queue keeps from now on. It returns false if nothing changed. Locks: the queue's row.
-func KeepLogs(ctx context.Context, db *pgdb.DB, queue, keep string, by jobsql.By) (bool, error) {
+func KeepLogs(ctx context.Context, db *pgdb.DB, queue, keep string, by storetype.By) (bool, error) {
 	if keep != LogsFailed && keep != LogsAll && keep != LogsNone {
 		return false, fmt.Errorf("coppice: a queue keeps the logs %q, %q or %q, not %q", LogsFailed, LogsAll, LogsNone, keep)
 	}

@@ -7,17 +7,17 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Pause stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
 // claimed but unstarted jobs, without consuming attempts, when they learn of the pause: immediately through LISTEN, or
 // otherwise at the next heartbeat. It returns false if the queue was already paused. Locks: the queue's row.
-func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
+func Pause(ctx context.Context, db *pgdb.DB, name string, by storetype.By) (bool, error) {
 	return Update(ctx, db, name, by, "queue_pause", `
 		INSERT INTO {s}.queues AS q (name, paused_at, paused_by) VALUES ($1::text, now(), $2::text)
 		ON CONFLICT (name) DO UPDATE SET paused_at = now(), paused_by = $2::text WHERE q.paused_at IS NULL
@@ -25,7 +25,7 @@ func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, e
 }
 
 // Resume ends a pause. It returns false if the queue was not paused. Locks: the queue's row.
-func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
+func Resume(ctx context.Context, db *pgdb.DB, name string, by storetype.By) (bool, error) {
 	changed, err := Update(ctx, db, name, by, "queue_resume", `
 		UPDATE {s}.queues SET paused_at = NULL, paused_by = NULL WHERE name = $1::text AND paused_at IS NOT NULL
 		RETURNING true`, name)
@@ -38,7 +38,7 @@ func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, 
 // SetHidden sets whether a queue's job data and error texts are withheld by [pgdb.DB.Redacted], which the coppice
 // command uses. It takes effect immediately, including for finished jobs. It returns false if nothing changed. Locks:
 // the queue's row.
-func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by jobsql.By) (bool, error) {
+func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by storetype.By) (bool, error) {
 	if !hidden {
 		return Update(ctx, db, queue, by, "queue_unhide", `
 			UPDATE {s}.queues SET hidden = false WHERE name = $1::text AND hidden RETURNING true`, queue)
@@ -68,7 +68,7 @@ func auditedSetting(action string) string {
 
 // Update runs a change of one queue's row, and if that changed anything, writes it to the audit log and notifies workers.
 // change must return true for a changed row, and otherwise no row. action is the name in the audit log.
-func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action, change string, args ...any) (bool, error) {
+func Update(ctx context.Context, db *pgdb.DB, name string, by storetype.By, action, change string, args ...any) (bool, error) {
 	if err := tree.CheckQueue(name); err != nil {
 		return false, fmt.Errorf("coppice: queue %w", err)
 	}
@@ -93,7 +93,7 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 
 // UpdateTx is [Update] in a transaction, whose owner checks the arguments and notifies workers. It returns [pgdb.ErrRollback] if the
 // setting had its default before and after the change.
-func UpdateTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string, by jobsql.By, action, change string, args ...any) (changed bool, _ error) {
+func UpdateTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string, by storetype.By, action, change string, args ...any) (changed bool, _ error) {
 	setting := auditedSetting(action)
 	read := func() (value *string, err error) {
 		if setting != "" {

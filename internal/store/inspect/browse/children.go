@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +33,7 @@ type ChildPage struct {
 // children scans the children of one parent.
 type children struct {
 	db     *pgdb.DB
-	parent *jobsql.JobRow
+	parent *storetype.JobRow
 	state  tree.State
 }
 
@@ -49,7 +50,7 @@ func (c children) scan(ctx context.Context, from int64, backward bool, n int) (s
 }
 
 // Children returns the ids of a page of a job's children, oldest first.
-func Children(ctx context.Context, db *pgdb.DB, parent *jobsql.JobRow, f ChildFilter) (out ChildPage, err error) {
+func Children(ctx context.Context, db *pgdb.DB, parent *storetype.JobRow, f ChildFilter) (out ChildPage, err error) {
 	switch {
 	case f.Position < 0 || f.After < 0:
 		return out, fmt.Errorf("%w: the position and the cursor must not be negative", jobsql.ErrBadFilter)

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -158,7 +159,7 @@ func Query(ctx context.Context, db *pgdb.DB, s Search) (q idscan.Query, err erro
 	if s.States != nil { // a dismissed job counts as cancelled here, but its row says dead; the tables already decide about both
 		s.States = append(slices.Clone(s.States), tree.Dead)
 	}
-	q.Filter = control.JobConditions(control.JobFilter{Queues: s.Queues, Kinds: s.Kinds, States: s.States, Tags: s.Tags})
+	q.Filter = control.JobConditions(storetype.JobFilter{Queues: s.Queues, Kinds: s.Kinds, States: s.States, Tags: s.Tags})
 	if s.hasTerms() {
 		terms := where.Selection(pgdb.Column(s.Args, where.ArgsTerm))
 		if s.Text != "" {
@@ -172,7 +173,7 @@ func Query(ctx context.Context, db *pgdb.DB, s Search) (q idscan.Query, err erro
 
 // Check reports what is wrong with the search, or nil. Errors: [jobsql.ErrBadFilter].
 func (s Search) Check() error {
-	f := control.JobFilter{Queues: s.Queues, Kinds: s.Kinds, Tags: s.Tags}
+	f := storetype.JobFilter{Queues: s.Queues, Kinds: s.Kinds, Tags: s.Tags}
 	if err := cmp.Or(control.CheckTerms(f), checkStates(s.States)); err != nil {
 		return err
 	}

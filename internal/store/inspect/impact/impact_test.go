@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -49,14 +50,14 @@ func TestASubjectIsAffectedUntilItsJobsHaveEnded(t *testing.T) {
 	w := k.Worker()
 	paid := k.MustInsert(job(tree.Subject(user), tree.Origin("checkout")))[0]
 	k.Kill(w, tree.DefaultQueue, 1)
-	assert.Equal(t, store.SubjectImpact{Impact: tree.ImpactBlocking, Origins: []store.OriginImpact{
+	assert.Equal(t, store.SubjectImpact{Impact: tree.ImpactBlocking, Origins: []storetype.OriginImpact{
 		{Origin: "checkout", Impact: tree.ImpactBlocking, Dead: 1, JobID: paid},
 		{Origin: "", Impact: tree.ImpactDegraded, Live: 1, JobID: unmapped},
 		{Origin: "analytics", Impact: tree.ImpactNone, Live: 1, JobID: counted},
 	}}, impact())
 	k.MustRestore(store.RestoreOptions{}, paid)
 	claim := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	assert.Equal(t, store.OriginImpact{Origin: "checkout", Impact: tree.ImpactBlocking, Live: 1, JobID: paid}, impact().Origins[0])
+	assert.Equal(t, storetype.OriginImpact{Origin: "checkout", Impact: tree.ImpactBlocking, Live: 1, JobID: paid}, impact().Origins[0])
 	k.MustSettle(w, storetest.Completed(&claim))
 	assert.Equal(t, tree.ImpactDegraded, impact().Impact)
 	k.MustCancel(unmapped, store.ScopeJob)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -55,7 +55,7 @@ SELECT 'impact_set', $3::text, $4::text,
 FROM changed c`
 
 // Set maps origins to impacts in one statement, and leaves other origins as they are. Locks: the origins' rows, by name.
-func Set(ctx context.Context, db *pgdb.DB, impacts map[string]tree.Impact, by jobsql.By) error {
+func Set(ctx context.Context, db *pgdb.DB, impacts map[string]tree.Impact, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ SELECT 'impact_delete', $2::text, $3::text, json_build_object('origin', name, 'b
 RETURNING true`
 
 // Delete removes an origin from the mapping, and reports whether it was mapped. Locks: the origin's row.
-func Delete(ctx context.Context, db *pgdb.DB, origin string, by jobsql.By) (found bool, err error) {
+func Delete(ctx context.Context, db *pgdb.DB, origin string, by storetype.By) (found bool, err error) {
 	if err := CheckOrigin(origin); err != nil {
 		return false, err
 	}

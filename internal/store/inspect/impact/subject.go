@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,15 +24,7 @@ const (
 // Subject is how a subject is affected by its jobs. Package store documents the fields.
 type Subject struct {
 	Impact  tree.Impact
-	Origins []Origin
-}
-
-// Origin counts a subject's jobs of one origin.
-type Origin struct {
-	Origin     string
-	Impact     tree.Impact
-	Live, Dead int
-	JobID      tree.ID
+	Origins []storetype.OriginImpact
 }
 
 // subjectSQL reads a subject's jobs by origin, using jobs_subject and dead_jobs_subject. It skips from one origin to the
@@ -65,13 +58,15 @@ func OfSubject(ctx context.Context, db *pgdb.DB, subject string) (Subject, error
 	if err := tree.CheckKey(subject); err != nil {
 		return Subject{}, fmt.Errorf("coppice: subject %w", err)
 	}
-	origins, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[Origin], subjectSQL(), subject, MaxCount)
+	origins, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[storetype.OriginImpact], subjectSQL(), subject, MaxCount)
 	if err != nil {
 		return Subject{}, fmt.Errorf("read the impact on subject %q: %w", subject, db.ExplainMissing(err))
 	}
 	if len(origins) == 0 {
 		return Subject{Impact: tree.ImpactNone}, nil
 	}
-	slices.SortFunc(origins, func(a, b Origin) int { return cmp.Or(b.Impact.Compare(a.Impact), cmp.Compare(a.Origin, b.Origin)) })
+	slices.SortFunc(origins, func(a, b storetype.OriginImpact) int {
+		return cmp.Or(b.Impact.Compare(a.Impact), cmp.Compare(a.Origin, b.Origin))
+	})
 	return Subject{Impact: origins[0].Impact, Origins: origins[:min(len(origins), MaxOrigins)]}, nil
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -42,7 +42,7 @@ func (s Step) Until(now time.Time) *time.Time {
 }
 
 // ReadTimeline returns the timeline of a job's children. Of many, it prefers failed ones and those on the longest path.
-func ReadTimeline(ctx context.Context, db *pgdb.DB, parent *jobsql.JobRow, now time.Time) (t Timeline, err error) {
+func ReadTimeline(ctx context.Context, db *pgdb.DB, parent *storetype.JobRow, now time.Time) (t Timeline, err error) {
 	steps, err := readSteps(ctx, db, []tree.ID{parent.RootID}, []tree.ID{parent.ID}, maxTimelineSteps, true)
 	if err != nil {
 		return t, err

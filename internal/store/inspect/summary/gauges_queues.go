@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -37,8 +38,8 @@ type Queue struct {
 	Finalizer tree.ID // the ready finalizer with the lowest id; 0: none
 	Suspects  int64   // counted jobs that have lost [lease.SuspectAfter] or more workers
 	Paused    bool
-	Workers   int64                        // live and not stopping
-	Circuits  map[lease.CircuitState]int64 // that are not closed
+	Workers   int64                            // live and not stopping
+	Circuits  map[storetype.CircuitState]int64 // that are not closed
 	// Completed and Failed count the attempts that workers have reported for this minute and the five before it.
 	Completed, Failed int64
 }
@@ -145,7 +146,7 @@ func (r Gauges) Queues(ctx context.Context) (map[string]*Queue, error) {
 		}
 		circuits []struct {
 			Queue string
-			State lease.CircuitState
+			State storetype.CircuitState
 			N     int64
 		}
 	)
@@ -158,7 +159,7 @@ func (r Gauges) Queues(ctx context.Context) (map[string]*Queue, error) {
 	queues := map[string]*Queue{}
 	of := func(name string) *Queue {
 		if queues[name] == nil {
-			queues[name] = &Queue{States: map[string]Depth{}, Circuits: map[lease.CircuitState]int64{}}
+			queues[name] = &Queue{States: map[string]Depth{}, Circuits: map[storetype.CircuitState]int64{}}
 		}
 		return queues[name]
 	}

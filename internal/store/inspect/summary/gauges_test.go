@@ -11,12 +11,12 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
-	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/stats"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,7 +63,7 @@ func TestQueues(t *testing.T) {
 	assert.Equal(t, map[string]string{"ready": "1 0h capped=false"}, describe("backdated"))
 	assert.Equal(t, map[string]string{"ready": "10 5h capped=true"}, describe("busy"))
 	assert.EqualValues(t, 1, queues[tree.DefaultQueue].Workers)
-	assert.Equal(t, map[lease.CircuitState]int64{lease.CircuitOpen: 1}, queues[tree.DefaultQueue].Circuits)
+	assert.Equal(t, map[storetype.CircuitState]int64{storetype.CircuitOpen: 1}, queues[tree.DefaultQueue].Circuits)
 
 	require.NoError(t, stats.Sample(t.Context(), pgdb.Of(k.Store)))
 	queues = must(reader(k.Store, 10).Queues(t.Context()))

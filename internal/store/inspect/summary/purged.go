@@ -6,11 +6,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -87,7 +87,7 @@ func repairOf(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) 
 		return nil, err
 	}
 	if mayRerun && jobs < maxCheckedJobs {
-		_, err := rerun.Run(ctx, db, root, rerun.Options{DryRun: true}, jobsql.By{})
+		_, err := rerun.Run(ctx, db, root, rerun.Options{DryRun: true}, storetype.By{})
 		_, refused := rerun.AsRefusal(root, err) // the command will show any other error
 		mayRerun = !refused
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -88,7 +89,7 @@ const isStepSQL = `SELECT (SELECT $1::text[] IS NULL OR queues <@ $1::text[] FRO
 	SELECT schedule FROM {s}.period_runs WHERE root_id = (SELECT root_id FROM {s}.need_steps WHERE job_id = $2::bigint))) IS TRUE,
 	(SELECT NOT resolved FROM {s}.need_steps WHERE job_id = (SELECT id FROM {s}.jobs WHERE id = $2::bigint)) IS TRUE`
 
-func (o WaiveOptions) check(by jobsql.By) error {
+func (o WaiveOptions) check(by storetype.By) error {
 	switch {
 	case o.Schedule == "" && o.Job == 0:
 		return errors.New("name the schedule that is needed, or the job of the step that needs it")
@@ -107,7 +108,7 @@ func (o WaiveOptions) check(by jobsql.By) error {
 
 // PlanWaiver finds the selected needs of the steps in the reader's queues. The caller has checked that it may name the schedule.
 // Errors: [schedule.ErrInvalid], [schedule.ErrNotFound], [schedule.ErrConflict], [tree.ErrStrict].
-func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*Waiver, error) {
+func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by storetype.By) (*Waiver, error) {
 	if err := o.check(by); err != nil {
 		return nil, schedule.Classify(err, schedule.ErrInvalid)
 	}
@@ -287,7 +288,7 @@ func (w *Waiver) Result() WaiveResult {
 }
 
 // Apply waives the planned needs and no others, in one transaction for each step. In a dry run, it returns the plan.
-func (w *Waiver) Apply(ctx context.Context, by jobsql.By) (WaiveResult, error) {
+func (w *Waiver) Apply(ctx context.Context, by storetype.By) (WaiveResult, error) {
 	if w.options.DryRun {
 		return w.Result(), nil
 	}
@@ -308,7 +309,7 @@ func (w *Waiver) Apply(ctx context.Context, by jobsql.By) (WaiveResult, error) {
 }
 
 // applyTo waives the planned needs of one step, and returns those that it changed.
-func (w *Waiver) applyTo(ctx context.Context, edges []waivable, by jobsql.By) ([]waivable, error) {
+func (w *Waiver) applyTo(ctx context.Context, edges []waivable, by storetype.By) ([]waivable, error) {
 	if w.options.Outdated {
 		return edges, needs.Accept(ctx, w.db, inputsOf(edges), by)
 	}

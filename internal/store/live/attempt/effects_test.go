@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -67,7 +68,7 @@ func TestJobWithStepInFlightIsDeadLettered(t *testing.T) {
 				k.MustBeginStep(w, c, `send "it" \`)
 				end(k, w, c)
 				row := k.MustJob(c.ID)
-				require.Equal(t, store.PlaceDead, row.Place, way)
+				require.Equal(t, storetype.PlaceDead, row.Place, way)
 				require.Equal(t, tree.ReasonEffectInFlight, row.Reason, way)
 				require.Equal(t, `send "it" \`, row.Effect, way)
 				require.Equal(t, tree.Fingerprint(row.Error), row.Fingerprint, "%s: %s", way, row.Error)

@@ -8,16 +8,9 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// ResultRow is one child's result, as read by its parent's finalizer.
-type ResultRow struct {
-	ChildID tree.ID `db:"child_id"`
-	Kind    string  `db:"kind"`
-	Key     string  `db:"child_key"` // "": none
-	Value   []byte  `db:"value"`     // JSON
-}
 
 // ResultsSQL scans results_pkey from the given position. It takes no locks.
 const ResultsSQL = `SELECT child_id, kind, coalesce(child_key, '') AS child_key, value FROM {s}.results
@@ -27,8 +20,8 @@ const ResultsSQL = `SELECT child_id, kind, coalesce(child_key, '') AS child_key,
 
 // Results reads a page of a parent's results, ordered by child id and starting above after. round selects the children
 // of one round, or of all rounds if it is 0.
-func Results(ctx context.Context, db *pgdb.DB, parent tree.ID, round int, after tree.ID, limit int) ([]ResultRow, error) {
-	page, err := pgdb.QueryStructs[ResultRow](ctx, db, ResultsSQL, int64(parent), int64(after), int32(round), int32(limit))
+func Results(ctx context.Context, db *pgdb.DB, parent tree.ID, round int, after tree.ID, limit int) ([]storetype.ResultRow, error) {
+	page, err := pgdb.QueryStructs[storetype.ResultRow](ctx, db, ResultsSQL, int64(parent), int64(after), int32(round), int32(limit))
 	if err != nil {
 		return nil, fmt.Errorf("read results of job %d: %w", parent, err)
 	}
@@ -48,7 +41,7 @@ type ResultsQuery struct {
 
 // ResultsPage is a page in child order.
 type ResultsPage struct {
-	Rows []ResultRow
+	Rows []storetype.ResultRow
 	Held bool // the claim is valid; otherwise the page may be incomplete or include a later round
 	Cut  bool // MaxBytes ended the page, and more results follow
 }
@@ -86,7 +79,7 @@ func ResultsForClaims(ctx context.Context, db *pgdb.DB, queries ...ResultsQuery)
 			out = make([]ResultsPage, n)
 			sizes := make([]int, n)
 			var position int
-			var r ResultRow
+			var r storetype.ResultRow
 			_, err := pgx.ForEachRow(rows, []any{&position, &r.ChildID, &r.Kind, &r.Key, &r.Value}, func() error {
 				if maxBytes := queries[position-1].MaxBytes; maxBytes > 0 && sizes[position-1] >= maxBytes {
 					out[position-1].Cut = true

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -61,7 +61,7 @@ func (l Limit) WithDefaults() Limit {
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
 // starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks by ascending id,
 // the key's parked jobs, which become claimable again.
-func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobsql.By) error {
+func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by storetype.By) error {
 	if err := limit.Check(); err != nil {
 		return err
 	}
@@ -102,13 +102,13 @@ func LimitOf(ctx context.Context, db *pgdb.DB, key string) (l Limit, err error) 
 }
 
 // DeleteLimit lifts the limit of a key. It returns false if there was none. Locks: as SetLimit.
-func DeleteLimit(ctx context.Context, db *pgdb.DB, key string, by jobsql.By) (bool, error) {
+func DeleteLimit(ctx context.Context, db *pgdb.DB, key string, by storetype.By) (bool, error) {
 	return changeLimit(ctx, db, key, math.MaxInt32, by, "limit_delete", `DELETE FROM {s}.limits WHERE key = $1::text`)
 }
 
 // changeLimit changes a limit's row, writes the audit, and unparks as many of the key's jobs as could start.
 func changeLimit(
-	ctx context.Context, db *pgdb.DB, key string, capacity int, by jobsql.By, action, change string, args ...any,
+	ctx context.Context, db *pgdb.DB, key string, capacity int, by storetype.By, action, change string, args ...any,
 ) (changed bool, err error) {
 	if err := tree.CheckKey(key); err != nil {
 		return false, fmt.Errorf("coppice: limit key %w", err)
@@ -188,7 +188,7 @@ func limitJSON(ctx context.Context, db *pgdb.DB, tx pgx.Tx, key string) (limit *
 
 // LimitQueue limits a queue's concurrency across all processes, effective from the next claim; 0 removes the limit.
 // Running jobs are unaffected. Locks: the queue's row.
-func LimitQueue(ctx context.Context, db *pgdb.DB, name string, maxRunning int, by jobsql.By) (bool, error) {
+func LimitQueue(ctx context.Context, db *pgdb.DB, name string, maxRunning int, by storetype.By) (bool, error) {
 	if maxRunning < 0 || maxRunning > MaxLimitRunning {
 		return false, fmt.Errorf("coppice: max running %d is outside 0 to %d", maxRunning, MaxLimitRunning)
 	}
@@ -205,23 +205,11 @@ func LimitQueue(ctx context.Context, db *pgdb.DB, name string, maxRunning int, b
 	return changed, err
 }
 
-// LimitRow is a key's limit and its current usage.
-type LimitRow struct {
-	Key        string
-	MaxRunning int           // 0: no limit
-	Rate       float64       // per second; 0: no limit
-	Burst      float64       // of the rate
-	Tokens     float64       // rate tokens available now
-	NextToken  time.Duration // time until the next token, if a job is waiting for it; otherwise 0
-	Running    int           // running jobs with the key
-	Parked     int           // jobs waiting for capacity, counted up to 1,000
-}
-
 // limitUse counts Running and Parked of the key l.key.
 const limitUse = `(SELECT count(*) FROM {s}.jobs j WHERE j.limit_key = l.key AND j.state = 'running'),
 	(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND ` + jobsql.ParkedForLimit + ` LIMIT 1000) p)`
 
-// LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. It uses jobs_limit_running and
+// LimitUse counts the jobs of a key as [storetype.LimitRow] does, whether it has a limit or not. It uses jobs_limit_running and
 // jobs_limit_parked, and takes no locks.
 func LimitUse(ctx context.Context, db *pgdb.DB, key string) (running, parked int, err error) {
 	if err := jobsql.CheckSearchTerm("key", key); err != nil {
@@ -237,11 +225,11 @@ func LimitUse(ctx context.Context, db *pgdb.DB, key string) (running, parked int
 
 // Limits lists up to limit rows for keys greater than after, in key order; "" starts at the first. It uses limits_pkey,
 // jobs_limit_running and jobs_limit_parked, and takes no locks. Errors: [jobsql.ErrBadFilter].
-func Limits(ctx context.Context, db *pgdb.DB, after string, limit int) ([]LimitRow, error) {
+func Limits(ctx context.Context, db *pgdb.DB, after string, limit int) ([]storetype.LimitRow, error) {
 	if err := jobsql.CheckSearchTerm("key", after); err != nil {
 		return nil, fmt.Errorf("list limits: %w", err)
 	}
-	out, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[LimitRow], `
+	out, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[storetype.LimitRow], `
 		SELECT l.key, coalesce(l.max_running, 0), coalesce(l.rate, 0), l.burst,
 			CASE WHEN l.rate IS NULL THEN 0 ELSE `+jobsql.BucketTokens+` END,
 			greatest(coalesce(`+pgdb.Nanos("l.retry_at - clock_timestamp()")+`, 0), 0),

@@ -4,12 +4,12 @@ import (
 	"context"
 	"math"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // SetMaxRunning is [SetLimit] for the number of running jobs alone. The key keeps its rate, which somebody else may have set.
-func SetMaxRunning(ctx context.Context, db *pgdb.DB, key string, maxRunning int, by jobsql.By) error {
+func SetMaxRunning(ctx context.Context, db *pgdb.DB, key string, maxRunning int, by storetype.By) error {
 	if err := (Limit{MaxRunning: maxRunning}).Check(); err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func SetMaxRunning(ctx context.Context, db *pgdb.DB, key string, maxRunning int,
 }
 
 // LiftMaxRunning undoes [SetMaxRunning]. It deletes the key's limit unless that has a rate. Locks: as [SetLimit].
-func LiftMaxRunning(ctx context.Context, db *pgdb.DB, key string, by jobsql.By) error {
+func LiftMaxRunning(ctx context.Context, db *pgdb.DB, key string, by storetype.By) error {
 	deleted, err := changeLimit(ctx, db, key, math.MaxInt32, by, "limit_delete", `DELETE FROM {s}.limits WHERE key = $1::text AND rate IS NULL`)
 	if deleted || err != nil {
 		return err

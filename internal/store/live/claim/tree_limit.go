@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +35,7 @@ const joinLimit = `tree_limit = $2::integer, tree_level = coalesce(j.tree_level,
 // whether the limit changed. Repeating a call that failed finishes it.
 //
 // Locks: the root; in chunks, the jobs and dead letters that the limit does not cover yet, SKIP LOCKED; as a claim.
-func LimitTree(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, by jobsql.By) (changed bool, err error) {
+func LimitTree(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, by storetype.By) (changed bool, err error) {
 	if maxRunning < 0 || maxRunning > tree.MaxRunningLimit {
 		return false, fmt.Errorf("coppice: max running %d is outside 0 to %d", maxRunning, tree.MaxRunningLimit)
 	}
@@ -63,7 +64,7 @@ func LimitTree(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, b
 }
 
 // limitRoot changes the limit in the root's row (jobs_pkey, dead_jobs_pkey), and writes the audit row.
-func limitRoot(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, by jobsql.By, queues *[]string) (changed bool, err error) {
+func limitRoot(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, by storetype.By, queues *[]string) (changed bool, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{LockWait: pgdb.InteractiveWait}, func(tx pgx.Tx) error {
 		for _, table := range []string{"jobs", "dead_jobs", "jobs"} { // it may be restored meanwhile
 			var before int

@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,10 +28,10 @@ const (
 // Batch is one step of a bulk operation on live jobs.
 type Batch struct {
 	Action   string
-	Scope    Scope
+	Scope    storetype.Scope
 	Priority int
-	To       MoveTarget
-	By       jobsql.By
+	To       storetype.MoveTarget
+	By       storetype.By
 	Bulk     int64 // for the audit log
 	ByFilter bool  // the entries were not named
 
@@ -59,8 +59,8 @@ type BatchResult struct {
 	Jobs        int     // jobs updated, or at which a cancellation began
 	HasChildren []int64 // jobs that ScopeJob could not cancel
 
-	swept       Swept     // whom to notify
-	terminating []tree.ID // trees that may need a cascade
+	swept       storetype.Swept // whom to notify
+	terminating []tree.ID       // trees that may need a cascade
 	deaths      settle.Deaths
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +35,7 @@ const (
 func (t *batchTry) cancel(ctx context.Context) error {
 	var seeds []seed
 	err := t.run(ctx, pgdb.Step{
-		SQL: t.db.SQL(seedsSQL), Args: []any{t.Entries, t.Scope == ScopeTree}, Rows: scanStructs(&seeds),
+		SQL: t.db.SQL(seedsSQL), Args: []any{t.Entries, t.Scope == storetype.ScopeTree}, Rows: scanStructs(&seeds),
 	})
 	if err != nil || len(seeds) == 0 {
 		return err
@@ -48,7 +49,7 @@ func (t *batchTry) cancel(ctx context.Context) error {
 	}
 	ids := pgdb.SortedKeys(byID)
 	children, parents := byParent(ids, parentOf)
-	req := termination{outcome: string(tree.Cancelled), action: ActionCancel, by: t.By, onlyChildless: t.Scope == ScopeJob}
+	req := termination{outcome: string(tree.Cancelled), action: ActionCancel, by: t.By, onlyChildless: t.Scope == storetype.ScopeJob}
 	var r terminateResult
 	var started []struct {
 		ID     int64

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,12 +26,12 @@ func (m member) after(other member) bool {
 // membersSQL lists up to $6 live jobs of the entries ($1), with their descendants if $2, in the order of member.after. The first
 // entry continues after the parent $4 and the job $5. No index has a branch as a range, so its parents are found by reading all
 // of it. It uses jobs_pkey and jobs_tree, and takes no locks. The last condition gives $3 a type for updates without a priority.
-func membersSQL(u update, scope Scope) string {
+func membersSQL(u update, scope storetype.Scope) string {
 	below := `SELECT parent_id, id, ` + u.where + ` FROM {s}.jobs
 		WHERE $2::boolean AND root_id = u.id AND parent_id IS NOT NULL
 			AND (parent_id, id) > (coalesce(u.after_parent, 0), coalesce(u.after_job, 0))
 		ORDER BY parent_id, id LIMIT $6::integer`
-	if scope == ScopeBranch {
+	if scope == storetype.ScopeBranch {
 		below = `WITH RECURSIVE parents AS (
 			SELECT id, root_id, pending FROM {s}.jobs WHERE $2::boolean AND id = u.id AND pending > 0
 			UNION ALL SELECT c.id, c.root_id, c.pending FROM parents p` + childrenSQL + ` AND c.pending > 0)
@@ -65,7 +66,7 @@ func (t *batchTry) update(ctx context.Context, u update) error {
 	for pass := range maxUpdatePasses {
 		var members []member
 		err := t.run(ctx, pgdb.Step{SQL: t.db.SQL(membersSQL(u, t.Scope)), Rows: scanStructs(&members), Args: []any{
-			t.Entries, t.Scope != ScopeJob, u.priority, t.Progress.Parent, t.Progress.Job, int32(jobsql.UpdateChunk),
+			t.Entries, t.Scope != storetype.ScopeJob, u.priority, t.Progress.Parent, t.Progress.Job, int32(jobsql.UpdateChunk),
 		}})
 		if err != nil {
 			return err
@@ -125,7 +126,7 @@ func (t *batchTry) write(ctx context.Context, u update, members []member, change
 		SQL:  t.db.SQL(`WITH ` + u.changeSQL() + ` SELECT id, CASE WHEN $2::boolean THEN to_wake END, worker FROM changed`),
 		Args: append([]any{ids, u.wakes}, u.args()...), Rows: scanStructs(&jobs),
 	})...)
-	var woken Swept
+	var woken storetype.Swept
 	for _, j := range jobs {
 		changed[entryOf[j.ID]] = true
 		if j.Queue != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ const (
 // may run in several processes at once. Jobs that stay locked for seconds are left for a later Cascade without an error.
 // Jobs that the server rejects cause an error but do not block the others. After an error, the result reports the work
 // done.
-func Cascade(ctx context.Context, db *pgdb.DB, root tree.ID) (Swept, error) {
+func Cascade(ctx context.Context, db *pgdb.DB, root tree.ID) (storetype.Swept, error) {
 	t := newBackgroundTerminator(db)
 	if err := t.finish(ctx, t.cascade(ctx, root)); err != nil {
 		return t.total, fmt.Errorf("cascade in tree %d: %w", root, err)
@@ -46,7 +47,7 @@ func CascadeWaiting(ctx context.Context, db *pgdb.DB, root tree.ID) error {
 // children, from the leaves up. After an outage, a hundred thousand small trees may need nothing more. It returns the
 // trees that still need a Cascade. After an error, the result reports the work done, and the list may also include
 // finished trees.
-func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (Swept, []tree.ID, error) {
+func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (storetype.Swept, []tree.ID, error) {
 	t := newBackgroundTerminator(db)
 	var unfinished []tree.ID
 	var err error

@@ -11,38 +11,21 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxFilterValues bounds each list of a [JobFilter].
+// MaxFilterValues bounds each list of a [storetype.JobFilter].
 const MaxFilterValues = 1_000
 
 // ErrAllJobs is returned for an operation on live jobs whose filter is empty, unless All is set.
 var ErrAllJobs = errors.New("coppice: the filter is empty and matches every live job; set All to confirm")
 
-// JobFilter selects live jobs, or live trees by their roots. All of its conditions must hold.
-type JobFilter struct {
-	// A job must have one of the values in each of these lists. Nil matches any, and an empty non-nil list matches none.
-	Queues []string     `json:"queues,omitzero"`
-	Kinds  []string     `json:"kinds,omitzero"`
-	States []tree.State `json:"states,omitzero"`
+// IsZeroFilter reports whether the filter has no condition and All is not set.
+func IsZeroFilter(f storetype.JobFilter) bool { return !f.All && len(JobConditions(f)) == 0 }
 
-	Tags          []string  `json:"tags,omitempty"`          // all must be present
-	RootID        tree.ID   `json:"root_id,omitempty"`       // the job's tree; zero: any
-	Held          bool      `json:"held,omitempty"`          // only jobs on hold
-	Stalled       bool      `json:"stalled,omitempty"`       // only finalizers that a dead child blocks, or trees that have one
-	CreatedAfter  time.Time `json:"created_after,omitzero"`  // inserted at or after this time
-	CreatedBefore time.Time `json:"created_before,omitzero"` // inserted before this time
-	All           bool      `json:"all,omitempty"`           // confirms that a filter without conditions is meant
-
-	Where []string `json:"where,omitempty"` // conditions such as "args.site=7" (docs/reference/selecting.md)
-}
-
-// IsZero reports whether the filter has no condition and All is not set.
-func (f JobFilter) IsZero() bool { return !f.All && len(JobConditions(f)) == 0 }
-
-// Check reports what is wrong with the filter, or nil. Errors: [jobsql.ErrBadFilter].
-func (f JobFilter) Check() error {
+// CheckFilter reports what is wrong with the filter, or nil. Errors: [jobsql.ErrBadFilter].
+func CheckFilter(f storetype.JobFilter) error {
 	if err := CheckTerms(f); err != nil {
 		return err
 	}
@@ -60,8 +43,8 @@ func (f JobFilter) Check() error {
 	return nil
 }
 
-// CheckTerms is the part of [JobFilter.Check] that lists need: it rejects values that cannot be sent to the server.
-func CheckTerms(f JobFilter) error {
+// CheckTerms is the part of [CheckFilter] that lists need: it rejects values that cannot be sent to the server.
+func CheckTerms(f storetype.JobFilter) error {
 	for field, terms := range map[string][]string{"queue": f.Queues, "kind": f.Kinds, "state": pgdb.Strings(f.States), "tag": f.Tags} {
 		for _, term := range terms {
 			if err := jobsql.CheckSearchTerm(field, term); err != nil {
@@ -78,7 +61,7 @@ func CheckTerms(f JobFilter) error {
 }
 
 // JobConditions returns the filter's conditions on job r, which must be live if the filter has a Where.
-func JobConditions(f JobFilter) sq.And {
+func JobConditions(f storetype.JobFilter) sq.And {
 	all := sq.And{}
 	match := func(set bool, c where.Condition) {
 		if set {
@@ -131,7 +114,7 @@ func IsTreeIncomplete(ctx context.Context, db *pgdb.DB, id tree.ID) (incomplete 
 
 // MatchingIDs returns the live jobs that match the filter, by ascending id. If among is not nil, it looks only at those (jobs_pkey).
 // Otherwise it may read all of jobs. It takes no locks.
-func MatchingIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f JobFilter, among []int64) (ids []int64, err error) {
+func MatchingIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f storetype.JobFilter, among []int64) (ids []int64, err error) {
 	query := sq.Select(`r.id`).From(`{s}.jobs r`)
 	if among != nil {
 		query = query.FromSelect(sq.Select(`*`).From(`{s}.jobs`).Where(`id = ANY (?::bigint[])`, among).Suffix(`OFFSET 0`), "r")
@@ -146,7 +129,7 @@ func MatchingIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f JobFilter, amon
 }
 
 // treeConditions returns the conditions for r to be the root of a tree that matches the filter, even a tree of one job.
-func treeConditions(f JobFilter) sq.And {
+func treeConditions(f storetype.JobFilter) sq.And {
 	all := sq.And{sq.Expr(`r.parent_id IS NULL`)}
 	if f.Stalled {
 		all = append(all, sq.Expr(HasStalledJob))
@@ -157,14 +140,14 @@ func treeConditions(f JobFilter) sq.And {
 
 // unevaluatedConditions returns the conditions for r to be left out of a selection only because the filter's Where cannot be
 // evaluated for it, or nil if that cannot happen.
-func unevaluatedConditions(scope Scope, f JobFilter) sq.Sqlizer {
+func unevaluatedConditions(scope storetype.Scope, f storetype.JobFilter) sq.Sqlizer {
 	selection := where.Texts(f.Where).Selection()
 	if !selection.CanBeUnevaluated() {
 		return nil
 	}
 	f.Where = nil
 	others := JobConditions(f)
-	if scope == ScopeTree {
+	if scope == storetype.ScopeTree {
 		if others = treeConditions(f); needsChildren(f) {
 			others = append(others, sq.Expr(`r.round > 0`))
 		}
@@ -174,4 +157,4 @@ func unevaluatedConditions(scope Scope, f JobFilter) sq.Sqlizer {
 
 // needsChildren reports whether a filter for trees leaves out the roots that have had no children. A root that has yet to
 // fan out looks like any single job. Only a kind or an id shows that it is meant.
-func needsChildren(f JobFilter) bool { return f.Kinds == nil && f.RootID == 0 }
+func needsChildren(f storetype.JobFilter) bool { return f.Kinds == nil && f.RootID == 0 }

@@ -11,16 +11,17 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Move gives the jobs that are not running another queue or kind. Locks and errors: as Hold, and [ErrMoveRefused].
-func Move(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, to MoveTarget, by jobsql.By) (UpdateResult, error) {
-	if err := errors.Join(scope.check(), CheckTarget(scope, to)); err != nil {
-		return UpdateResult{}, err
+func Move(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, to storetype.MoveTarget, by storetype.By) (storetype.Steered, error) {
+	if err := errors.Join(checkScope(scope), CheckTarget(scope, to)); err != nil {
+		return storetype.Steered{}, err
 	}
 	err := db.Read(ctx, func(tx pgx.Tx) error {
-		s, err := Select(ctx, db, tx, scope, JobFilter{}, []tree.ID{id})
+		s, err := Select(ctx, db, tx, scope, storetype.JobFilter{}, []tree.ID{id})
 		if err != nil {
 			return err
 		}
@@ -28,28 +29,28 @@ func Move(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, to MoveTarg
 		return err
 	})
 	if err != nil {
-		return UpdateResult{}, err
+		return storetype.Steered{}, err
 	}
 	return apply(ctx, db, id, scope, by, moveUpdate(to))
 }
 
 // CheckTarget validates a move without using the database.
-func CheckTarget(scope Scope, to MoveTarget) error {
-	if to.Kind != "" && scope != ScopeJob {
+func CheckTarget(scope storetype.Scope, to storetype.MoveTarget) error {
+	if to.Kind != "" && scope != storetype.ScopeJob {
 		return errors.New("coppice: a whole tree or branch cannot get one kind; select its jobs by their kind")
 	}
-	return to.Check()
+	return CheckMoveTarget(to)
 }
 
-func moveUpdate(to MoveTarget) update {
+func moveUpdate(to storetype.MoveTarget) update {
 	return update{action: ActionMove, where: `state <> 'running'`, to: &to}
 }
 
 // CheckMove tries a move on every job that the selection reaches, and names the failure jobs that it leaves behind.
 // It takes no locks. Errors: [ErrMoveRefused].
-func (s Selection) CheckMove(ctx context.Context, db *pgdb.DB, tx pgx.Tx, to MoveTarget) (left *tree.FailurePreview, err error) {
+func (s Selection) CheckMove(ctx context.Context, db *pgdb.DB, tx pgx.Tx, to storetype.MoveTarget) (left *tree.FailurePreview, err error) {
 	others := `SELECT id FROM below`
-	if s.scope == ScopeTree {
+	if s.scope == storetype.ScopeTree {
 		others = `SELECT id FROM {s}.jobs WHERE parent_id IS NOT NULL AND root_id IN (SELECT id FROM matched)`
 	}
 	var ids []int64
@@ -95,6 +96,6 @@ func (t *batchTry) move(ctx context.Context, entryOf map[int64]int, changed []bo
 		changed[entryOf[id]] = true
 	}
 	t.result.Jobs += len(moved)
-	t.result.swept.Add(Swept{Woken: wake})
+	t.result.swept.Add(storetype.Swept{Woken: wake})
 	return err
 }

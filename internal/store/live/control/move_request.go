@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,18 +22,11 @@ import (
 // ErrMoveRefused is wrapped by the error for a job that cannot go to the target.
 var ErrMoveRefused = errors.New("move refused")
 
-// MoveTarget is where jobs go. Package store documents it.
-type MoveTarget struct {
-	Queue string `json:"to_queue,omitempty"` // the new queue; by default, each job keeps its own
-	Kind  string `json:"to_kind,omitempty"`  // the new kind; by default, each job keeps its own
-	Force bool   `json:"force,omitempty"`    // accept a queue that keeps dead letters less long, or does not archive them
-}
-
 // builtIn begins the kinds that need no handler.
 const builtIn = "coppice."
 
-// Check validates the target without using the database.
-func (t MoveTarget) Check() error {
+// CheckMoveTarget validates the target without using the database.
+func CheckMoveTarget(t storetype.MoveTarget) error {
 	if t.Queue == "" && t.Kind == "" {
 		return errors.New("coppice: a move needs a new queue or a new kind")
 	}
@@ -48,22 +42,11 @@ func (t MoveTarget) Check() error {
 	return nil
 }
 
-// String describes the target, as in "queue mail and kind send".
-func (t MoveTarget) String() string {
-	switch {
-	case t.Kind == "":
-		return "queue " + t.Queue
-	case t.Queue == "":
-		return "kind " + t.Kind
-	}
-	return "queue " + t.Queue + " and kind " + t.Kind
-}
-
 // MoveRequest is a move of some jobs.
 type MoveRequest struct {
-	To    MoveTarget // valid
-	Table string     // jobs or dead_jobs
-	IDs   []int64    // those that are not in the table are ignored
+	To    storetype.MoveTarget // valid
+	Table string               // jobs or dead_jobs
+	IDs   []int64              // those that are not in the table are ignored
 }
 
 // from is a FROM clause for those of the jobs ($1) that the queue $2 and the kind $3 change, as p. It uses the primary key. A
@@ -125,7 +108,7 @@ func (r MoveRequest) Check(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 //
 // A parked job is unparked, so that a claim of its new queue decides again. Both queues get an unpark request, since the job may
 // have been given capacity that others wait for. A trigger moves the tallies. Errors: [ErrMoveRefused], [payload.ErrDecrypt].
-func (r MoveRequest) Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By, bulk int64) (moved []int64, wake []string, err error) {
+func (r MoveRequest) Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By, bulk int64) (moved []int64, wake []string, err error) {
 	if err = r.refuse(ctx, db, tx); err == nil {
 		err = r.reencrypt(ctx, db, tx, true)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,17 +28,17 @@ const (
 // It reports what ended immediately; to finish, call [Cascade] on the trees from [TerminatingTrees]. Jobs that
 // stay locked for seconds are left for a later call without an error. Jobs that the server rejects cause an error but
 // do not block the others. Locks: docs/internals/settle.md, Termination.
-func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (Swept, error) {
+func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (storetype.Swept, error) {
 	t := newBackgroundTerminator(db)
 	deadlineErr := t.terminateListed(ctx, overdueSQL, limit, &termination{
-		outcome: string(tree.Cancelled), action: "deadline", by: jobsql.By{Reason: "its deadline passed"},
+		outcome: string(tree.Cancelled), action: "deadline", by: storetype.By{Reason: "its deadline passed"},
 	})
 	liftErr := liftDeadlines(ctx, db, limit)
 	sealErr := t.terminateListed(ctx, unsealedSQL, limit, &termination{
-		outcome: string(tree.ReasonNeverSealed), action: "never_sealed", by: jobsql.By{Reason: settle.NeverSealedError},
+		outcome: string(tree.ReasonNeverSealed), action: "never_sealed", by: storetype.By{Reason: settle.NeverSealedError},
 	})
 	signalErr := t.terminateListed(ctx, unsignalledSQL, limit, &termination{
-		outcome: string(tree.ReasonSignalTimeout), action: "signal_timeout", by: jobsql.By{Reason: settle.SignalTimeoutError},
+		outcome: string(tree.ReasonSignalTimeout), action: "signal_timeout", by: storetype.By{Reason: settle.SignalTimeoutError},
 	})
 	skipErr := t.terminateListed(ctx, skippableSQL, limit, &termination{action: "signal_skip", skipsSteps: true})
 	return t.total, t.finish(ctx, errors.Join(deadlineErr, liftErr, sealErr, signalErr, skipErr))

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,7 +46,7 @@ func (t LockedTree) Has(id tree.ID) bool {
 
 // CancelReplaced cancels the jobs because another tree takes their place, and so starts no failure job. None of them may be running or
 // terminating.
-func (t LockedTree) CancelReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) error {
+func (t LockedTree) CancelReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By) error {
 	req := termination{outcome: string(tree.Cancelled), action: ActionCancel, by: by}
 	return t.end(ctx, db, tx, req, pgdb.Step{SQL: db.SQL(replacingSQL), Args: []any{int64(t.root)}})
 }
@@ -57,7 +57,7 @@ func DeadLetterInserted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.
 	if err != nil {
 		return err
 	}
-	return t.end(ctx, db, tx, termination{outcome: string(reason), action: "dead_letter", by: jobsql.By{Reason: text}})
+	return t.end(ctx, db, tx, termination{outcome: string(reason), action: "dead_letter", by: storetype.By{Reason: text}})
 }
 
 // end ends all the jobs, after the given steps.

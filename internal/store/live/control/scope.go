@@ -9,44 +9,16 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Scope says how much of a tree an operation applies to. Only live jobs are affected.
-type Scope string
-
-// The scopes of an operation.
-const (
-	ScopeJob    Scope = "job"    // the job
-	ScopeBranch Scope = "branch" // the job and everything below it
-	ScopeTree   Scope = "tree"   // the job's whole tree, even if the job itself is no longer live
-)
-
-func (s Scope) check() error {
+func checkScope(s storetype.Scope) error {
 	switch s {
-	case ScopeJob, ScopeBranch, ScopeTree:
+	case storetype.ScopeJob, storetype.ScopeBranch, storetype.ScopeTree:
 		return nil
 	}
-	return fmt.Errorf("coppice: invalid scope %q: expected %q, %q or %q", tree.Clip(string(s), 40), ScopeJob, ScopeBranch, ScopeTree)
-}
-
-// NotLiveError is returned by operations on a job, or a tree, that is not live.
-type NotLiveError struct {
-	ID    tree.ID
-	State tree.State // the job's state; "": there is no record of the job
-	Tree  bool       // tree ID has no live jobs
-}
-
-func (e *NotLiveError) Error() string {
-	switch {
-	case e.Tree:
-		return fmt.Sprintf("coppice: no job of tree %d is live", e.ID)
-	case e.State == tree.Dead:
-		return fmt.Sprintf("coppice: job %d is in the dead-letter queue, not live", e.ID)
-	case e.State != "":
-		return fmt.Sprintf("coppice: job %d has already finished: it is %s", e.ID, e.State)
-	}
-	return fmt.Sprintf("coppice: there is no job %d, or its history was not kept", e.ID)
+	return fmt.Errorf("coppice: invalid scope %q: expected %q, %q or %q", tree.Clip(string(s), 40), storetype.ScopeJob, storetype.ScopeBranch, storetype.ScopeTree)
 }
 
 // ScopeCounts counts the live jobs that an operation would affect.
@@ -61,8 +33,8 @@ type ScopeCounts struct {
 }
 
 // CountScope counts the jobs that an operation with this scope would affect now. It reads each of them, using jobs_tree and
-// jobs_pkey, and takes no locks. Errors: [*NotLiveError].
-func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (ScopeCounts, error) {
+// jobs_pkey, and takes no locks. Errors: [*storetype.NotLiveError].
+func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope) (ScopeCounts, error) {
 	root, err := scopeRoot(ctx, db, id, scope)
 	out := ScopeCounts{RootID: root}
 	if err != nil {
@@ -98,17 +70,17 @@ func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (Scop
 		return out, fmt.Errorf("count jobs: %w", err)
 	}
 	if out.Jobs == 0 {
-		return out, &NotLiveError{ID: root, Tree: true}
+		return out, &storetype.NotLiveError{ID: root, Tree: true}
 	}
 	return out, nil
 }
 
 // scopeRoot checks the scope and finds the job's tree. Errors: *NotLiveError.
-func scopeRoot(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (tree.ID, error) {
-	if err := scope.check(); err != nil {
+func scopeRoot(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope) (tree.ID, error) {
+	if err := checkScope(scope); err != nil {
 		return 0, err
 	}
-	if scope == ScopeTree {
+	if scope == storetype.ScopeTree {
 		return rootOf(ctx, db, id)
 	}
 	job, err := readLiveJob(ctx, db, id)
@@ -120,7 +92,7 @@ func rootOf(ctx context.Context, db *pgdb.DB, id tree.ID) (tree.ID, error) {
 	job, err := jobsql.ReadJob(ctx, db, id)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
-		return id, &NotLiveError{ID: id}
+		return id, &storetype.NotLiveError{ID: id}
 	case err != nil:
 		return 0, err
 	}
@@ -149,17 +121,17 @@ func readLiveJob(ctx context.Context, db *pgdb.DB, id tree.ID) (job liveJob, err
 	ended, err := jobsql.ReadJob(ctx, db, id)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
-		return job, &NotLiveError{ID: id}
+		return job, &storetype.NotLiveError{ID: id}
 	case err != nil:
 		return job, err
 	}
-	return job, &NotLiveError{ID: id, State: ended.State}
+	return job, &storetype.NotLiveError{ID: id, State: ended.State}
 }
 
 // scopeSQL lists the live jobs of a scope: $1 is the job, $2 its tree. It uses jobs_pkey and jobs_tree.
-var scopeSQL = map[Scope]string{
-	ScopeJob: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
-	ScopeBranch: `WITH RECURSIVE branch AS (
+var scopeSQL = map[storetype.Scope]string{
+	storetype.ScopeJob: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
+	storetype.ScopeBranch: `WITH RECURSIVE branch AS (
 		SELECT id, root_id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs WHERE id = $1::bigint
 		UNION ALL
 		SELECT c.* FROM branch b CROSS JOIN LATERAL (
@@ -167,7 +139,7 @@ var scopeSQL = map[Scope]string{
 			WHERE c.root_id = $2::bigint AND c.parent_id = b.id OFFSET 0) c
 		WHERE b.pending > 0
 	) SELECT id, root_id, state, held, hold_below, priority, run_at FROM branch`,
-	ScopeTree: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $2::bigint AND $1::bigint IS NOT NULL
+	storetype.ScopeTree: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $2::bigint AND $1::bigint IS NOT NULL
 		UNION ALL
 		SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id IS NOT NULL`,
 }

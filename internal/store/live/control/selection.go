@@ -9,8 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,9 +22,9 @@ type Selection struct {
 	With string
 	Args []any
 	// NotLive lists the named jobs, or trees, that are left out.
-	NotLive []NotLiveError
+	NotLive []storetype.NotLiveError
 
-	scope       Scope
+	scope       storetype.Scope
 	childless   sq.Sqlizer // matches the roots that are left out only because they have had no children; nil: none
 	unevaluated sq.Sqlizer // matches the jobs for which the filter's Where cannot be evaluated; nil: none
 }
@@ -45,7 +45,7 @@ const childrenSQL = ` CROSS JOIN LATERAL (
 
 // Select returns the selection of the given jobs or, if there are none, of the filter's matches. A tree may be named
 // by any of its jobs. A filter reads all of jobs, unless a partial index covers it. It takes no locks.
-func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope Scope, f JobFilter, ids []tree.ID) (s Selection, err error) {
+func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope storetype.Scope, f storetype.JobFilter, ids []tree.ID) (s Selection, err error) {
 	query := sq.Select(`r.id, r.root_id, r.pending, r.state, r.held`).From(`{s}.jobs r`)
 	s.unevaluated = unevaluatedConditions(scope, f)
 	switch s.scope = scope; {
@@ -56,7 +56,7 @@ func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope Scope, f JobFilte
 		}
 		query = sq.Select(`u.id, r.root_id, r.pending, r.state, r.held`).
 			Suffix(`FROM unnest(?::bigint[]) AS u(id) LEFT JOIN {s}.jobs r ON r.id = u.id`, live)
-	case scope == ScopeTree:
+	case scope == storetype.ScopeTree:
 		query = query.Where(treeConditions(f))
 		if needsChildren(f) {
 			query, s.childless = query.Where(`r.round > 0`), append(treeConditions(f), sq.Expr(`r.round = 0`))
@@ -65,7 +65,7 @@ func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope Scope, f JobFilte
 		query = query.Where(JobConditions(f))
 	}
 	below := `SELECT * FROM matched WHERE false`
-	if scope == ScopeBranch {
+	if scope == storetype.ScopeBranch {
 		below = `SELECT c.* FROM matched p` + childrenSQL + ` UNION SELECT c.* FROM below p` + childrenSQL
 	}
 	s.With, s.Args, err = query.Prefix(`WITH RECURSIVE matched AS MATERIALIZED (`).Suffix(`), below AS (` + below + `)`).ToSql()
@@ -83,7 +83,7 @@ func (s *Selection) resolve(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []t
 			return err
 		}
 		isLive := state.Live()
-		if s.scope == ScopeTree {
+		if s.scope == storetype.ScopeTree {
 			id, isLive = root, treeIsLive
 		}
 		switch {
@@ -91,7 +91,7 @@ func (s *Selection) resolve(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []t
 		case isLive:
 			live = append(live, int64(id))
 		default:
-			s.NotLive = append(s.NotLive, NotLiveError{ID: id, State: state, Tree: s.scope == ScopeTree && state != ""})
+			s.NotLive = append(s.NotLive, storetype.NotLiveError{ID: id, State: state, Tree: s.scope == storetype.ScopeTree && state != ""})
 		}
 		seen[id] = true
 		return nil
@@ -117,14 +117,14 @@ type SelectionCounts struct {
 	Parents int64 // matches that have live children
 	// Jobs counts the matching jobs, or all live jobs of the matching branches or trees. It is the total of the next four.
 	Jobs, Ready, Scheduled, Running, Waiting int64
-	Held                                     int64           // jobs on hold, in any state
-	NotLive                                  []NotLiveError  // named jobs or trees that are not live
-	Above                                    FinalizersAbove // only for a cancellation of jobs or branches
+	Held                                     int64                    // jobs on hold, in any state
+	NotLive                                  []storetype.NotLiveError // named jobs or trees that are not live
+	Above                                    FinalizersAbove          // only for a cancellation of jobs or branches
 	// Childless counts the roots that a filter for trees leaves out, because it names no kind and they have had no children.
 	Childless      int64
-	ChildlessKinds []ChildlessKind // the same by kind, most frequent first
-	Lifts          []pauses.Pause  // the holds that a release would lift
-	Findings       []tree.Finding  // only for a release: the steps that it would let run on outdated work
+	ChildlessKinds []ChildlessKind   // the same by kind, most frequent first
+	Lifts          []storetype.Pause // the holds that a release would lift
+	Findings       []tree.Finding    // only for a release: the steps that it would let run on outdated work
 	// Unevaluated counts the jobs or trees that are left out because the filter's Where cannot be evaluated for them.
 	Unevaluated int64
 
@@ -146,10 +146,10 @@ type ChildlessKind struct {
 func (s Selection) jobsSQL() string {
 	jobs := `SELECT id, state, held FROM matched WHERE state IS NOT NULL`
 	switch s.scope {
-	case ScopeJob:
-	case ScopeBranch:
+	case storetype.ScopeJob:
+	case storetype.ScopeBranch:
 		jobs = `SELECT * FROM matched WHERE state IS NOT NULL UNION SELECT * FROM below`
-	case ScopeTree:
+	case storetype.ScopeTree:
 		jobs += ` UNION ALL SELECT id, state, held FROM {s}.jobs WHERE parent_id IS NOT NULL AND root_id IN (SELECT id FROM matched)`
 	}
 	return jobs

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +29,7 @@ func TestSkippingASignalStepYieldsToWhatHappensBeforeItsLock(t *testing.T) {
 	require.Empty(t, dying, "a dry run must announce no failure")
 
 	interrupted := k.WithHooks(storetest.Hook{Before: "'signal_skip'", Do: func() {
-		_, _, err := signals.Send(t.Context(), db, signalled, signals.Delivery{Actor: "ada"}, false)
+		_, _, err := signals.Send(t.Context(), db, signalled, storetype.Delivery{Actor: "ada"}, false)
 		require.NoError(t, err)
 		k.Exec(`UPDATE coppice.jobs SET held = true WHERE id = $1`, held)
 		k.Exec(`UPDATE coppice.jobs SET seal_by = now() + interval '1 hour' WHERE id = $1`, extended)

@@ -9,49 +9,23 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Swept is the result of a termination and its cascade. Released types embed it under this name.
-type Swept struct {
-	Cancelled    int // jobs that went to the history
-	DeadLettered int // jobs that went to the dead-letter queue
-	Stopping     int // running jobs that were asked to stop
-	// Woken are the queues in which something became ready, ascending.
-	Woken []string
-	// Workers lists the workers whose jobs were asked to stop. They are notified on a best-effort basis.
-	Workers []tree.WorkerID
-	// Ended lists the awaited jobs that ended.
-	Ended []tree.ID
-
-	skippedSteps int // signal steps that their timeouts skipped
-}
-
 // CountEnded returns the number of jobs that have left the live table. As a method, it would become public API.
-func CountEnded(s Swept) int { return s.Cancelled + s.DeadLettered + s.skippedSteps }
-
-// Add merges another result into s.
-func (s *Swept) Add(more Swept) {
-	s.Cancelled += more.Cancelled
-	s.DeadLettered += more.DeadLettered
-	s.Stopping += more.Stopping
-	s.skippedSteps += more.skippedSteps
-	s.Woken = pgdb.Union(s.Woken, more.Woken)
-	s.Workers = pgdb.Union(s.Workers, more.Workers)
-	s.Ended = append(s.Ended, more.Ended...)
-}
+func CountEnded(s storetype.Swept) int { return s.Cancelled + s.DeadLettered + s.SkippedSteps }
 
 // termination is a request to end some jobs, the seeds, along with their descendants.
 type termination struct {
-	outcome       string    // "cancelled" or a tree.Reason
-	action        string    // the audit action
-	by            jobsql.By // without an actor: the engine itself
-	onlyChildless bool      // skip a seed that has live children once it is locked
-	skipsSteps    bool      // the seeds are signal steps that complete as skipped, so nothing is marked
+	outcome       string       // "cancelled" or a tree.Reason
+	action        string       // the audit action
+	by            storetype.By // without an actor: the engine itself
+	onlyChildless bool         // skip a seed that has live children once it is locked
+	skipsSteps    bool         // the seeds are signal steps that complete as skipped, so nothing is marked
 }
 
 // startStep returns the step that marks the seeds, which must be locked.
@@ -69,8 +43,8 @@ func terminateSize(db *pgdb.DB) *pgdb.BatchSize { return &pgdb.StateOf[batchSize
 // terminator runs the transactions of one operation, and adds up their results.
 type terminator struct {
 	db       *pgdb.DB
-	total    Swept
-	progress func(Swept) // called with total after each commit; may be nil
+	total    storetype.Swept
+	progress func(storetype.Swept) // called with total after each commit; may be nil
 
 	// skipped holds the jobs left for a later cascade: true if the job is locked, false if its parent is locked or the
 	// server rejected it. If skipped is nil, the terminator waits for locks and fails on a rejection.
@@ -202,7 +176,7 @@ func (t *terminator) commit(ctx context.Context, steps []pgdb.Step, r *terminate
 
 // terminateResult is the result of one transaction. Its lists may have duplicates.
 type terminateResult struct {
-	Swept
+	storetype.Swept
 	marked []int64 // the jobs that became terminating and are not running
 	deaths settle.Deaths
 }
@@ -213,7 +187,7 @@ func (r *terminateResult) endSteps(db *pgdb.DB, ids []int64) []pgdb.Step {
 }
 
 func (r *terminateResult) addSkipped(steps int, settled *settle.Result) {
-	r.Add(Swept{skippedSteps: steps, Woken: settled.Woken, Ended: settled.Ended})
+	r.Add(storetype.Swept{SkippedSteps: steps, Woken: settled.Woken, Ended: settled.Ended})
 }
 
 // readMarked reads the jobs that a statement marked as terminating, with their workers.

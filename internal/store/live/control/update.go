@@ -11,18 +11,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // maxUpdatePasses bounds an operation's passes over a tree to catch jobs that were added meanwhile.
 const maxUpdatePasses = 10
-
-// UpdateResult is the result of [Hold], [Release], [RunNow] and [SetPriority].
-type UpdateResult struct {
-	RootID  tree.ID
-	Changed int      // jobs
-	Woken   []string // queues in which something became ready, ascending
-}
 
 // update describes a change to the jobs of a scope.
 type update struct {
@@ -33,16 +27,16 @@ type update struct {
 	wakes    bool   // changed jobs may be claimable now, or have a due time that workers do not know
 	repeat   bool   // it also applies to jobs added during the operation
 
-	to *MoveTarget // if set, a MoveRequest changes and audits the jobs
+	to *storetype.MoveTarget // if set, a MoveRequest changes and audits the jobs
 }
 
 // Hold keeps live jobs from starting until they are released. Running jobs continue, and are held if they return to
 // their queue. Claimed but unstarted jobs are returned without consuming an attempt. A held finalizer stays held after
-// its children have settled. With [ScopeBranch] and [ScopeTree], descendants added later are held too.
+// its children have settled. With [storetype.ScopeBranch] and [storetype.ScopeTree], descendants added later are held too.
 //
-// Locks: jobs by ascending id, in chunks. Errors: [*NotLiveError]; [*jobsql.LockedError] if another transaction keeps a job
+// Locks: jobs by ascending id, in chunks. Errors: [*storetype.NotLiveError]; [*storetype.LockedError] if another transaction keeps a job
 // locked for two seconds, in which case earlier chunks remain held.
-func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
+func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, by storetype.By) (storetype.Steered, error) {
 	return apply(ctx, db, id, scope, by, holdUpdate(scope))
 }
 
@@ -52,8 +46,8 @@ const awaitsTurn = `(root_id IN (SELECT w.root_id FROM {s}.schedule_waits w WHER
 // hasOtherHolder is true for the jobs that a schedule or a repair may be holding.
 const hasOtherHolder = `(` + awaitsTurn + ` OR ` + AwaitsRepair + `)`
 
-func holdUpdate(scope Scope) update {
-	if scope == ScopeJob {
+func holdUpdate(scope storetype.Scope) update {
+	if scope == storetype.ScopeJob {
 		return update{
 			action: ActionHold, where: `(NOT held OR NOT hold_below AND ` + hasOtherHolder + `)`,
 			set: `held = true, hold_below = hold_below OR ` + hasOtherHolder,
@@ -63,18 +57,18 @@ func holdUpdate(scope Scope) update {
 }
 
 // Release lifts holds. An open job's time to be sealed restarts, for at most a day. Locks and errors: as Hold.
-func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
+func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, by storetype.By) (storetype.Steered, error) {
 	return apply(ctx, db, id, scope, by, releaseUpdate(scope, false))
 }
 
 // releaseUpdate lifts holds. A run that waits its turn starts early only if it is named, and not matched by a filter.
-func releaseUpdate(scope Scope, byFilter bool) update {
+func releaseUpdate(scope storetype.Scope, byFilter bool) update {
 	stays := AwaitsRepair
 	if byFilter {
 		stays = hasOtherHolder
 	}
 	return update{
-		action: ActionRelease, where: `(hold_below OR held AND NOT ` + stays + `)`, wakes: true, repeat: scope != ScopeJob,
+		action: ActionRelease, where: `(hold_below OR held AND NOT ` + stays + `)`, wakes: true, repeat: scope != storetype.ScopeJob,
 		set: `held = ` + stays + `, ` + jobsql.AfterHold,
 	}
 }
@@ -82,7 +76,7 @@ func releaseUpdate(scope Scope, byFilter bool) update {
 // RunNow makes scheduled jobs ready immediately, including those waiting for a retry. A waiting finalizer with a later
 // due time will run as soon as its children have settled. Holds, pauses, groups and limits still apply. Locks and
 // errors: as Hold.
-func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
+func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, by storetype.By) (storetype.Steered, error) {
 	return apply(ctx, db, id, scope, by, runNowUpdate())
 }
 
@@ -96,9 +90,9 @@ func runNowUpdate() update {
 
 // SetPriority changes the priority of jobs to a value from [tree.MinPriority] to [tree.MaxPriority]. For a running job
 // it takes effect if the job returns to its queue. Locks and errors: as Hold.
-func SetPriority(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, priority int, by jobsql.By) (UpdateResult, error) {
+func SetPriority(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, priority int, by storetype.By) (storetype.Steered, error) {
 	if err := CheckPriority(priority); err != nil {
-		return UpdateResult{}, err
+		return storetype.Steered{}, err
 	}
 	return apply(ctx, db, id, scope, by, priorityUpdate(priority))
 }
@@ -141,12 +135,12 @@ func (u update) changeSQL() string {
 }
 
 // apply lists the jobs to change without locks, then changes them in chunks.
-func apply(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, change update) (UpdateResult, error) {
+func apply(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, by storetype.By, change update) (storetype.Steered, error) {
 	if err := by.Check(); err != nil {
-		return UpdateResult{}, err
+		return storetype.Steered{}, err
 	}
 	root, err := scopeRoot(ctx, db, id, scope)
-	u := updater{update: change, db: db, id: id, scope: scope, by: by, result: UpdateResult{RootID: root}}
+	u := updater{update: change, db: db, id: id, scope: scope, by: by, result: storetype.Steered{RootID: root}}
 	if err != nil {
 		return u.result, err
 	}
@@ -157,7 +151,7 @@ func apply(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.
 			return u.result, fmt.Errorf("list jobs: %w", err)
 		}
 		if pass == 0 && len(all) == 0 {
-			return u.result, &NotLiveError{ID: root, Tree: true}
+			return u.result, &storetype.NotLiveError{ID: root, Tree: true}
 		}
 		if len(ids) == 0 {
 			break
@@ -189,10 +183,10 @@ type updater struct {
 	update
 	db    *pgdb.DB
 	id    tree.ID
-	scope Scope
-	by    jobsql.By
+	scope storetype.Scope
+	by    storetype.By
 
-	result  UpdateResult
+	result  storetype.Steered
 	workers []tree.WorkerID // those that are running jobs now on hold
 }
 

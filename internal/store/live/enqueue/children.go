@@ -3,32 +3,14 @@ package enqueue
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// DeadChildError is returned when a new child has the key of one that is in the dead-letter queue. That one
-// can neither be waited for nor replaced until it is retried or deleted.
-type DeadChildError struct {
-	Key string
-	ID  tree.ID // the dead letter
-	// Places lists the plan indexes of all such children, in ascending order. Key and ID refer to the first.
-	Places []int
-}
-
-func (e *DeadChildError) Error() string {
-	more := ""
-	if n := len(e.Places) - 1; n > 0 {
-		more = fmt.Sprintf(", and %d more keys are those of others", n)
-	}
-	return fmt.Sprintf("coppice: child key %q is that of dead letter %d%s; retry or delete what is dead, or use other keys",
-		e.Key, e.ID, more)
-}
 
 // insertChildren inserts the children of each parent, or sets its refusal.
 func insertChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insertion) error {
@@ -102,7 +84,7 @@ func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insert
 	for _, in := range batch {
 		if at := dead[in]; at != nil {
 			slices.Sort(at)
-			in.refusal = &DeadChildError{Places: at, Key: in.plan.Specs[at[0]].ChildKey, ID: in.existing[at[0]]}
+			in.refusal = &storetype.DeadChildError{Places: at, Key: in.plan.Specs[at[0]].ChildKey, ID: in.existing[at[0]]}
 		}
 		in.plan, _ = in.plan.Without(slices.Sorted(maps.Keys(in.existing)))
 		in.ids = in.ids[:min(len(in.ids), len(in.plan.Specs))]

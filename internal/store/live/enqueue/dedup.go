@@ -14,38 +14,9 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// DuplicateError is returned when a tree cannot be inserted because another job holds the dedup key of one of
-// its nodes. Nothing was inserted.
-type DuplicateError struct {
-	Path string  // the node, as tree.Plan.Path gives it
-	Key  string  // its dedup key
-	ID   tree.ID // the job that holds the key
-	// Waits is set if the holder is the job that fans out or one of its ancestors. It cannot end before the rejected
-	// children do, so retrying is pointless.
-	Waits bool
-	// Behind is set if the holder follows the job that fans out in their group, and so cannot start until that job
-	// ends. Retrying is pointless.
-	Behind bool
-	// Completed is set if the holder has completed, and keeps the key for a period (tree.DedupFor).
-	Completed bool
-}
-
-func (e *DuplicateError) Error() string {
-	held := fmt.Sprintf("dedup key %q of %s is held by", e.Key, e.Path)
-	const children = "coppice: the children were not inserted: %s job %d, which %s; use another key, or tree.Skip"
-	switch {
-	case e.Waits:
-		return fmt.Sprintf(children, held, e.ID, "waits for them")
-	case e.Behind:
-		return fmt.Sprintf(children, held, e.ID, "is behind their parent in its group")
-	case e.Completed:
-		return fmt.Sprintf("coppice: the tree was not inserted: %s completed job %d until its period ends; use another key, or tree.Skip", held, e.ID)
-	}
-	return fmt.Sprintf("coppice: the tree was not inserted: %s live job %d; wait for that job, or give the node another key", held, e.ID)
-}
 
 // unlessHeld ends a CTE named inserted, so that it skips the jobs whose dedup key is held (jobs_dedup). Keys are taken in the order of
 // the arrays. A job with a period is likely to find its key kept, so it looks first, which saves writing a row. A serializable
@@ -264,7 +235,7 @@ func (in *insertion) yield(held map[string]holder) {
 			}
 			in.keyless[in.ids[i]] = true
 		case isHeld:
-			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
+			in.refusal = &storetype.DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
 			return
 		case s.DedupKey != "" && !isRepeated && len(in.plan.Specs) > 1:
 			own[s.DedupKey] = holder{id: tree.ID(in.ids[i]), once: s.OnceFor > 0}
@@ -319,7 +290,7 @@ func (k *keyedInsert) write(ctx context.Context, tx pgdb.Tx, jobs []newJob) erro
 func (k *keyedInsert) skipLeaves(missed []member) bool {
 	named := map[string]bool{}
 	for _, in := range k.batch {
-		if duplicate, ok := errors.AsType[*DuplicateError](in.refusal); ok {
+		if duplicate, ok := errors.AsType[*storetype.DuplicateError](in.refusal); ok {
 			named[duplicate.Key] = true
 		}
 	}

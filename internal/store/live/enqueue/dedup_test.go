@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -122,12 +123,12 @@ func TestTreeWithHeldKeyIsRefusedWhole(t *testing.T) {
 		}
 		p := storetest.PlanOf(t, storetest.Deduped("single"), root.Add(storetest.Deduped("b"), storetest.Deduped("a")))
 		_, err := in.Insert(t.Context(), p)
-		require.Equal(t, &store.DuplicateError{Path: fmt.Sprintf("root[1]/%d", n), Key: "b", ID: holder[1].ID}, err)
+		require.Equal(t, &storetype.DuplicateError{Path: fmt.Sprintf("root[1]/%d", n), Key: "b", ID: holder[1].ID}, err)
 		require.ErrorContains(t, err, fmt.Sprintf(`dedup key "b" of root[1]/%d is held by live job %d; wait for that job`, n, holder[1].ID))
 		require.Equal(t, 2, in.JobCount(), "nothing is inserted, not even the single job")
 	}
 	_, err := in.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a").Add(tree.New(storetest.Item{}))))
-	require.Equal(t, &store.DuplicateError{Path: "root", Key: "a", ID: holder[0].ID}, err)
+	require.Equal(t, &storetype.DuplicateError{Path: "root", Key: "a", ID: holder[0].ID}, err)
 }
 
 // hookedTx is a transaction that calls a hook before each statement that contains the hook's key.

@@ -73,7 +73,7 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 // attempts are then not reset, so that it cannot loop forever (see noProgress). A child with the key of a current or former child is not
 // created again. With plan.SealBy, the job stays open to more children until it is sealed.
 //
-// After these errors, nothing was written and the claim is still valid: [*DeadChildError], [*DuplicateError] for a held
+// After these errors, nothing was written and the claim is still valid: [*storetype.DeadChildError], [*storetype.DuplicateError] for a held
 // dedup key, and [ErrNoNewChild].
 //
 // Locks: ancestors that expect the signal of a new step; the job's row; the new rows, which have higher ids, and their

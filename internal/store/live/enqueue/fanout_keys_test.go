@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -77,7 +78,7 @@ func TestBatchTakesDedupKeysAsIfInSequence(t *testing.T) {
 				require.NoError(t, got.Refusal, name)
 				continue
 			}
-			var duplicate *enqueue.DuplicateError
+			var duplicate *storetype.DuplicateError
 			require.ErrorAs(t, got.Refusal, &duplicate, name)
 			require.EqualValues(t, k.QueryInt(`SELECT id FROM coppice.jobs WHERE dedup_key = $1`, batch[i].refusedFor), duplicate.ID, name)
 			k.RequireState(tree.Running, requests[i].Fence.ID)
@@ -164,7 +165,7 @@ func TestBatchComparesChildKeysForEachParent(t *testing.T) {
 	}
 	got := mustBatch(t, k.Store, w, requests...)
 	require.Equal(t, []int{1, 1, 2, 0}, []int{got[0].Made, got[0].Found, got[1].Made, got[1].Found})
-	require.ErrorAs(t, got[2].Refusal, new(*enqueue.DeadChildError))
+	require.ErrorAs(t, got[2].Refusal, new(*storetype.DeadChildError))
 	require.Equal(t, "b ready, a ready, b waiting",
 		k.QueryText(`SELECT string_agg(child_key || ' ' || state, ', ' ORDER BY id) FROM coppice.jobs`))
 }
@@ -179,7 +180,7 @@ func TestBatchDeliversEachKeptSignalOnce(t *testing.T) {
 		requests = append(requests, enqueue.FanOutRequest{Fence: c.Fence, Plan: requests[0].Plan})
 	}
 	for _, id := range []tree.ID{root, requests[0].Fence.ID} {
-		require.NoError(t, storetest.ErrorOf(k.SendSignal(t.Context(), id, store.Delivery{Name: "go", Actor: "ada"})))
+		require.NoError(t, storetest.ErrorOf(k.SendSignal(t.Context(), id, storetype.Delivery{Name: "go", Actor: "ada"})))
 	}
 	require.Contains(t, mustBatch(t, k.Store, w, requests...)[0].Woken, "parents")
 	k.RequireState(tree.Ready, requests[0].Fence.ID, requests[1].Fence.ID)

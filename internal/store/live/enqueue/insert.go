@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,7 +26,7 @@ type Inserted struct {
 
 // Insert writes a plan in one transaction (docs/internals/settle.md, Inserts). If a live job holds the dedup key of
 // a single job, nothing is inserted and the result has the live job's id; a tree with such a node is rejected
-// with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
+// with [*storetype.DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
 // rows and their unique keys, in ascending order of key.
 func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
 	plan, runs, err := findPeriodRuns(ctx, db, nil, plan)
@@ -108,7 +109,7 @@ func leftToEach(err error) bool {
 }
 
 // InsertTx is [Insert] in the caller's transaction. Workers see the jobs after its commit. After a
-// [*DuplicateError] the transaction can still be used.
+// [*storetype.DuplicateError] the transaction can still be used.
 func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]Inserted, error) {
 	out, _, err := InsertTxWithID(ctx, db, tx, plan)
 	return out, err
@@ -168,7 +169,7 @@ func newResults(ids []int64) []Inserted {
 }
 
 func wrapInsert(db *pgdb.DB, err error) error {
-	var dup *DuplicateError
+	var dup *storetype.DuplicateError
 	if err == nil || errors.As(err, &dup) {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,40 +23,10 @@ type AddResult struct {
 	IDs []tree.ID
 }
 
-// NotOpenError is returned when children cannot be added to a job, or it cannot be sealed.
-type NotOpenError struct {
-	ID      tree.ID
-	State   tree.State // "": there is no record of the job
-	Sealed  bool       // it is live, and sealed: no more children will come
-	Closing string     // it is live but terminating, with this outcome: "cancelled" or a [tree.Reason]
-}
-
-func (e *NotOpenError) Error() string {
-	switch {
-	case e.State == "":
-		return fmt.Sprintf("coppice: there is no job %d to add children to, or its history was not kept", e.ID)
-	case e.State == tree.Dead:
-		return fmt.Sprintf("coppice: job %d takes no more children: it is in the dead-letter queue; retry it first", e.ID)
-	case !e.State.Live():
-		return fmt.Sprintf("coppice: job %d takes no more children: it is %s", e.ID, e.State)
-	case e.Closing != "":
-		return fmt.Sprintf("coppice: job %d takes no more children: it is being closed (%s)", e.ID, e.Closing)
-	case e.State == tree.Running:
-		return fmt.Sprintf("coppice: job %d takes no children from outside: it is running; "+
-			"its handler gives it some by returning engine.FanOut or engine.FanOutOpen", e.ID)
-	case e.Sealed:
-		return fmt.Sprintf("coppice: job %d takes no more children: it is sealed; "+
-			"only jobs that are open do (tree.Open, engine.FanOutOpen)", e.ID)
-	case e.State == tree.Waiting:
-		return fmt.Sprintf("coppice: job %d cannot get children or be sealed: it waits for a signal or for its dependencies", e.ID)
-	}
-	return fmt.Sprintf("coppice: job %d takes no children: it is %s", e.ID, e.State)
-}
-
 // AddChildren adds children, in one transaction, to a job that was inserted with [tree.Open] and is not sealed. Earlier
 // children may be running or have ended. A child with the key of a current or former child is not created again, so a
 // producer that uses keys can start over after a crash or a lost connection, even if the job has since been sealed.
-// After these errors, nothing was added: [*NotOpenError], [*DeadChildError], and [*DuplicateError] for a held dedup
+// After these errors, nothing was added: [*storetype.NotOpenError], [*storetype.DeadChildError], and [*storetype.DuplicateError] for a held dedup
 // key.
 //
 // Locks: the parent, before the insert if keys must be compared and otherwise briefly after it; the new rows, which
@@ -138,7 +109,7 @@ func addChildren(
 	}
 	// It uses jobs_pkey.
 	rejected := readOpenParent(ctx, db, tx, `SELECT `+parentColumns+` FROM {s}.jobs WHERE id = $1::bigint`+lock, &link)
-	var notOpenErr *NotOpenError
+	var notOpenErr *storetype.NotOpenError
 	sealed := errors.As(rejected, &notOpenErr) && notOpenErr.Sealed && notOpenErr.Closing == ""
 	if rejected != nil && (lock == "" || !sealed) { // if it is sealed, all the children may already exist
 		return nil, rejected
@@ -206,7 +177,7 @@ var inheritedColumns = jobsql.MetaToInherit + `,
 // readOpenParent runs a statement that returns parentColumns, and reads them into link. It returns an error if the parent
 // does not accept children.
 func readOpenParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, link *parentLink, more ...any) error {
-	p := NotOpenError{ID: tree.ID(link.parent)}
+	p := storetype.NotOpenError{ID: tree.ID(link.parent)}
 	var signal bool
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), append([]any{link.parent}, more...),
 		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &signal, &link.unrun,
@@ -232,10 +203,10 @@ SELECT state, sealed, closing FROM (
 	(SELECT state, false, '' FROM {s}.history WHERE id = $1::bigint LIMIT 1)) AS found
 LIMIT 1`
 
-// explainNotOpen returns a [*NotOpenError] that explains why a job cannot accept children or be sealed, or the error from
+// explainNotOpen returns a [*storetype.NotOpenError] that explains why a job cannot accept children or be sealed, or the error from
 // looking it up.
 func explainNotOpen(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID) error {
-	e := &NotOpenError{ID: id}
+	e := &storetype.NotOpenError{ID: id}
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(notOpenSQL), []any{int64(id)}, pgdb.ScanTxRow(&e.State, &e.Sealed, &e.Closing)); err != nil {
 		return err
 	}

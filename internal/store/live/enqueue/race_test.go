@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,7 +64,7 @@ func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 				return store.Inserted{ID: holder, Duplicate: true}, err
 			case 0:
 				out, err := s.Insert(context.Background(), whole)
-				var held *store.DuplicateError
+				var held *storetype.DuplicateError
 				if errors.As(err, &held) {
 					return store.Inserted{ID: held.ID, Duplicate: true}, nil
 				}

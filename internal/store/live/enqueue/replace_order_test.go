@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -196,13 +197,13 @@ func TestRefusalNeedsNoSecondConnection(t *testing.T) {
 	defer cancel()
 	for _, node := range []*tree.Node{storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))} {
 		_, err := enqueue.AddChildren(ctx, pgdb.Of(s), 4_711, k.MustFanOut(node))
-		require.Equal(t, &store.NotOpenError{ID: 4_711}, asNotOpen(t, err))
+		require.Equal(t, &storetype.NotOpenError{ID: 4_711}, asNotOpen(t, err))
 	}
 }
 
-func asNotOpen(t *testing.T, err error) *store.NotOpenError {
+func asNotOpen(t *testing.T, err error) *storetype.NotOpenError {
 	t.Helper()
-	var notOpen *store.NotOpenError
+	var notOpen *storetype.NotOpenError
 	require.ErrorAs(t, err, &notOpen)
 	return notOpen
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -213,7 +214,7 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	require.Equal(t, 1, added.Made)
 	require.Equal(t, 1, added.Skipped)
 	_, err = enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(skip("g"), tree.New(storetest.Task{}, tree.Dedup("c"))))
-	var refused *store.DuplicateError
+	var refused *storetype.DuplicateError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, held[2], refused.ID)
 }
@@ -237,7 +238,7 @@ func TestHeldKeyBelowSkippedNodeIsIgnored(t *testing.T) {
 	plan, err = tree.NewPlan(storetest.Tree(skipped(), tree.New(storetest.Task{}, tree.Dedup("beside"))))
 	require.NoError(t, err)
 	_, err = k.Insert(t.Context(), plan)
-	var refused *store.DuplicateError
+	var refused *storetype.DuplicateError
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, store.DuplicateError{Path: "root/1", Key: "beside", ID: held[2]}, *refused)
+	require.Equal(t, storetype.DuplicateError{Path: "root/1", Key: "beside", ID: held[2]}, *refused)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,15 +31,15 @@ RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.cl
 
 // SealResult is the result of a seal.
 type SealResult struct {
-	Changed       bool // it was open
-	GivesUp       bool // more of its children had died than it tolerates
-	control.Swept      // the jobs that ended as a result
+	Changed         bool // it was open
+	GivesUp         bool // more of its children had died than it tolerates
+	storetype.Swept      // the jobs that ended as a result
 }
 
 // Seal declares that an open job gets no more children. It becomes ready once its children have settled; if they
 // already have, Woken contains its queue. If more have died than [tree.TolerateRatio] allows and the policy is
 // [tree.Fail], the job fails and its descendants are stopped, as by [control.Cascade]. Sealing a sealed or completed job
-// does nothing, so the call is safe to repeat. Errors: [*NotOpenError]. Locks: the job's row, then those of a cascade.
+// does nothing, so the call is safe to repeat. Errors: [*storetype.NotOpenError]. Locks: the job's row, then those of a cascade.
 func Seal(ctx context.Context, db *pgdb.DB, parent tree.ID) (out SealResult, err error) {
 	var failedTree tree.ID
 	err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() (err error) {
@@ -49,7 +50,7 @@ func Seal(ctx context.Context, db *pgdb.DB, parent tree.ID) (out SealResult, err
 	return out, err
 }
 
-// SealTx is [Seal] in the caller's transaction, which remains usable after a [*NotOpenError]. The job stays
+// SealTx is [Seal] in the caller's transaction, which remains usable after a [*storetype.NotOpenError]. The job stays
 // locked until the transaction ends, which blocks settles of its children. A job that fails is left to a later cascade,
 // such as a reaper's.
 func SealTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (woken []string, err error) {
@@ -59,7 +60,7 @@ func SealTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (woken
 
 // SealJob is [Seal] for an operator, for jobs whose producer is gone. It writes to the audit log if the job was open.
 // Locks and errors: as Seal.
-func SealJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (SealResult, error) {
+func SealJob(ctx context.Context, db *pgdb.DB, id tree.ID, by storetype.By) (SealResult, error) {
 	var out SealResult
 	if err := by.Check(); err != nil {
 		return out, err
@@ -105,7 +106,7 @@ func seal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (out Sea
 	}))
 	if err == nil && !out.Changed {
 		err = explainNotOpen(ctx, db, tx, parent)
-		var notOpenErr *NotOpenError
+		var notOpenErr *storetype.NotOpenError
 		if errors.As(err, &notOpenErr) && (notOpenErr.Sealed || notOpenErr.State == tree.Completed) {
 			err = nil // it was sealed before
 		}
@@ -117,7 +118,7 @@ func seal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (out Sea
 }
 
 // KeepOpen extends an open job's seal deadline to at least d from now. d must be positive and at most
-// [tree.MaxDuration]. Errors: [*NotOpenError]. Locks: the job's row, using jobs_pkey.
+// [tree.MaxDuration]. Errors: [*storetype.NotOpenError]. Locks: the job's row, using jobs_pkey.
 func KeepOpen(ctx context.Context, db *pgdb.DB, parent tree.ID, d time.Duration) error {
 	if d <= 0 || d > tree.MaxDuration {
 		return fmt.Errorf("coppice: the seal timeout %v must be more than 0 and at most %v", d, tree.MaxDuration)

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -83,10 +84,10 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	refuses := func(id tree.ID, want store.NotOpenError) {
+	refuses := func(id tree.ID, want storetype.NotOpenError) {
 		t.Helper()
 		want.ID = id
-		var got *store.NotOpenError
+		var got *storetype.NotOpenError
 		for _, nodes := range [][]*tree.Node{{storetest.Tree()}, {tree.New(storetest.Task{}, tree.Key("k"))}} {
 			_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(nodes...))
 			require.ErrorAs(t, err, &got)
@@ -98,19 +99,19 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 		tree.New(storetest.Task{}, first), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
 	_, err := enqueue.Seal(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
-	refuses(ids[0], store.NotOpenError{State: tree.Ready, Sealed: true})
+	refuses(ids[0], storetype.NotOpenError{State: tree.Ready, Sealed: true})
 	require.ErrorContains(t, func() error {
 		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), ids[0], k.MustFanOut(storetest.Tree()))
 		return err
 	}(), "it is sealed")
 	k.MustCancel(ids[1], store.ScopeJob)
-	refuses(ids[1], store.NotOpenError{State: tree.Cancelled})
+	refuses(ids[1], storetype.NotOpenError{State: tree.Cancelled})
 	k.MustAddChildren(ids[2], tree.New(storetest.Task{}, tree.Priority(-2)))
 	running := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[2], store.ScopeTree)
-	refuses(ids[2], store.NotOpenError{State: tree.Waiting, Closing: "cancelled"})
+	refuses(ids[2], storetype.NotOpenError{State: tree.Waiting, Closing: "cancelled"})
 	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[2])
-	var notOpen *store.NotOpenError
+	var notOpen *storetype.NotOpenError
 	require.ErrorAs(t, err, &notOpen)
 	require.ErrorAs(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), ids[2], time.Hour), &notOpen)
 	k.MustSettle(w, storetest.Outcome(&running[0], settle.Stopped))
@@ -118,11 +119,11 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Completed(&claims[1]))
-	refuses(ids[3], store.NotOpenError{State: tree.Dead})
-	refuses(ids[4], store.NotOpenError{State: tree.Completed})
-	refuses(ids[5], store.NotOpenError{State: tree.Waiting, Sealed: true})
-	refuses(ids[7], store.NotOpenError{State: tree.Scheduled, Sealed: true})
-	refuses(1_000_000, store.NotOpenError{})
+	refuses(ids[3], storetype.NotOpenError{State: tree.Dead})
+	refuses(ids[4], storetype.NotOpenError{State: tree.Completed})
+	refuses(ids[5], storetype.NotOpenError{State: tree.Waiting, Sealed: true})
+	refuses(ids[7], storetype.NotOpenError{State: tree.Scheduled, Sealed: true})
+	refuses(1_000_000, storetype.NotOpenError{})
 	_, err = enqueue.Seal(t.Context(), pgdb.Of(k), ids[3])
 	require.ErrorContains(t, err, "it is in the dead-letter queue; retry it first")
 	require.ErrorContains(t, enqueue.KeepOpen(t.Context(), pgdb.Of(k), 1_000_000, time.Hour), "there is no job 1000000")
@@ -149,7 +150,7 @@ func TestStreamOfKeyedChildrenCanRestart(t *testing.T) {
 	require.Equal(t, 500, got.Found)
 	k.MustSettle(w, storetest.Dead(&claims[3]))
 	_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(nodes(0, 700)...))
-	var deadChild *store.DeadChildError
+	var deadChild *storetype.DeadChildError
 	require.ErrorAs(t, err, &deadChild)
 	require.Equal(t, claims[3].ID, deadChild.ID)
 	require.Equal(t, 596, k.MustJob(id).Pending)
@@ -172,7 +173,7 @@ func TestExistingChildrenCanBeAddedAgainAfterSeal(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, &enqueue.AddResult{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.MustAddChildren(id, keyed("b", "a")...))
 	for _, more := range [][]*tree.Node{keyed("a", "c"), append(keyed("a"), storetest.Tree()), {storetest.Tree()}, nil} {
-		var notOpen *store.NotOpenError
+		var notOpen *storetype.NotOpenError
 		_, err := enqueue.AddChildren(t.Context(), pgdb.Of(k), id, k.MustFanOut(more...))
 		require.ErrorAs(t, err, &notOpen)
 		require.True(t, notOpen.Sealed)
@@ -263,8 +264,8 @@ func TestChildWithAncestorsDedupKeyReportsCycle(t *testing.T) {
 		tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Dedup("parent"))), tree.New(storetest.Task{}, tree.Dedup("other")))
 	for i, key := range []string{"above", "parent", "other"} {
 		plan := k.MustFanOut(tree.New(storetest.Task{}, tree.Dedup(key)))
-		want := &store.DuplicateError{Path: "child[0]", Key: key, ID: ids[i], Waits: key != "other"}
-		var held *store.DuplicateError
+		want := &storetype.DuplicateError{Path: "child[0]", Key: key, ID: ids[i], Waits: key != "other"}
+		var held *storetype.DuplicateError
 		_, err := enqueue.AddChildren(ctx, pgdb.Of(s), ids[1], plan)
 		require.ErrorAs(t, err, &held)
 		require.Equal(t, want, held)

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -105,18 +106,18 @@ func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 			_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, parent, in.MustFanOut(nodes...))
 			require.ErrorAs(t, err, want, name)
 		}
-		var notOpen *store.NotOpenError
+		var notOpen *storetype.NotOpenError
 		for _, nodes := range [][]*tree.Node{storetest.Tasks(1), storetest.Tasks(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
 			refused(ids[0], &notOpen, nodes...)
-			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *notOpen)
+			require.Equal(t, storetype.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *notOpen)
 			refused(ids[4], &notOpen, nodes...)
-			require.Equal(t, store.NotOpenError{ID: ids[4], State: tree.Completed}, *notOpen)
+			require.Equal(t, storetype.NotOpenError{ID: ids[4], State: tree.Completed}, *notOpen)
 			refused(1_000_000, &notOpen, nodes...)
-			require.Equal(t, store.NotOpenError{ID: 1_000_000}, *notOpen)
+			require.Equal(t, storetype.NotOpenError{ID: 1_000_000}, *notOpen)
 		}
-		var deadChild *store.DeadChildError
+		var deadChild *storetype.DeadChildError
 		refused(ids[1], &deadChild, tree.New(storetest.Task{}, tree.Key("dead")), tree.New(storetest.Task{}))
-		var held *store.DuplicateError
+		var held *storetype.DuplicateError
 		refused(ids[2], &held, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("held")))
 		_, err := enqueue.SealTx(t.Context(), pgdb.Of(in), tx, 1_000_000)
 		require.ErrorAs(t, err, &notOpen, name)
@@ -194,7 +195,7 @@ func TestRefusedChildLeavesNoLock(t *testing.T) {
 	parent := in.Fixture.MustInsert(tree.New(storetest.Task{}))[0]
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		_, err := enqueue.AddChildrenTx(t.Context(), pgdb.Of(in), tx, parent, in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"))))
-		var notOpen *store.NotOpenError
+		var notOpen *storetype.NotOpenError
 		require.ErrorAs(t, err, &notOpen, name)
 		_, err = in.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE NOWAIT`, int64(parent))
 		require.NoError(t, err, name)

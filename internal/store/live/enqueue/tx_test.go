@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,7 +58,7 @@ func TestRefusedTreeLeavesTransactionUsable(t *testing.T) {
 		p := storetest.PlanOf(t, tree.New(storetest.Item{}),
 			tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held"))))
 		out, err := in.InsertTx(t.Context(), tx, p)
-		require.Equal(t, &store.DuplicateError{Path: "root[1]/1", Key: "held", ID: holder}, err, name)
+		require.Equal(t, &storetype.DuplicateError{Path: "root[1]/1", Key: "held", ID: holder}, err, name)
 		require.Nil(t, out)
 		out, err = in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Item{Name: "after"}, tree.Dedup(name))))
 		require.NoError(t, err, name)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // explainDuplicate sets Waits and Behind if err is a *DuplicateError for the children of parent. Behind applies only to a
 // running parent, which returns to its position in its group; an open parent has no position there.
 func explainDuplicate(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, err error) error {
-	var held *DuplicateError
+	var held *storetype.DuplicateError
 	if !errors.As(err, &held) {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,8 +27,8 @@ func StoredResult(cipher payload.Cipher, kind string, raw []byte, limit int) ([]
 // OfFanOut returns the error with which an attempt fails after [enqueue.FanOut] returned err. It returns nil if repeating
 // the write may succeed.
 func OfFanOut(parent tree.ID, err error) error {
-	var dead *enqueue.DeadChildError
-	var duplicate *enqueue.DuplicateError
+	var dead *storetype.DeadChildError
+	var duplicate *storetype.DuplicateError
 	switch {
 	case errors.As(err, &dead):
 		return dead
@@ -42,7 +43,7 @@ func OfFanOut(parent tree.ID, err error) error {
 }
 
 // deadlockedKeyError describes a child whose dedup key is held by a job that cannot end before the parent does.
-func deadlockedKeyError(parent tree.ID, duplicate *enqueue.DuplicateError) error {
+func deadlockedKeyError(parent tree.ID, duplicate *storetype.DuplicateError) error {
 	holder := "the job's own"
 	switch {
 	case duplicate.Behind:

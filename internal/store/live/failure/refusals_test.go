@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +35,7 @@ func TestResultThatCannotBeStoredIsBad(t *testing.T) {
 
 // fakeCodec appends the additional data, so that its ciphertext shows for which field it was made.
 type fakeCodec struct {
-	payload.Codec
+	storetype.Codec
 	err error
 }
 
@@ -83,11 +84,11 @@ func TestRefusedFanOutFailsItsAttempt(t *testing.T) {
 		text string
 		bad  bool // the key's holder cannot end before the parent, so no later attempt can succeed
 	}{
-		"a dead child":      {err: &enqueue.DeadChildError{Key: "k", ID: 9}, text: "dead letter 9"},
-		"another job's key": {err: &enqueue.DuplicateError{ID: 3}},
-		"the job's own key": {err: &enqueue.DuplicateError{Key: "k", Path: "p", ID: parent, Waits: true}, text: `"k" of p is the job's own`, bad: true},
-		"an ancestor's key": {err: &enqueue.DuplicateError{ID: 3, Waits: true}, text: "job 3 above it", bad: true},
-		"a successor's key": {err: &enqueue.DuplicateError{ID: 9, Behind: true}, text: "job 9 behind it in its group", bad: true},
+		"a dead child":      {err: &storetype.DeadChildError{Key: "k", ID: 9}, text: "dead letter 9"},
+		"another job's key": {err: &storetype.DuplicateError{ID: 3}},
+		"the job's own key": {err: &storetype.DuplicateError{Key: "k", Path: "p", ID: parent, Waits: true}, text: `"k" of p is the job's own`, bad: true},
+		"an ancestor's key": {err: &storetype.DuplicateError{ID: 3, Waits: true}, text: "job 3 above it", bad: true},
+		"a successor's key": {err: &storetype.DuplicateError{ID: 9, Behind: true}, text: "job 9 behind it in its group", bad: true},
 		"no new child":      {err: enqueue.ErrNoNewChild},
 		"an invalid plan":   {err: tree.ErrInvalid},
 		"a failing codec":   {err: payload.ErrEncrypt},

@@ -9,21 +9,13 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-)
-
-// CircuitState is the state of a circuit that is not closed.
-type CircuitState string
-
-// The states of a circuit that is not closed.
-const (
-	CircuitOpen     CircuitState = "open"      // its jobs are postponed
-	CircuitHalfOpen CircuitState = "half_open" // some jobs may run as probes; the others are postponed
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // CircuitReport is what a worker reports about one of its circuits that is not closed.
 type CircuitReport struct {
 	Name   string // the kind, and the key if there is one
-	State  CircuitState
+	State  storetype.CircuitState
 	For    time.Duration // CircuitOpen: time until a probe may run
 	Queues []string      // the affected queues
 	Error  string        // of the newest failure
@@ -33,11 +25,11 @@ type CircuitReport struct {
 
 // circuitJSON is a circuit in workers.circuits.
 type circuitJSON struct {
-	Name   string       `json:"name"`
-	State  CircuitState `json:"state"`
-	ForMS  int64        `json:"for_ms"` // since beat_at
-	Queues []string     `json:"queues"`
-	Error  string       `json:"error"`
+	Name   string                 `json:"name"`
+	State  storetype.CircuitState `json:"state"`
+	ForMS  int64                  `json:"for_ms"` // since beat_at
+	Queues []string               `json:"queues"`
+	Error  string                 `json:"error"`
 
 	CannotStart string `json:"cannot_start,omitempty"`
 }
@@ -58,16 +50,6 @@ func encodeCircuits(all []CircuitReport) *string {
 	return pgdb.OrNull(string(raw))
 }
 
-// CircuitRow is an open or half-open circuit, as reported by its workers' latest heartbeats.
-type CircuitRow struct {
-	Name string
-	// State is [CircuitHalfOpen] only if no worker has it open.
-	State   CircuitState
-	In      time.Duration // CircuitOpen: time until the first worker allows a probe; zero: now
-	Workers int           // workers on which it is not closed
-	Error   string        // the latest failure on one of the workers
-}
-
 // CircuitsSQL reads live workers' open and half-open circuits, one row per queue and name. It scans workers, which has
 // one row per process. The error may come from a job in any of the circuit's queues.
 var CircuitsSQL = `
@@ -84,11 +66,11 @@ var CircuitsSQL = `
 
 // OpenCircuits reads the open and half-open circuits of every queue. It is a separate query because, in a larger one,
 // the planner overestimates the rows in the JSON and spends seconds compiling.
-func OpenCircuits(ctx context.Context, db *pgdb.DB) (map[string][]CircuitRow, error) {
-	out := map[string][]CircuitRow{}
+func OpenCircuits(ctx context.Context, db *pgdb.DB) (map[string][]storetype.CircuitRow, error) {
+	out := map[string][]storetype.CircuitRow{}
 	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(CircuitsSQL + ` ORDER BY 1, 2`), Rows: func(rows pgx.Rows) error {
 		var queue string
-		var c CircuitRow
+		var c storetype.CircuitRow
 		return pgdb.ScanEach([]any{&queue, &c.Name, &c.State, &c.In, &c.Workers, &c.Error, nil}, func() {
 			out[queue] = append(out[queue], c)
 		})(rows)

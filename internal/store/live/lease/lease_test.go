@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -125,7 +126,7 @@ func TestRescueLeavesJobsOfLiveWorkers(t *testing.T) {
 	k.MustInsert(storetest.Tasks(4)...)
 	kept, taken := k.MustClaim(alive, tree.DefaultQueue, 2), k.MustClaim(expired, tree.DefaultQueue, 2)
 	k.ExpireLease(expired)
-	require.Equal(t, store.Rescued{Workers: 1, Retried: 2, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
+	require.Equal(t, storetype.Rescued{Workers: 1, Retried: 2, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	for i := range kept {
 		require.Equal(t, tree.Running, k.MustJob(kept[i].ID).State)
 		require.Equal(t, tree.Ready, k.MustJob(taken[i].ID).State)

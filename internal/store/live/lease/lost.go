@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -134,8 +135,16 @@ const countLossSQL = `WITH counted AS (
 	WHERE id = ANY ($1::bigint[]) AND worker_id = $2::bigint RETURNING id, lost, started_at
 ) SELECT id FROM counted WHERE lost >= $3::integer AND started_at IS NOT NULL ORDER BY id`
 
+// txRescue is the result of one transaction of a rescue. Its deaths are reported after the commit.
+type txRescue struct {
+	storetype.Rescued
+	deaths settle.Deaths
+}
+
+func (r *txRescue) jobs() int { return r.Retried + r.DeadLettered + r.Stopped }
+
 // writeLost writes the outcomes from lockLost, as a settle of the dead worker would have.
-func writeLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, l *loss, outcomes []*settle.Outcome) (r RescueResult, err error) {
+func writeLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, l *loss, outcomes []*settle.Outcome) (r txRescue, err error) {
 	if len(outcomes) == 0 {
 		return r, nil
 	}

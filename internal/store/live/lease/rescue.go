@@ -14,26 +14,11 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// RescueResult is the result of a rescue.
-type RescueResult struct {
-	Workers      int       // workers with an expired lease and no jobs left
-	Retried      int       // jobs that went back to their queue
-	DeadLettered int       // jobs that went to the dead-letter queue as lost
-	Stopped      int       // jobs that had been asked to stop and ended as requested
-	Woken        []string  // queues in which something became ready
-	Closing      []tree.ID // trees that need a [control.Cascade]
-	Ended        []tree.ID // awaited jobs that ended
-	Suspects     []tree.ID // started jobs that have lost SuspectAfter or more workers, and may be the cause
-
-	deaths settle.Deaths // of one transaction
-}
-
-func (r *RescueResult) jobs() int { return r.Retried + r.DeadLettered + r.Stopped }
-
-func (r *RescueResult) add(more RescueResult) {
+func addRescued(r *storetype.Rescued, more storetype.Rescued) {
 	r.Workers += more.Workers
 	r.Retried += more.Retried
 	r.DeadLettered += more.DeadLettered
@@ -65,7 +50,7 @@ type rescuer struct {
 	db    *pgdb.DB
 	limit int          // jobs per transaction
 	locks settle.Locks // the locks found so far; the jobs that they block are skipped
-	total RescueResult
+	total storetype.Rescued
 
 	unfinished []int64                 // workers that still have jobs, or that another process is rescuing
 	slow       map[tree.WorkerID]error // the errors of quick searches that did not finish
@@ -81,9 +66,9 @@ type rescuer struct {
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; the rescue locks that are free; then jobs and
 // parents by ascending id, like a settle.
-func Rescue(ctx context.Context, db *pgdb.DB, limit int) (RescueResult, error) {
+func Rescue(ctx context.Context, db *pgdb.DB, limit int) (storetype.Rescued, error) {
 	if err := ExtendLeases(ctx, db, func() time.Duration { return 0 }); err != nil {
-		return RescueResult{}, fmt.Errorf("rescue: %w", err)
+		return storetype.Rescued{}, fmt.Errorf("rescue: %w", err)
 	}
 	r := &rescuer{
 		db: db, limit: limit, locks: settle.Locks{}, slow: map[tree.WorkerID]error{},
@@ -210,12 +195,12 @@ func (r *rescuer) listUnregistered(ctx context.Context) (ids []int64, err error)
 // [Rescue]. Use it only for names that one process has at a time. An earlier worker that is still alive loses its
 // claims and registers again. Jobs that are locked, that the server rejects or that take long to find are left to a
 // reaper, without an error. Locks: the earlier workers' rows, then as Rescue.
-func TakeOver(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (RescueResult, error) {
+func TakeOver(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (storetype.Rescued, error) {
 	earlier, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[int64], `
 		UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers self
 		WHERE self.id = $1::bigint AND w.name = self.name AND w.id < self.id RETURNING w.id`, int64(id))
 	if err != nil {
-		return RescueResult{}, fmt.Errorf("take over from earlier workers: %w", err)
+		return storetype.Rescued{}, fmt.Errorf("take over from earlier workers: %w", err)
 	}
 	r := &rescuer{db: db, limit: takeOverBatch, locks: settle.Locks{}}
 	for _, worker := range earlier {

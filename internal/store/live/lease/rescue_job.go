@@ -12,63 +12,56 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// NotRunningError is returned when a job to be rescued is live but not running.
-type NotRunningError struct {
-	ID    tree.ID
-	State tree.State
-}
-
-func (e *NotRunningError) Error() string {
-	return fmt.Sprintf("coppice: job %d is not running: it is %s", e.ID, e.State)
-}
 
 // RescueJob takes a running job from its worker, as [Rescue] would if the worker had died. Use it for a handler
 // that never returns. The attempt counts as lost, any later outcome is discarded, and the handler's context is
 // cancelled within a heartbeat. A job that was asked to stop ends as requested.
 //
-// Locks: as Rescue, without the worker's row. Errors: [*NotRunningError], [*control.NotLiveError].
-func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (out RescueResult, err error) {
+// Locks: as Rescue, without the worker's row. Errors: [*storetype.NotRunningError], [*storetype.NotLiveError].
+func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by storetype.By) (out storetype.Rescued, err error) {
 	if err := by.Check(); err != nil {
 		return out, err
 	}
+	var done txRescue
 	var worker tree.WorkerID
 	for err = pgdb.ErrTreeChanged; errors.Is(err, pgdb.ErrTreeChanged); { // the outcome changed before the job was locked
 		err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
-			out, worker, err = rescueJobTx(ctx, db, tx, id, by)
+			done, worker, err = rescueJobTx(ctx, db, tx, id, by)
 			return err
 		})
 	}
 	if err != nil {
-		return RescueResult{}, fmt.Errorf("rescue job %d: %w", id, err)
+		return storetype.Rescued{}, fmt.Errorf("rescue job %d: %w", id, err)
 	}
-	if out.jobs() > 0 {
-		out.deaths.Report(db)
+	if done.jobs() > 0 {
+		out = done.Rescued
+		done.deaths.Report(db)
 		notify.Directives(ctx, db, []tree.WorkerID{worker})
 		for _, root := range out.Closing { // a reaper finishes whatever is left
 			cascaded, _ := control.Cascade(ctx, db, root)
-			out.add(RescueResult{Woken: cascaded.Woken, Ended: cascaded.Ended})
+			addRescued(&out, storetype.Rescued{Woken: cascaded.Woken, Ended: cascaded.Ended})
 		}
 		return out, nil
 	}
 	job, err := jobsql.ReadJob(ctx, db, id)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
-		return out, &control.NotLiveError{ID: id}
+		return out, &storetype.NotLiveError{ID: id}
 	case err != nil:
 		return out, fmt.Errorf("rescue job %d: %w", id, err)
 	case job.State.Live():
-		return out, &NotRunningError{ID: id, State: job.State}
+		return out, &storetype.NotRunningError{ID: id, State: job.State}
 	}
-	return out, &control.NotLiveError{ID: id, State: job.State}
+	return out, &storetype.NotLiveError{ID: id, State: job.State}
 }
 
 // rescueJobTx rescues a job if it is running, using jobs_pkey, and returns the worker that it was taken from.
 func rescueJobTx(
-	ctx context.Context, db *pgdb.DB, tx pgx.Tx, id tree.ID, by jobsql.By,
-) (out RescueResult, worker tree.WorkerID, err error) {
+	ctx context.Context, db *pgdb.DB, tx pgx.Tx, id tree.ID, by storetype.By,
+) (out txRescue, worker tree.WorkerID, err error) {
 	if err := awaitRescueLock(ctx, db, tx, int64(id)); err != nil {
 		return out, 0, err
 	}

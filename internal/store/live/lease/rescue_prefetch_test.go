@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -74,7 +75,7 @@ func TestJobPrefetchedNextToCrashingJobIsNotSuspected(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	crashing := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))[:1]
-	var got store.Rescued
+	var got storetype.Rescued
 	for range store.SuspectAfter {
 		w := k.Worker()
 		r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +24,7 @@ func TestRescuedWorkerClaimsNothing(t *testing.T) {
 	k.MustInsert(storetest.Tasks(3)...)
 	k.MustClaim(w, tree.DefaultQueue, 1)
 	k.ExpireLease(w)
-	require.Equal(t, store.Rescued{Workers: 1, Retried: 1, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
+	require.Equal(t, storetype.Rescued{Workers: 1, Retried: 1, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 2), "it has no lease")
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
@@ -37,9 +38,9 @@ func TestClaimCommittedAfterRescueIsRescuedByNext(t *testing.T) {
 	ids := k.MustInsert(storetest.Tasks(1)...)
 	k.ExpireLease(w)
 	commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $1, claim_seq = claim_seq + 1, attempt = 1`, int64(w))
-	require.Equal(t, store.Rescued{Workers: 1}, k.MustRescue(10))
+	require.Equal(t, storetype.Rescued{Workers: 1}, k.MustRescue(10))
 	commit()
-	require.Equal(t, store.Rescued{Workers: 1, Retried: 1, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
+	require.Equal(t, storetype.Rescued{Workers: 1, Retried: 1, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	row := k.MustJob(ids[0])
 	require.Equal(t, 1, row.Lost)
 	require.Equal(t, tree.Ready, row.State)
@@ -68,7 +69,7 @@ func TestConcurrentRescueAndSettleEndEachAttemptOnce(t *testing.T) {
 			batches[i%2] = append(batches[i%2], e)
 		}
 		settled := [2]*settle.Result{}
-		rescued := [rescuers]store.Rescued{}
+		rescued := [rescuers]storetype.Rescued{}
 		storetest.Concurrently(t, rescuers+2, func(i int) (err error) {
 			if i < rescuers {
 				return storetest.RetryOnLockTimeout(func() error {

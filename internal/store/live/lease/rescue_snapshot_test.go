@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -240,7 +241,7 @@ func TestBackgroundSearchIsRepeatedIfTheWorkerClaimedAgain(t *testing.T) {
 	jobs = append(jobs, k.MustInsert(tree.New(storetest.Task{}))...)
 	k.ExpireLease(workers[0])
 	db := slowSearches(k, workers[0], func(context.Context, any) string { return "" })
-	rescue := func() lease.RescueResult {
+	rescue := func() storetype.Rescued {
 		got, _ := lease.Rescue(t.Context(), db, 10)
 		lease.AwaitSearch(db)
 		return got

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,7 +45,7 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 	var after tree.ID
 	for limit := r.limit; ; {
 		var b rescueBatch
-		var result RescueResult
+		var result txRescue
 		err := r.db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
 			b = rescueBatch{worker: worker, limit: size.Limit(limit), after: after, searchLimit: searchLimit, list: list}
 			result, err = r.rescueBatch(ctx, tx, &b)
@@ -54,7 +55,7 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 		switch {
 		case err == nil:
 			size.Grow(result.jobs())
-			r.total.add(result)
+			addRescued(&r.total, result.Rescued)
 			result.deaths.Report(r.db)
 			limit, locked = min(2*limit, r.limit), locked+b.locked
 			switch {
@@ -67,7 +68,7 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 			case rejected != nil:
 				return rejected
 			default:
-				return fmt.Errorf("%d jobs: %w", locked, pgdb.ErrLocked)
+				return fmt.Errorf("%d jobs: %w", locked, storetype.ErrLocked)
 			}
 		case errors.Is(err, pgdb.ErrTreeChanged): // try again
 		case pgdb.IsLockTimeout(err):
@@ -108,7 +109,7 @@ const listedJobsSQL = `SELECT h.* FROM unnest($4::bigint[]) AS u(job) CROSS JOIN
 WHERE u.job > $3::bigint LIMIT $2::integer`
 
 // rescueBatch is one transaction of a rescue. It deletes the worker's row if no jobs remain.
-func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (result RescueResult, err error) {
+func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (result txRescue, err error) {
 	var expired bool
 	l := &loss{worker: b.worker}
 	if err := tx.QueryRow(ctx, r.db.SQL(lockExpiredSQL), int64(b.worker)).Scan(&expired, &l.running); err != nil || !expired {

@@ -97,7 +97,7 @@ func LocksAfterTimeout(ctx context.Context, db *pgdb.DB, err error, ids []int64,
 	return found, nil
 }
 
-// ExplainLockTimeout turns a lock timeout into a [*jobsql.LockedError] if a transaction keeps one of the jobs locked. It
+// ExplainLockTimeout turns a lock timeout into a [*storetype.LockedError] if a transaction keeps one of the jobs locked. It
 // returns other errors, and nil, unchanged.
 func ExplainLockTimeout(ctx context.Context, db *pgdb.DB, err error, ids []int64) error {
 	if !pgdb.IsLockTimeout(err) {

@@ -3,7 +3,6 @@ package signals
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,23 +10,18 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Findings returns what the steps that the signal lets start would do that its sender may not expect.
-func (r Receipt) Findings() []tree.Finding { return gate.Merge(r.outlook.Findings) }
-
-// Releases returns up to 1,000 steps of other runs that wait for the signal's step, directly or not.
-func (r Receipt) Releases() []tree.StepRef { return slices.Clone(r.outlook.Releases) }
-
 // assess passes a signal through the gate if it completes a step of a scheduled run. Other signals cost no statement.
-func (s session) assess(ctx context.Context, step job, m message, r *Receipt) error {
-	completes := r.Status == Delivered && !r.Corrected && !m.Reject
+func (s session) assess(ctx context.Context, step job, m message, r *storetype.SignalReceipt) error {
+	completes := r.Status == storetype.SignalDelivered && !r.Corrected && !m.Reject
 	if !completes || step.meta[reserved.Schedule] == "" {
 		return nil
 	}
 	assessed, err := gate.Resume(ctx, s.db, s.tx, gate.Signal, gate.Job{ID: step.id, Parent: step.parent, Tree: step.root})
-	r.outlook = assessed
+	r.Findings, r.Releases = gate.Merge(assessed.Findings), assessed.Releases
 	return cmp.Or(err, assessed.Admit(m.strict))
 }
 
@@ -36,7 +30,7 @@ const scheduledSQL = `SELECT j.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN L
 	SELECT id, coalesce(parent_id, 0), root_id FROM {s}.jobs WHERE id = u.id AND ` + jobsql.MayHaveSchedule + ` OFFSET 0) j`
 
 // AssessMany passes one signal for many waiting steps through the gate. A rejection releases nothing.
-func AssessMany(ctx context.Context, db *pgdb.DB, steps []tree.ID, d Delivery) (gate.Outlook, error) {
+func AssessMany(ctx context.Context, db *pgdb.DB, steps []tree.ID, d storetype.Delivery) (gate.Outlook, error) {
 	if d.Reject {
 		return gate.Outlook{}, nil
 	}

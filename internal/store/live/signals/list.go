@@ -3,7 +3,6 @@ package signals
 import (
 	"context"
 	"fmt"
-	"time"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
@@ -12,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,16 +23,6 @@ type Filter struct {
 	After  tree.ID
 	Limit  int
 	Where  []string
-}
-
-// Step is a job that waits for a signal.
-type Step struct {
-	ID, RootID, ParentID tree.ID
-	Name, Prompt         string
-	Queue, RootKind      string
-	Since                time.Time
-	TimeoutAt            *time.Time
-	Held                 bool
 }
 
 // Waits is true of a live job that waits for a signal.
@@ -47,7 +37,7 @@ const TimesOut = `NOT held AND isfinite(seal_by) AND seal_by < greatest(created_
 // smallTree is the number of live jobs up to which a tree is read instead of all open jobs.
 const smallTree = 2_000
 
-// stepColumns selects a [Step] from job j. It looks up the root by jobs_pkey.
+// stepColumns selects a [storetype.WaitingSignal] from job j. It looks up the root by jobs_pkey.
 var stepColumns = `id, root_id, coalesce(parent_id, 0), coalesce(` + nameOf + `, ''),
 	coalesce(` + jobsql.RedactText(`(meta ->> '`+reserved.Prompt+`')`, "j.queue") + `, ''), queue,
 	coalesce((SELECT kind FROM {s}.jobs r WHERE r.id = j.root_id), ''), greatest(created_at, age_from),
@@ -98,19 +88,19 @@ func readSteps[T any](
 }
 
 // List returns a page of waiting steps by ascending id, and the After of the next page, or 0.
-func List(ctx context.Context, db *pgdb.DB, f Filter) (steps []Step, next tree.ID, err error) {
+func List(ctx context.Context, db *pgdb.DB, f Filter) (steps []storetype.WaitingSignal, next tree.ID, err error) {
 	if err := f.check(); err != nil {
 		return nil, 0, err
 	}
 	f.Limit = jobsql.PageSize(f.Limit)
-	steps, err = readSteps(ctx, db, f, pgx.RowToStructByPos[Step], func(q sq.SelectBuilder) sq.SelectBuilder {
+	steps, err = readSteps(ctx, db, f, pgx.RowToStructByPos[storetype.WaitingSignal], func(q sq.SelectBuilder) sq.SelectBuilder {
 		page := q.Column("*").Where(where.Texts(f.Where).Matches(where.Jobs, "j")).Suffix("ORDER BY id LIMIT ?::integer", int32(f.Limit+1))
 		return sq.Select(stepColumns).FromSelect(page, "j").OrderBy("id")
 	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("list waiting signals: %w", db.ExplainMissing(err))
 	}
-	steps, next = jobsql.Page(steps, f.Limit, func(s Step) tree.ID { return s.ID })
+	steps, next = jobsql.Page(steps, f.Limit, func(s storetype.WaitingSignal) tree.ID { return s.ID })
 	return steps, next, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -112,7 +113,7 @@ func (s session) find(ctx context.Context, to tree.ID, name string) (addressed j
 }
 
 // resolve decides what becomes of a signal, and returns the step to end or the job that is to keep it.
-func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt, target job, err error) {
+func (s session) resolve(ctx context.Context, to tree.ID, m message) (r storetype.SignalReceipt, target job, err error) {
 	addressed, found, err := s.find(ctx, to, m.Name)
 	if err == nil && m.Name == "" && addressed.step {
 		m.Name = addressed.meta[reserved.Signal]
@@ -121,7 +122,7 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	if err != nil {
 		return r, target, err
 	}
-	r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor}
+	r = storetype.SignalReceipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor}
 	if m.Name == "" {
 		return r, target, s.unknown(ctx, addressed, "")
 	}
@@ -131,7 +132,7 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 		if err == nil && target.meta[reserved.Needs] != "" {
 			err = s.checkReleased(ctx, target.id)
 		}
-		r.Status, r.JobID = Delivered, target.id
+		r.Status, r.JobID = storetype.SignalDelivered, target.id
 		return r, target, err
 	}
 	if dead := only(found, func(j *job) bool { return j.step }); len(dead) > 0 && (!m.Reject || dead[0].reason != tree.ReasonRejected) {
@@ -151,7 +152,7 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	case skipped:
 		return r, target, fmt.Errorf("%w: job %d, which waited for %q, timed out and was skipped", ErrRefused, r.JobID, m.Name)
 	case early && slices.ContainsFunc(found, func(j job) bool { return j.id == r.JobID && j.meta[reserved.EarlyPrefix+m.Name] == "" }):
-		r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor} // a duplicate has replaced the job that kept it
+		r = storetype.SignalReceipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor} // a duplicate has replaced the job that kept it
 	case r.JobID != 0 && len(others) > 0: // it may be meant for one of these, and so is no repeat
 		return r, target, fmt.Errorf("%w: job %d has received %q, and job %d expects it too; send it to one of them",
 			ErrRefused, r.JobID, m.Name, others[0].id)
@@ -160,13 +161,13 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	case r.JobID != 0 && !rejected && m.Reject:
 		return r, target, fmt.Errorf("%w: %s has already sent %q", ErrRefused, r.Actor, m.Name)
 	case r.JobID != 0:
-		r.Status = Repeated
+		r.Status = storetype.SignalRepeated
 		if early || len(above) == 0 {
 			return r, target, nil
 		}
 		target = job{id: r.JobID, root: r.RootID, parent: above[0]}
 		if r.Corrected, err = s.corrects(ctx, target, m); r.Corrected {
-			r.Status, r.Actor, r.SentAt = Delivered, m.Actor, time.Time{}
+			r.Status, r.Actor, r.SentAt = storetype.SignalDelivered, m.Actor, time.Time{}
 		}
 		return r, target, err
 	}
@@ -177,7 +178,7 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 		expecting = expecting[:1]
 	}
 	target, err = single(expecting, m.Name, "expect")
-	r.Status, r.JobID = Kept, target.id
+	r.Status, r.JobID = storetype.SignalKept, target.id
 	return r, target, err
 }
 

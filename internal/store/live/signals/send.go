@@ -7,12 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,41 +21,6 @@ var (
 	ErrUnknown = errors.New("unknown signal")
 	ErrRefused = errors.New("signal refused")
 )
-
-// Delivery is a signal to send.
-type Delivery struct {
-	Name    string
-	Payload any
-	Reject  bool
-	Actor   string
-	Note    string
-	Strict  bool
-}
-
-// Status says what became of a signal.
-type Status string
-
-// The statuses.
-const (
-	Delivered Status = "delivered"
-	Kept      Status = "kept"
-	Repeated  Status = "repeated"
-)
-
-// Receipt is the result of a signal.
-type Receipt struct {
-	Status Status
-	Name   string
-	JobID  tree.ID
-	RootID tree.ID
-	Actor  string
-	SentAt time.Time
-	Woken  []string
-
-	Corrected bool
-
-	outlook gate.Outlook
-}
 
 // Effects is what remains to be done once signals have been delivered and committed.
 type Effects struct {
@@ -93,9 +57,9 @@ type message struct {
 	strict bool
 }
 
-func newMessage(db *pgdb.DB, d Delivery) (m message, err error) {
+func newMessage(db *pgdb.DB, d storetype.Delivery) (m message, err error) {
 	m = message{Name: d.Name, Reject: d.Reject, Actor: d.Actor, Note: d.Note, strict: d.Strict}
-	if err := (jobsql.By{Actor: d.Actor, Reason: d.Note}).Check(); err != nil {
+	if err := (storetype.By{Actor: d.Actor, Reason: d.Note}).Check(); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if err := checkName(d.Name); err != nil && d.Name != "" {
@@ -121,7 +85,7 @@ func newMessage(db *pgdb.DB, d Delivery) (m message, err error) {
 }
 
 // Check validates a signal without using the database. Errors: [ErrInvalid].
-func Check(db *pgdb.DB, d Delivery) error {
+func Check(db *pgdb.DB, d storetype.Delivery) error {
 	_, err := newMessage(db, d)
 	return err
 }
@@ -130,7 +94,7 @@ func Check(db *pgdb.DB, d Delivery) error {
 // only says what would happen. It is safe to repeat.
 //
 // Locks: the step and its parent, or else the job that expects the signal; then those of a cascade.
-func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool) (r Receipt, e Effects, err error) {
+func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d storetype.Delivery, dryRun bool) (r storetype.SignalReceipt, e Effects, err error) {
 	m, err := newMessage(db, d)
 	if err == nil {
 		o := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.LongWait, Retry: pgdb.RetryLockTimeouts}
@@ -140,7 +104,7 @@ func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool)
 		})
 	}
 	if err != nil {
-		return Receipt{}, Effects{}, wrap(db, to, err)
+		return storetype.SignalReceipt{}, Effects{}, wrap(db, to, err)
 	}
 	e = e.Finish(ctx, db)
 	r.Woken = e.Woken
@@ -148,7 +112,7 @@ func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool)
 }
 
 // SendTx is [Send] in the caller's transaction, which remains usable after an error other than a broken connection.
-func SendTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, to tree.ID, d Delivery) (r Receipt, err error) {
+func SendTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, to tree.ID, d storetype.Delivery) (r storetype.SignalReceipt, err error) {
 	var e Effects
 	m, err := newMessage(db, d)
 	if err == nil {
@@ -157,7 +121,7 @@ func SendTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, to tree.ID, d Delivery
 		})
 	}
 	if err != nil {
-		return Receipt{}, wrap(db, to, err)
+		return storetype.SignalReceipt{}, wrap(db, to, err)
 	}
 	r.Woken = e.Woken
 	return r, nil
@@ -183,19 +147,19 @@ func (s session) queue(ctx context.Context, text string, read func(pgdb.RowScann
 
 // send resolves the signal without locks, locks what it found, and acts once it finds the same job under the lock.
 // A pipeline sends the writes with its commit, and r and e are complete only then.
-func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r *Receipt, e *Effects) (err error) {
+func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r *storetype.SignalReceipt, e *Effects) (err error) {
 	for locked := tree.ID(0); ; {
 		var target job
 		*r, target, err = s.resolve(ctx, to, m)
 		m.Name = r.Name
 		switch {
-		case err != nil || r.Status == Repeated:
+		case err != nil || r.Status == storetype.SignalRepeated:
 			return err
 		case dryRun:
 			return s.assess(ctx, target, m, r)
 		case target.id != locked:
 			rows, parents := []int64{int64(target.id)}, []int64(nil)
-			if r.Status == Delivered && target.parent != 0 {
+			if r.Status == storetype.SignalDelivered && target.parent != 0 {
 				parents = []int64{int64(target.parent)}
 			}
 			if err := pgdb.ExecSteps(ctx, s.tx, settle.LockSteps(s.db, pgdb.Union(rows, parents), parents)); err != nil {
@@ -205,7 +169,7 @@ func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r
 			continue
 		case r.Corrected:
 			r.SentAt, err = s.correct(ctx, target, m)
-		case r.Status == Kept:
+		case r.Status == storetype.SignalKept:
 			err = s.keep(ctx, target, m, &r.SentAt)
 		default:
 			if err = s.assess(ctx, target, m, r); err == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,7 +57,7 @@ var skipSQL = sync.OnceValue(func() string {
 
 // Apply completes the steps with the keys as skipped, with their descendants. tx must have inserted the tree, so that no worker has
 // seen them. Errors: [ErrRefused].
-func Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, keys []string, by jobsql.By) error {
+func Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, keys []string, by storetype.By) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -72,7 +73,7 @@ func Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, keys []st
 }
 
 // ApplyTo is [Apply] for a caller that has found the steps.
-func ApplyTo(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, steps []tree.ID, by jobsql.By) error {
+func ApplyTo(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, steps []tree.ID, by storetype.By) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -94,7 +95,7 @@ func readJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) ([]Job
 	return jobs, err
 }
 
-func skip(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []Job, steps []tree.ID, by jobsql.By) error {
+func skip(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []Job, steps []tree.ID, by storetype.By) error {
 	removed := map[int64]bool{}
 	waitedFor := map[sibling][]string{}
 	var topmost []int64

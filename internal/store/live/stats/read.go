@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 const (
@@ -30,18 +31,8 @@ type Filter struct {
 // Result is the result of [Read].
 type Result struct {
 	Step   time.Duration
-	Points []Point
-	Queues map[string][]Point
-}
-
-// Point is the statistics of one step.
-type Point struct {
-	At                               time.Time
-	Completed, Failed, Dead, Claimed int64
-	MeanWait, MaxWait                time.Duration
-	Ready, Scheduled, Running        int64
-	OldestReady                      time.Duration
-	Sampled, Capped                  bool
+	Points []storetype.StatsPoint
+	Queues map[string][]storetype.StatsPoint
 }
 
 func (f Filter) withDefaults() (Filter, error) {
@@ -100,7 +91,7 @@ func Read(ctx context.Context, db *pgdb.DB, f Filter) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	empty := make([]Point, (f.Range+f.Step-1)/f.Step)
+	empty := make([]storetype.StatsPoint, (f.Range+f.Step-1)/f.Step)
 	for i := range empty {
 		empty[i].At = current.Add(time.Duration(i+1-len(empty)) * f.Step)
 	}
@@ -113,22 +104,22 @@ func Read(ctx context.Context, db *pgdb.DB, f Filter) (Result, error) {
 	}
 	type found struct {
 		Series string
-		Point
+		storetype.StatsPoint
 	}
 	rows, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.JoinPlan}, pgx.RowToStructByPos[found], readSQL,
 		minutes, empty[0].At, step, f.Queues, series)
-	out := Result{Step: f.Step, Points: slices.Clone(empty), Queues: map[string][]Point{}}
+	out := Result{Step: f.Step, Points: slices.Clone(empty), Queues: map[string][]storetype.StatsPoint{}}
 	for _, r := range rows { // the total comes first
 		switch i := int(r.At.Sub(empty[0].At) / f.Step); {
 		case i >= len(empty): // a new step has begun
 		case r.Series == "":
-			out.Points[i], empty[i].Sampled = r.Point, r.Sampled
+			out.Points[i], empty[i].Sampled = r.StatsPoint, r.Sampled
 		default:
 			if out.Queues[r.Series] == nil {
 				out.Queues[r.Series] = slices.Clone(empty)
 			}
 			r.Sampled = empty[i].Sampled
-			out.Queues[r.Series][i] = r.Point
+			out.Queues[r.Series][i] = r.StatsPoint
 		}
 	}
 	return out, err

@@ -15,13 +15,14 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
 // combine merges points, because a test may span two steps.
-func combine(points []stats.Point) (all stats.Point) {
+func combine(points []storetype.StatsPoint) (all storetype.StatsPoint) {
 	for _, p := range points {
 		all.Completed, all.Failed, all.Dead = all.Completed+p.Completed, all.Failed+p.Failed, all.Dead+p.Dead
 		all.Ready, all.Scheduled, all.Running = max(all.Ready, p.Ready), max(all.Scheduled, p.Scheduled), max(all.Running, p.Running)
@@ -60,8 +61,8 @@ func TestStatistics(t *testing.T) {
 	for _, span := range []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
 		got := read(stats.Filter{Range: span, ByQueue: true})
 		assert.Equal(t, span, time.Duration(len(got.Points))*got.Step)
-		assert.Equal(t, stats.Point{Completed: 8, Failed: 8, Dead: 4}, combine(got.Points))
-		assert.Equal(t, stats.Point{Completed: 4, Failed: 4}, combine(got.Queues["a"]))
+		assert.Equal(t, storetype.StatsPoint{Completed: 8, Failed: 8, Dead: 4}, combine(got.Points))
+		assert.Equal(t, storetype.StatsPoint{Completed: 4, Failed: 4}, combine(got.Queues["a"]))
 	}
 
 	// The samples of several reapers do not add up.
@@ -73,8 +74,8 @@ func TestStatistics(t *testing.T) {
 	require.NoError(t, c.Flush(ctx, db))
 	storetest.Concurrently(t, 3, func(int) error { return stats.Sample(ctx, db) })
 	got := read(stats.Filter{Queues: []string{"c", "d"}, ByQueue: true})
-	assert.Equal(t, stats.Point{Ready: 4, Scheduled: 1, Running: 2, Sampled: true}, combine(got.Points))
-	assert.Equal(t, stats.Point{Ready: 1, Sampled: true}, combine(got.Queues["d"]))
+	assert.Equal(t, storetype.StatsPoint{Ready: 4, Scheduled: 1, Running: 2, Sampled: true}, combine(got.Points))
+	assert.Equal(t, storetype.StatsPoint{Ready: 1, Sampled: true}, combine(got.Queues["d"]))
 	assert.False(t, got.Points[0].Sampled)
 	var mean, oldest time.Duration
 	for _, p := range got.Points {

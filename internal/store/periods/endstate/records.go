@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -204,7 +205,7 @@ const supersedeSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, act
 	FROM (VALUES ($1::bigint, $3::bigint, 'to', $2::bigint), ($2::bigint, $2::bigint, 'from', $1::bigint)) AS r(root, job, link, other)`
 
 // Supersede records that a new tree takes the place of an old one, and of all its other runs.
-func Supersede(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Replacement, by jobsql.By) error {
+func Supersede(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Replacement, by storetype.By) error {
 	return db.ExecTx(ctx, tx, supersedeSQL, int64(r.Old), int64(r.New), int64(cmp.Or(r.From, r.Old)), r.Queue, by.Actor, pgdb.OrNull(by.Reason),
 		int32(r.Repeated), int32(r.Reused), r.UndoReused, r.Allow.String())
 }

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // These statements use the primary keys.
@@ -38,7 +38,7 @@ const (
 
 // Accept records that one step's work is good enough, although these inputs of it have changed or are outdated. Errors: [ErrNotWaiting]
 // if its period has a new run by now. Locks: that of releasers, the step's period, and then its edges.
-func Accept(ctx context.Context, db *pgdb.DB, inputs []*standing.Input, by jobsql.By) error {
+func Accept(ctx context.Context, db *pgdb.DB, inputs []*standing.Input, by storetype.By) error {
 	step := inputs[0].User
 	var jobs []int64
 	var numbers []int32

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,7 +41,7 @@ const (
 
 // Waive records that a step does without the selected edges, and returns them. A releaser then starts the step if it needs nothing else.
 // A dead step keeps the waiver for its retry. Errors: [ErrNotWaiting]. Locks: that of releasers, and then the edges.
-func Waive(ctx context.Context, db *pgdb.DB, w Waiver, by jobsql.By) (edges []Edge, err error) {
+func Waive(ctx context.Context, db *pgdb.DB, w Waiver, by storetype.By) (edges []Edge, err error) {
 	if !w.DryRun {
 		if err := by.Check(); err != nil {
 			return nil, err
@@ -60,7 +60,7 @@ func Waive(ctx context.Context, db *pgdb.DB, w Waiver, by jobsql.By) (edges []Ed
 	return edges, nil
 }
 
-func (w Waiver) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) ([]Edge, error) {
+func (w Waiver) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By) ([]Edge, error) {
 	if err := lock(ctx, db, tx, true); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ type waiverDetail struct {
 }
 
 // record audits a decision about a step, and has a releaser examine its run.
-func (d waiverDetail) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job tree.ID, root int64, by jobsql.By) error {
+func (d waiverDetail) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job tree.ID, root int64, by storetype.By) error {
 	d.Count = len(d.Needs)
 	d.Needs = d.Needs[:min(d.Count, maxAudited)]
 	detail, _ := json.Marshal(d) // strings always encode

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -138,7 +138,7 @@ const giveUpSQL = `WITH locked AS MATERIALIZED (
 
 // GiveUp records that nobody will make up those of the periods that are missing and not live, and returns them. The schedule must be
 // locked, and tx must not wait for a job afterward.
-func GiveUp(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, keys []Key, by jobsql.By) ([]Key, error) {
+func GiveUp(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, keys []Key, by storetype.By) ([]Key, error) {
 	targets := func(k *Key) []any { return []any{utc{&k.Start}, &k.Position, &k.Kind} }
 	return collect(ctx, db, tx, targets, giveUpSQL, append(keyArgs(schedule, keys), by.Actor, by.Reason)...)
 }

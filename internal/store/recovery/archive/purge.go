@@ -12,16 +12,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Require sets whether a queue's dead letters must be archived when they are purged. It returns false if nothing changed. Locks: its row.
-func Require(ctx context.Context, db *pgdb.DB, queue string, required bool, by jobsql.By) (bool, error) {
+func Require(ctx context.Context, db *pgdb.DB, queue string, required bool, by storetype.By) (bool, error) {
 	return queues.Update(ctx, db, queue, by, "dead_archive", `
 		INSERT INTO {s}.queues AS q (name, archive) VALUES ($1::text, nullif($2::boolean, false))
 		ON CONFLICT (name) DO UPDATE SET archive = excluded.archive WHERE q.archive IS DISTINCT FROM excluded.archive

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -195,9 +196,9 @@ type Bulk struct {
 	ID    ID
 	Kind  Kind
 	State State
-	By    jobsql.By // the actor that started it, and the reason
-	Owner string    // as in Spec
-	Why   string    // why it stopped, which lock it is waiting for, or why its canary has no outcome
+	By    storetype.By // the actor that started it, and the reason
+	Owner string       // as in Spec
+	Why   string       // why it stopped, which lock it is waiting for, or why its canary has no outcome
 
 	Filter  *deadletter.DeadFilter // nil: the entries were named
 	Options deadletter.RestoreOptions

@@ -11,16 +11,16 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // request is the last pause, resumption or cancellation of a whole operation. Parts that have ended store it too, so that a node
 // that was down learns of it.
 type request struct {
-	Serial int       `json:"serial"`
-	State  State     `json:"state"`
-	By     jobsql.By `json:"by"`
+	Serial int          `json:"serial"`
+	State  State        `json:"state"`
+	By     storetype.By `json:"by"`
 }
 
 // request returns the latest one that any part has. A cancellation is final.
@@ -61,7 +61,7 @@ func (q request) apply(ctx context.Context, db *pgdb.DB, b *bulkRow) (changed bo
 }
 
 // setState pauses, resumes or cancels the parts that can be reached.
-func (rows nodeRows) setState(ctx context.Context, to State, by jobsql.By) (changed bool, err error) {
+func (rows nodeRows) setState(ctx context.Context, to State, by storetype.By) (changed bool, err error) {
 	if rows.state().Ended() {
 		return false, nil
 	}

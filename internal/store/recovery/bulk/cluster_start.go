@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Part is an operation's work on one node. The parts differ only in their selections: the pace, the canary and MaxMatched are
@@ -57,7 +57,7 @@ type span struct {
 // StartParts starts one operation with at least one part, in the order of the nodes. No part commits before all have been
 // counted and written. It records the nodes that it starts without. On a single server, it is [Start], [StartJobBulk] or
 // [StartRerun].
-func StartParts(ctx context.Context, db *pgdb.DB, parts []Part, without []cluster.Node, by jobsql.By) (*Bulk, error) {
+func StartParts(ctx context.Context, db *pgdb.DB, parts []Part, without []cluster.Node, by storetype.By) (*Bulk, error) {
 	switch is, err := cluster.Is(ctx, db); {
 	case err != nil:
 		return nil, err
@@ -128,7 +128,7 @@ type starter struct {
 	id      ID
 	parts   []Part
 	without []int
-	by      jobsql.By
+	by      storetype.By
 	txs     []pgx.Tx
 	rows    nodeRows
 	written bool // only the commits remain

@@ -9,10 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 //
 // Errors: [deadletter.ErrAll], [jobsql.ErrBadFilter], [deadletter.ErrTooManyMatches]. Locks: a retry waits for
 // purges ([deadletter.AwaitPurges]). The count reads every match, using the same index as [deadletter.DeadLetters].
-func Start(ctx context.Context, db *pgdb.DB, p Spec, by jobsql.By) (*Bulk, error) {
+func Start(ctx context.Context, db *pgdb.DB, p Spec, by storetype.By) (*Bulk, error) {
 	p, err := p.checked()
 	if err == nil {
 		err = by.Check()
@@ -91,7 +91,7 @@ func create(ctx context.Context, db *pgdb.DB, insert func(pgx.Tx) (ID, error)) (
 	return &b.Bulk, nil
 }
 
-func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By, given ID) (id ID, err error) {
+func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by storetype.By, given ID) (id ID, err error) {
 	isRetry := p.Kind == KindRetry
 	if isRetry {
 		if err := deadletter.AwaitPurges(ctx, db, tx); err != nil {
@@ -159,20 +159,20 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 // Pause pauses a bulk operation until it is resumed or cancelled. It waits for a step in progress to finish. It
 // returns false and changes nothing if the operation is already paused or has ended. Errors: [ErrNoBulk]. Locks: the
 // operation's row.
-func Pause(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error) {
+func Pause(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, error) {
 	return setBulkState(ctx, db, id, by, "bulk_pause", `state = 'paused'`, `state IN ('running', 'canary')`)
 }
 
 // Resume resumes a paused bulk operation. A canary's time limit keeps running during a pause. It returns false and
 // changes nothing if the operation is not paused. Errors and locks: as Pause.
-func Resume(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error) {
+func Resume(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, error) {
 	return setBulkState(ctx, db, id, by, "bulk_resume",
 		`state = CASE WHEN canary_trees IS NULL OR canary_passed THEN 'running' ELSE 'canary' END`, `state = 'paused'`)
 }
 
 // Cancel ends a bulk operation without undoing its work. It returns false and changes nothing if the operation has
 // already ended. Errors and locks: as Pause.
-func Cancel(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error) {
+func Cancel(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, error) {
 	// The sums column also holds the stepState, which may be large. Only the keys of Sums and the number of children are kept.
 	keep, err := json.Marshal(Sums{})
 	if err != nil {
@@ -186,7 +186,7 @@ func Cancel(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error)
 
 // setBulkState changes the state, by the primary key, and writes the audit if that changed anything. more are the
 // parameters from $6 on.
-func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By, action, set, where string, more ...any) (bool, error) {
+func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by storetype.By, action, set, where string, more ...any) (bool, error) {
 	if err := by.Check(); err != nil {
 		return false, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -183,7 +184,7 @@ func sameKey(a, b *deadletter.DeadKey) bool {
 // describeLock sets Why to describe the lock that the operation is waiting for.
 func describeLock(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, d deferral) error {
 	by, err := jobsql.FindLocker(ctx, db, pgdb.PgxTx(tx), d.Row)
-	b.Why = fmt.Sprintf("waiting for locked rows, including rows of tree %d: %v", d.Root, &jobsql.LockedError{ID: tree.ID(d.Row), By: by})
+	b.Why = fmt.Sprintf("waiting for locked rows, including rows of tree %d: %v", d.Root, &storetype.LockedError{ID: tree.ID(d.Row), By: by})
 	if d.Row == 0 {
 		b.Why = fmt.Sprintf("waiting for rows that tree %d needs, locked by %v", d.Root, by)
 	}

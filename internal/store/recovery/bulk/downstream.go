@@ -22,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -251,7 +252,7 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 		after.restored.Woken = result.Queues
 	case pgdb.IsLockTimeout(err): // such a lock is brief, and periods should take their turns in order
 		if b.lockedWait() > idleWait { // it has lasted longer than a scheduler's would
-			b.Why = fmt.Sprintf("waiting for %s, which is locked by %v", name, jobsql.Locker{})
+			b.Why = fmt.Sprintf("waiting for %s, which is locked by %v", name, storetype.Locker{})
 		}
 		b.idle = true
 		out.Locked = true

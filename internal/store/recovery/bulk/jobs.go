@@ -9,12 +9,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,9 +32,9 @@ const (
 type JobBulkSpec struct {
 	Kind Kind
 	// Scope says what is selected: jobs (ScopeJob), jobs with their descendants (ScopeBranch) or trees (ScopeTree).
-	Scope control.Scope
+	Scope storetype.Scope
 	// Filter selects the jobs, or the trees by their roots. Alternatively IDs lists at most MaxIDs jobs.
-	Filter   control.JobFilter
+	Filter   storetype.JobFilter
 	IDs      []tree.ID
 	Priority int     // for KindPriority
 	Pace     float64 // jobs per second, as in Spec; a cancelled tree counts as one
@@ -43,14 +43,14 @@ type JobBulkSpec struct {
 	// Owner is stored with the operation, for a front end that decides who may control it.
 	Owner string
 	// To is the target of KindMove.
-	To control.MoveTarget
+	To storetype.MoveTarget
 }
 
 // Check reports what is wrong with the operation, or nil.
 func (p JobBulkSpec) Check() error {
 	switch p.Kind {
 	case KindCancel, KindHold, KindRelease, KindPriority, KindRunNow:
-		if p.To != (control.MoveTarget{}) {
+		if p.To != (storetype.MoveTarget{}) {
 			return fmt.Errorf("coppice: a bulk %s does not accept a new queue or kind", p.Kind)
 		}
 	case KindMove:
@@ -61,23 +61,23 @@ func (p JobBulkSpec) Check() error {
 		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority, run_now or move", tree.Clip(string(p.Kind), 40))
 	}
 	switch {
-	case p.Scope != control.ScopeJob && p.Scope != control.ScopeBranch && p.Scope != control.ScopeTree:
+	case p.Scope != storetype.ScopeJob && p.Scope != storetype.ScopeBranch && p.Scope != storetype.ScopeTree:
 		return fmt.Errorf("coppice: invalid scope %q: expected job, branch or tree", tree.Clip(string(p.Scope), 40))
 	case p.Priority != 0 && p.Kind != KindPriority:
 		return fmt.Errorf("coppice: a bulk %s does not accept a priority", p.Kind)
 	}
-	if err := checkSelection(p.IDs, p.Filter.IsZero(), control.ErrAllJobs); err != nil {
+	if err := checkSelection(p.IDs, control.IsZeroFilter(p.Filter), control.ErrAllJobs); err != nil {
 		return err
 	}
-	return errors.Join(checkPace(p.Pace), control.CheckPriority(p.Priority), p.Filter.Check())
+	return errors.Join(checkPace(p.Pace), control.CheckPriority(p.Priority), control.CheckFilter(p.Filter))
 }
 
 // JobBulk holds the parameters that only a bulk operation on live jobs or trees has.
 type JobBulk struct {
-	Scope    control.Scope      `json:"scope"`
-	Priority int                `json:"priority,omitempty"`
-	Filter   *control.JobFilter `json:"-"` // nil: the entries were named
-	To       control.MoveTarget `json:"move,omitzero"`
+	Scope    storetype.Scope      `json:"scope"`
+	Priority int                  `json:"priority,omitempty"`
+	Filter   *storetype.JobFilter `json:"-"` // nil: the entries were named
+	To       storetype.MoveTarget `json:"move,omitzero"`
 }
 
 // CountJobBulk counts what [StartJobBulk] would select now. It takes no locks. Errors: those of [JobBulkSpec.Check].
@@ -102,7 +102,7 @@ func CountJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec) (n control.Se
 		if err == nil && p.Kind == KindCancel {
 			n.FailureJobs, err = selection.FailureJobs(ctx, db, tx)
 		}
-		if err == nil && p.Kind == KindCancel && p.Scope != control.ScopeTree {
+		if err == nil && p.Kind == KindCancel && p.Scope != storetype.ScopeTree {
 			n.Above, err = selection.FinalizersAbove(ctx, db, tx)
 		}
 		return err
@@ -163,16 +163,16 @@ const (
 // StartJobBulk starts a bulk operation on live jobs or trees (docs/internals/dead-letters.md, Bulks on live jobs). It stores the
 // ids of the matches; [Step] does the work. Named jobs that are not live are refused immediately.
 //
-// Errors: those of [JobBulkSpec.Check]; [*control.HasChildrenError] if ScopeJob is to cancel a job with live children;
+// Errors: those of [JobBulkSpec.Check]; [*storetype.HasChildrenError] if ScopeJob is to cancel a job with live children;
 // [deadletter.ErrTooManyMatches]. Locks: none.
-func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by jobsql.By) (*Bulk, error) {
+func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by storetype.By) (*Bulk, error) {
 	if err := errors.Join(p.Check(), by.Check()); err != nil {
 		return nil, err
 	}
 	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startJobBulk(ctx, db, tx, p, by, 0) })
 }
 
-func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by jobsql.By, given ID) (id ID, err error) {
+func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by storetype.By, given ID) (id ID, err error) {
 	options, err := json.Marshal(JobBulk{Scope: p.Scope, Priority: p.Priority, To: p.To})
 	var filter []byte
 	if err == nil && len(p.IDs) == 0 {
@@ -207,10 +207,10 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	if err := deadletter.CheckMatched(b.Matched, p.MaxMatched); err != nil {
 		return 0, err
 	}
-	if p.Kind == KindCancel && p.Scope == control.ScopeJob && len(parent) > 0 {
-		return 0, &control.HasChildrenError{ID: tree.ID(parent[0]), Children: int(parent[1])}
+	if p.Kind == KindCancel && p.Scope == storetype.ScopeJob && len(parent) > 0 {
+		return 0, &storetype.HasChildrenError{ID: tree.ID(parent[0]), Children: int(parent[1])}
 	}
-	b.refuse(pgdb.Column(selection.NotLive, func(e control.NotLiveError) deadletter.Refusal {
+	b.refuse(pgdb.Column(selection.NotLive, func(e storetype.NotLiveError) deadletter.Refusal {
 		return deadletter.Refusal{ID: e.ID, Because: deadletter.RefusedNotLive, State: e.State}
 	}))
 	refusedBy, refusals, _, err := b.encodeLists()

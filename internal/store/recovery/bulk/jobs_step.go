@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -74,7 +75,7 @@ func stepJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 	b.Done += int64(out.Taken)
 	b.Entries += int64(result.Changed)
 	b.Jobs += int64(result.Jobs)
-	if b.Live.Scope == control.ScopeTree {
+	if b.Live.Scope == storetype.ScopeTree {
 		b.Trees = b.Entries
 	}
 	b.refuse(pgdb.Column(result.HasChildren, func(id int64) deadletter.Refusal {
@@ -93,7 +94,7 @@ func stepJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 	case b.carried.Locked >= b.Left(): // every remaining entry has been tried since the last progress
 		by, err := jobsql.FindLocker(ctx, db, pgdb.PgxTx(tx), result.LockedRow)
 		if b.Why = fmt.Sprintf("waiting for rows that are locked by %v", by); result.LockedRow != 0 {
-			b.Why = fmt.Sprintf("waiting for locked rows: %v", &jobsql.LockedError{ID: tree.ID(result.LockedRow), By: by})
+			b.Why = fmt.Sprintf("waiting for locked rows: %v", &storetype.LockedError{ID: tree.ID(result.LockedRow), By: by})
 		}
 		b.carried.Locked, out.Locked, out.Wait = 0, true, b.lockedWait()
 		return err
@@ -112,7 +113,7 @@ func (b *bulkRow) nextBatch(list entryList, want int) control.Batch {
 	if want == entriesPerList && b.Pace == 0 {
 		batch.MaxJobs = jobsql.UpdateChunk
 	}
-	if b.Kind == KindCancel && b.Live.Scope == control.ScopeTree {
+	if b.Kind == KindCancel && b.Live.Scope == storetype.ScopeTree {
 		want = min(want, maxCancelledTrees)
 	}
 	batch.Entries = list.ids[:min(want, len(list.ids))]

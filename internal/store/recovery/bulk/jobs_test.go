@@ -21,11 +21,12 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func inQueue(kind store.BulkKind, scope store.Scope, queue string) store.JobBulkSpec {
-	return store.JobBulkSpec{Kind: kind, Scope: scope, Filter: store.JobFilter{Queues: []string{queue}}}
+	return store.JobBulkSpec{Kind: kind, Scope: scope, Filter: storetype.JobFilter{Queues: []string{queue}}}
 }
 
 func startJobBulk(k *storetest.Fixture, spec store.JobBulkSpec) store.BulkID {
@@ -108,11 +109,11 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 
 	t.Run("a parent is cancelled only with its descendants, and never runs", func(t *testing.T) {
 		ids := k.MustInsert(storetest.ParentOf(3, "c"))
-		spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: store.JobFilter{RootID: ids[0]}}
+		spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: storetype.JobFilter{RootID: ids[0]}}
 		_, err := k.StartJobBulk(t.Context(), spec, storetest.Actor())
-		has, ok := errors.AsType[*store.HasChildrenError](err)
+		has, ok := errors.AsType[*storetype.HasChildrenError](err)
 		require.True(t, ok, "%v", err)
-		require.Equal(t, store.HasChildrenError{ID: ids[0], Children: 3}, *has)
+		require.Equal(t, storetype.HasChildrenError{ID: ids[0], Children: 3}, *has)
 		spec.Scope = store.ScopeBranch
 		got := run(spec)
 		require.Equal(t, []int64{4, 1, 3}, []int64{got.Matched, got.Entries, got.Sums.Along})
@@ -165,7 +166,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 	})
 
 	t.Run("invalid operations are not stored", func(t *testing.T) {
-		before, all := k.QueryInt(`SELECT count(*) FROM coppice.job_bulks`), store.JobFilter{All: true}
+		before, all := k.QueryInt(`SELECT count(*) FROM coppice.job_bulks`), storetype.JobFilter{All: true}
 		for want, spec := range map[string]store.JobBulkSpec{
 			"set All":         {Kind: store.BulkHold, Scope: store.ScopeJob},
 			"no entries":      {Kind: store.BulkHold, Scope: store.ScopeJob, IDs: []tree.ID{}},
@@ -174,14 +175,14 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 			"invalid scope":   {Kind: store.BulkHold, Filter: all},
 			"priority 99999":  {Kind: store.BulkPriority, Scope: store.ScopeJob, Filter: all, Priority: 99999},
 			"pace of NaN":     {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: all, Pace: math.NaN()},
-			"invalid state":   {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: store.JobFilter{States: []tree.State{tree.Dead}}},
+			"invalid state":   {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: storetype.JobFilter{States: []tree.State{tree.Dead}}},
 			"contains NUL":    inQueue(store.BulkHold, store.ScopeJob, "\x00"),
 		} {
 			_, err := k.StartJobBulk(t.Context(), spec, storetest.Actor())
 			require.ErrorContains(t, err, want)
 		}
 		require.Equal(t, before, k.QueryInt(`SELECT count(*) FROM coppice.job_bulks`))
-		require.Zero(t, run(store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: store.JobFilter{Kinds: []string{}}}).Matched)
+		require.Zero(t, run(store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: storetype.JobFilter{Kinds: []string{}}}).Matched)
 	})
 
 	t.Run("all kinds share one list, but older releases see only their own", func(t *testing.T) {
@@ -215,17 +216,17 @@ func TestFiltersSelectTheSameJobsAndTreesAsLists(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '1 day' WHERE root_id = $1`, int64(stalled[0]))
 	hourAgo := time.Now().Add(-time.Hour)
 	for _, c := range []struct {
-		filter      store.JobFilter
+		filter      storetype.JobFilter
 		jobs, trees int
 	}{
-		{store.JobFilter{All: true}, 6, 2},
-		{store.JobFilter{Held: true}, 3, 1},
-		{store.JobFilter{Stalled: true}, 1, 1},
-		{store.JobFilter{Stalled: true, Held: true}, 0, 0},
-		{store.JobFilter{Tags: []string{"x"}, States: []tree.State{tree.Waiting}}, 1, 1},
-		{store.JobFilter{States: []tree.State{tree.Ready}}, 3, 0},
-		{store.JobFilter{CreatedBefore: hourAgo}, 2, 1},
-		{store.JobFilter{CreatedAfter: hourAgo}, 4, 1},
+		{storetype.JobFilter{All: true}, 6, 2},
+		{storetype.JobFilter{Held: true}, 3, 1},
+		{storetype.JobFilter{Stalled: true}, 1, 1},
+		{storetype.JobFilter{Stalled: true, Held: true}, 0, 0},
+		{storetype.JobFilter{Tags: []string{"x"}, States: []tree.State{tree.Waiting}}, 1, 1},
+		{storetype.JobFilter{States: []tree.State{tree.Ready}}, 3, 0},
+		{storetype.JobFilter{CreatedBefore: hourAgo}, 2, 1},
+		{storetype.JobFilter{CreatedAfter: hourAgo}, 4, 1},
 	} {
 		f := c.filter
 		jobs, _, err := k.LiveJobs(t.Context(), store.LiveFilter{
@@ -278,7 +279,7 @@ func TestBulkOnALargeTreeContinuesAfterAKillAndALock(t *testing.T) {
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
 	large, small := k.MustInsert(storetest.ParentOf(10_500, "large")), k.MustInsert(storetest.ParentOf(2, "small"))
-	id := startJobBulk(k, store.JobBulkSpec{Kind: store.BulkHold, Scope: store.ScopeTree, Filter: store.JobFilter{All: true}})
+	id := startJobBulk(k, store.JobBulkSpec{Kind: store.BulkHold, Scope: store.ScopeTree, Filter: storetype.JobFilter{All: true}})
 	require.EqualValues(t, 5_000, k.MustStepBulk(id).Jobs)
 
 	// The second step changes its jobs, and then waits to save the operation.
@@ -326,7 +327,7 @@ func TestTwoProcessesStepABulkWhileWorkersRun(t *testing.T) {
 			for range trees {
 				k.MustInsert(storetest.ParentOf(8, tree.DefaultQueue).Add(storetest.OpenParent())) // so that no tree can complete
 			}
-			id := startJobBulk(k, store.JobBulkSpec{Kind: kind, Scope: store.ScopeTree, Filter: store.JobFilter{All: true}, Pace: 50})
+			id := startJobBulk(k, store.JobBulkSpec{Kind: kind, Scope: store.ScopeTree, Filter: storetype.JobFilter{All: true}, Pace: 50})
 			stores := []*store.Store{k.WithPoolSize(1), k.WithPoolSize(1)}
 			workers := []tree.WorkerID{k.Worker(), k.Worker()}
 			var ended atomic.Bool

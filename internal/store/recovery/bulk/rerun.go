@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,7 +57,7 @@ func (p RerunSpec) Check() error {
 	if skipErr := cmp.Or(skipstep.CheckKeys(p.Skip), p.Allow.Check()); err == nil && skipErr != nil {
 		err = fmt.Errorf("%w: %w", jobsql.ErrBadFilter, skipErr)
 	}
-	return cmp.Or(err, checkPace(p.Pace), control.CheckTerms(control.JobFilter{Queues: p.Queues}), jobsql.CheckSearchTerm("key", p.FromKey))
+	return cmp.Or(err, checkPace(p.Pace), control.CheckTerms(storetype.JobFilter{Queues: p.Queues}), jobsql.CheckSearchTerm("key", p.FromKey))
 }
 
 // RerunBulk holds the parameters that only a bulk rerun has. It is stored in the filter column.
@@ -111,14 +112,14 @@ const startRerunSQL = `WITH inserted AS (
 
 // StartRerun starts a bulk rerun of exactly the trees of a plan; [Step] does the work. Errors: [deadletter.ErrTooManyMatches].
 // Locks: none.
-func StartRerun(ctx context.Context, db *pgdb.DB, p *RerunPlan, by jobsql.By) (*Bulk, error) {
+func StartRerun(ctx context.Context, db *pgdb.DB, p *RerunPlan, by storetype.By) (*Bulk, error) {
 	if err := by.Check(); err != nil {
 		return nil, err
 	}
 	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startRerun(ctx, db, tx, p, by, 0) })
 }
 
-func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by jobsql.By, given ID) (id ID, err error) {
+func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by storetype.By, given ID) (id ID, err error) {
 	if err := deadletter.CheckMatched(int64(len(p.Trees)), p.Spec.MaxMatched); err != nil {
 		return 0, err
 	}

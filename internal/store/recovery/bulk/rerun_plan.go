@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -131,7 +132,7 @@ func (p *RerunPlan) selectTrees(ctx context.Context, db *pgdb.DB, progress func(
 	}
 	query := idscan.Query{
 		Tables: []where.Table{where.Jobs, where.DeadJobs, where.DismissedJobs, where.History},
-		Filter: control.JobConditions(control.JobFilter{Queues: p.Spec.Queues, CreatedBefore: p.Spec.CreatedBefore}),
+		Filter: control.JobConditions(storetype.JobFilter{Queues: p.Spec.Queues, CreatedBefore: p.Spec.CreatedBefore}),
 	}
 	if query.Where, err = where.Parse(p.Spec.Where); err != nil {
 		return err
@@ -274,7 +275,7 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 	for _, root := range p.Trees[:checked] {
 		var r rerun.Result
 		err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) (err error) {
-			r, err = rules.Run(ctx, db, pgdb.PgxTx(tx), root, jobsql.By{})
+			r, err = rules.Run(ctx, db, pgdb.PgxTx(tx), root, storetype.By{})
 			return err
 		})
 		if p.refuse(root, err) {

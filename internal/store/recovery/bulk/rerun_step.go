@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -43,7 +44,7 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 			b.CanaryTrees = append(b.CanaryTrees, result.Tree)
 		}
 	case pgdb.IsLockTimeout(err), refusal.Because == deadletter.RefusedBusy:
-		b.Why = fmt.Sprintf("waiting for tree %d or its schedule, which is locked by %v", root, jobsql.Locker{})
+		b.Why = fmt.Sprintf("waiting for tree %d or its schedule, which is locked by %v", root, storetype.Locker{})
 		b.idle, out.Locked, out.Wait = true, true, b.lockedWait()
 		return nil
 	case refused:

@@ -9,10 +9,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -94,7 +94,7 @@ func runStep(ctx context.Context, db *pgdb.DB, id ID, prefetched *prefetchedStep
 	if pgdb.IsLockTimeout(err) {
 		var b *Bulk
 		if b, err = Get(ctx, db, id); err == nil {
-			b.Why = fmt.Sprintf("waiting for a table that is locked by %v", jobsql.Locker{})
+			b.Why = fmt.Sprintf("waiting for a table that is locked by %v", storetype.Locker{})
 			return &StepResult{Bulk: *b, Locked: true, Wait: idleWait}, nil
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +32,7 @@ func ReadReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (Re
 
 // Cancel moves the dead letters to the history, and returns how many it has moved. They are not dismissed, because that would forbid
 // their work in later reruns. The caller has locked them, and their tree has no live jobs.
-func (r Replaced) Cancel(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID, by jobsql.By) (n int, err error) {
+func (r Replaced) Cancel(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID, by storetype.By) (n int, err error) {
 	notes := slices.Repeat([]string{fmt.Sprintf("replaced by tree %d", successor)}, len(r.ids))
 	args := []any{
 		r.ids, r.seqs, r.deadChildren, notes,

@@ -5,24 +5,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // stalledByJob2 has the waiting job 1, with the dead children 2 and 3.
-func stalledByJob2(t *testing.T) (*storetest.Fixture, decision.Request, jobsql.By) {
+func stalledByJob2(t *testing.T) (*storetest.Fixture, decision.Request, storetype.By) {
 	t.Helper()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, round, dead, stalled_at) VALUES (1, 1, 'waiting', 'q', 'k', '{}', 1, 2, now());
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, queue, kind, args, reason)
 		SELECT generate_series(2, 3), 1, 1, 'dead', 'q', 'k', '{}', 'fatal'`)
-	return k, decision.Request{Filter: deadletter.DeadFilter{IDs: []tree.ID{2}}}, jobsql.By{Actor: "ann", Reason: "decided"}
+	return k, decision.Request{Filter: deadletter.DeadFilter{IDs: []tree.ID{2}}}, storetype.By{Actor: "ann", Reason: "decided"}
 }
 
 func TestADismissalOrTheRetryOfASiblingWins(t *testing.T) {

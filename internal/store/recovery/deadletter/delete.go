@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -116,12 +117,12 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 //
 // Jobs that are not dead letters or have live children are refused and do not affect the others. An entry is skipped if
 // the database rejects it ([Skipped]), or if another transaction keeps it or its parent locked for two seconds or the
-// session's own lock_timeout ([*jobsql.LockedError]). The others are still deleted, and the error names the first
+// session's own lock_timeout ([*storetype.LockedError]). The others are still deleted, and the error names the first
 // skipped entry. After any other error, the result reports what was deleted so far.
 //
 // Locks: live parents by ascending id, then dead parents, then parents in the history, so that they cannot be reopened,
 // then the other dead letters.
-func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (*Deleted, error) {
+func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by storetype.By) (*Deleted, error) {
 	var skipped Skipped
 	out, err := deleteDead(ctx, db, ids, &Removal{Actor: by}, &skipped)
 	return out, errors.Join(err, skipped.Err("delete dead letters"))
@@ -130,7 +131,7 @@ func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (
 // DeleteStillMatching is DeleteDead for dead letters that recently matched f. It silently skips any that no longer
 // match once locked, for example because they were restored and died again, or are now kept. Entries that the database
 // rejects are recorded in skipped rather than in the error; use the same skipped in all calls for the filter.
-func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, by jobsql.By, skipped *Skipped) (*Deleted, error) {
+func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, by storetype.By, skipped *Skipped) (*Deleted, error) {
 	if err := Prepare(ctx, db, &f); err != nil {
 		return &Deleted{}, fmt.Errorf("delete dead letters: %w", err)
 	}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,7 +21,7 @@ const mustStaySQL = `SELECT EXISTS (SELECT FROM {s}.queues WHERE name = $1::text
 // DeleteReplaced deletes the dead letters of a tree that a new one replaces, and returns how many stay. No operator has asked for
 // this delete, so it leaves those of a queue with a retention or an archive to the reaper, and all if one is [Undecided].
 // Locks: as [DeleteDead].
-func DeleteReplaced(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by jobsql.By) (left int64, err error) {
+func DeleteReplaced(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by storetype.By) (left int64, err error) {
 	mustStay, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], mustStaySQL, queue, int64(root))
 	var ids []tree.ID
 	if err == nil && !mustStay {

@@ -7,16 +7,16 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Removal describes why dead letters are removed.
 type Removal struct {
-	Actor jobsql.By
+	Actor storetype.By
 	// PurgeQueue makes it a purge, which removes only this queue's expired dead letters that are not kept, skips locked rows and
 	// leaves no orphans. If it is empty, the removal is a delete that an operator has asked for.
 	PurgeQueue string

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,9 +26,9 @@ const (
 )
 
 // EditDead changes a dead letter and records its old and new values in the audit. The error wraps [ErrNotDead] if the
-// job is not a dead letter, and [*jobsql.LockedError] if another transaction keeps it locked for two seconds. Invalid
+// job is not a dead letter, and [*storetype.LockedError] if another transaction keeps it locked for two seconds. Invalid
 // edits are rejected before anything is written. Locks: the dead letter.
-func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, by jobsql.By) error {
+func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, by storetype.By) error {
 	if err := errors.Join(edit.Check(), by.Check()); err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, by jobsql
 //
 // Locks: those of a restore with any options, since they precede the dead letter in the lock order. To edit several
 // dead letters in one transaction, order them by ascending tree id.
-func EditDeadTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID, edit Edit, by jobsql.By) error {
+func EditDeadTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID, edit Edit, by storetype.By) error {
 	if err := errors.Join(edit.Check(), by.Check()); err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func EditDeadTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID, edit E
 // EditAndRestore edits and restores a dead letter in one transaction. If either is refused, nothing is written. A
 // refused restore is reported in the result's Refused. o.Priority overrides the edit's priority. Errors: as EditDead
 // and Restore. Locks: as [Restore], since the edit is applied after the restore.
-func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, o RestoreOptions, by jobsql.By) (*Restored, error) {
+func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, o RestoreOptions, by storetype.By) (*Restored, error) {
 	if err := edit.Check(); err != nil {
 		return &Restored{}, err
 	}
@@ -107,7 +108,7 @@ type Edit struct {
 	// means the zero value.
 	StepResult json.RawMessage
 	// Move gives the job another queue or kind, before the other changes.
-	Move control.MoveTarget
+	Move storetype.MoveTarget
 
 	resolved bool // it has been checked against the job, and Args includes the patches
 }
@@ -115,7 +116,7 @@ type Edit struct {
 // Empty reports whether the edit changes nothing.
 func (e *Edit) Empty() bool {
 	return e.Args == nil && e.Patch == nil && len(e.Fields) == 0 &&
-		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == "" && e.Move == control.MoveTarget{}
+		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == "" && e.Move == storetype.MoveTarget{}
 }
 
 // readsArgs reports whether the edit depends on the stored args, or on whether they are encrypted.
@@ -129,7 +130,7 @@ func (e *Edit) Check() error {
 	if e.Empty() && e.StepResult == nil {
 		return fmt.Errorf("coppice: nothing to edit")
 	}
-	if err := e.Move.Check(); err != nil && e.Move != (control.MoveTarget{}) {
+	if err := control.CheckMoveTarget(e.Move); err != nil && e.Move != (storetype.MoveTarget{}) {
 		return err
 	}
 	if e.StepResult != nil {
@@ -219,14 +220,14 @@ func editTableSQL(table, effect string) string {
 }
 
 // applyEdit changes one job in the table dead_jobs or jobs.
-func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by jobsql.By) error {
-	if edit.Move != (control.MoveTarget{}) {
+func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by storetype.By) error {
+	if edit.Move != (storetype.MoveTarget{}) {
 		r := control.MoveRequest{To: edit.Move, Table: table, IDs: []int64{int64(id)}}
 		jobs, err := readEditedJobs(ctx, db, tx, table, forUpdate, r.IDs)
 		if err == nil {
 			_, _, err = r.Apply(ctx, db, tx, by, 0)
 		}
-		edit.Move = control.MoveTarget{}
+		edit.Move = storetype.MoveTarget{}
 		if err != nil || len(jobs) > 0 && edit.Empty() {
 			return err
 		}
@@ -238,7 +239,7 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 }
 
 // writeEdit patches, encrypts, stores and audits an edit without a move.
-func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by jobsql.By) error {
+func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by storetype.By) error {
 	var before []byte
 	if c := db.Cipher(); edit.readsArgs() || c.Encrypts() {
 		jobs, err := readEditedJobs(ctx, db, tx, table, forUpdate, []int64{int64(id)})

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ var ErrEditRefused = errors.New("edit refused")
 // LiveEditSpec describes an edit of live jobs. Package store documents it.
 type LiveEditSpec struct {
 	Edits           map[tree.ID]Edit
-	Filter          control.JobFilter
+	Filter          storetype.JobFilter
 	Edit            Edit
 	SkipUnavailable bool
 	DryRun          bool
@@ -40,23 +41,23 @@ type LiveEditSpec struct {
 func (s *LiveEditSpec) Check() error {
 	edits := []Edit{s.Edit}
 	switch {
-	case len(s.Edits) == 0 && s.Filter.IsZero():
+	case len(s.Edits) == 0 && control.IsZeroFilter(s.Filter):
 		return control.ErrAllJobs
 	case len(s.Edits) == 0:
-	case !s.Filter.IsZero() || !s.Edit.Empty():
+	case !control.IsZeroFilter(s.Filter) || !s.Edit.Empty():
 		return errors.New("coppice: an edit has either a filter or an edit for each job")
 	default:
 		edits = pgdb.Column(slices.Sorted(maps.Keys(s.Edits)), func(id tree.ID) Edit { return s.Edits[id] })
 	}
 	for _, edit := range edits {
-		if edit.StepDone != "" || edit.Move != (control.MoveTarget{}) {
+		if edit.StepDone != "" || edit.Move != (storetype.MoveTarget{}) {
 			return errors.New("coppice: an edit of a live job cannot complete a step or move the job")
 		}
 		if err := edit.Check(); err != nil {
 			return err
 		}
 	}
-	return s.Filter.Check()
+	return control.CheckFilter(s.Filter)
 }
 
 // LiveEdited is the result of [EditLive]. Package store documents it.
@@ -75,7 +76,7 @@ func (r *LiveEdited) add(o LiveEdited) {
 // transactions of 100. A prefetched job counts as running, because its worker already has the args.
 //
 // Locks: the jobs, and the steps of those that are runs of a pipeline file, by ascending id.
-func EditLive(ctx context.Context, db *pgdb.DB, spec LiveEditSpec, by jobsql.By) (out LiveEdited, err error) {
+func EditLive(ctx context.Context, db *pgdb.DB, spec LiveEditSpec, by storetype.By) (out LiveEdited, err error) {
 	if err := cmp.Or(spec.Check(), by.Check()); err != nil {
 		return out, err
 	}
@@ -100,7 +101,7 @@ func EditLive(ctx context.Context, db *pgdb.DB, spec LiveEditSpec, by jobsql.By)
 type liveEditor struct {
 	LiveEditSpec
 	db *pgdb.DB
-	by jobsql.By
+	by storetype.By
 }
 
 // pass edits the jobs, or only tries to.
@@ -120,7 +121,7 @@ func (e *liveEditor) pass(ctx context.Context, ids []int64, write bool) (out Liv
 		if len(queues) > 0 {
 			_ = notify.Wake(ctx, e.db, queues) // claims have skipped the locked jobs; if this fails, they find them by polling
 		}
-		if gone, ok := errors.AsType[*control.NotLiveError](err); ok {
+		if gone, ok := errors.AsType[*storetype.NotLiveError](err); ok {
 			if job, err := jobsql.ReadJob(ctx, e.db, gone.ID); err == nil {
 				gone.State = job.State
 			}
@@ -176,7 +177,7 @@ func (e *liveEditor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write b
 	for _, id := range ids {
 		switch job, live := jobs[id]; {
 		case !live && required:
-			return out, &control.NotLiveError{ID: tree.ID(id)}
+			return out, &storetype.NotLiveError{ID: tree.ID(id)}
 		case !live:
 			continue
 		case job.state != tree.Running:

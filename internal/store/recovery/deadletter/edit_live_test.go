@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -71,7 +72,7 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 		k.Exec(`UPDATE coppice.jobs SET kind = 'pipeline:p' WHERE pending > 0`)
 		spec := store.JobEditSpec{Edits: map[tree.ID]store.DeadEdit{id: edit}}
 		if c.filter {
-			spec = store.JobEditSpec{Filter: store.JobFilter{Queues: []string{queue}}, Edit: edit}
+			spec = store.JobEditSpec{Filter: storetype.JobFilter{Queues: []string{queue}}, Edit: edit}
 		}
 		claimed := -1
 		hook.text, hook.call = c.at, func() {
@@ -103,7 +104,7 @@ func TestALiveEditLeavesOutAJobThatNoLongerMatches(t *testing.T) {
 	ids := k.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"))
 	hook := &beforeStatement{text: "FOR UPDATE", call: func() { k.Exec(`UPDATE coppice.jobs SET priority = 1 WHERE dedup_key = 'a'`) }}
 	got, err := k.Configured(func(c *pgxpool.Config) { c.ConnConfig.Tracer = hook }).EditJobs(t.Context(), store.JobEditSpec{
-		Filter: store.JobFilter{Where: []string{"priority=0"}}, Edit: store.DeadEdit{Patch: []byte(`{"v":"new"}`)},
+		Filter: storetype.JobFilter{Where: []string{"priority=0"}}, Edit: store.DeadEdit{Patch: []byte(`{"v":"new"}`)},
 	}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Written, got.DedupKeys})

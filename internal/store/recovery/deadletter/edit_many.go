@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -95,7 +95,7 @@ func (e *Edited) Findings() []tree.Finding {
 //
 // Errors: as [EditDead] and [Restore]; [ErrAll], [ErrBadPatch], [ErrTooManyToRetry]. Locks: the dead letters that have
 // children, then the others, each by ascending id.
-func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*Edited, error) {
+func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by storetype.By) (*Edited, error) {
 	e := &editor{EditSpec: spec, db: db, by: by, moving: map[string][]int64{}}
 	if err := cmp.Or(spec.Check(), by.Check()); err != nil {
 		return &Edited{}, err
@@ -152,7 +152,7 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 type editor struct {
 	EditSpec
 	db *pgdb.DB
-	by jobsql.By
+	by storetype.By
 
 	moving map[string][]int64 // the dead letters whose moves were tried, by their new queue
 }
@@ -224,7 +224,7 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		}
 		if write && (named || len(diff.Changes) > 0) {
 			out.Written++
-			edit.Move = control.MoveTarget{}
+			edit.Move = storetype.MoveTarget{}
 			if edit.Empty() {
 				continue
 			}
@@ -270,7 +270,7 @@ func (e *editor) read(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) 
 
 // move makes or tries the moves of a batch, with one statement for all that have the same target.
 func (e *editor) move(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) (err error) {
-	targets := map[control.MoveTarget][]int64{}
+	targets := map[storetype.MoveTarget][]int64{}
 	for _, id := range ids {
 		edit, named := e.Edits[tree.ID(id)]
 		if !named {
@@ -278,7 +278,7 @@ func (e *editor) move(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) 
 		}
 		targets[edit.Move] = append(targets[edit.Move], id)
 	}
-	delete(targets, control.MoveTarget{})
+	delete(targets, storetype.MoveTarget{})
 	for to, ids := range targets {
 		r := control.MoveRequest{To: to, Table: deadTable, IDs: ids}
 		if write {

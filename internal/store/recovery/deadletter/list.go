@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,31 +39,31 @@ type DeadPage struct {
 
 // DeadRow is one dead letter in a list.
 type DeadRow struct {
-	ID              tree.ID       `db:"id"`
-	RootID          tree.ID       `db:"root_id"`
-	ParentID        tree.ID       `db:"parent_id"` // zero: a root
-	Kind            string        `db:"kind"`
-	Queue           string        `db:"queue"`
-	Reason          tree.Reason   `db:"reason"`
-	Fingerprint     string        `db:"fingerprint"` // tree.Fingerprint of Error; "": row inserted manually
-	Error           string        `db:"error"`       // at most tree.MaxErrorBytes; "": none was given
-	FailedAt        time.Time     `db:"failed_at"`
-	DeadFor         time.Duration `db:"dead_for"` // since FailedAt
-	Attempt         int           `db:"attempt"`  // attempts started
-	MaxAttempts     int           `db:"max_attempts"`
-	Lost            int           `db:"lost"`        // times a worker died on it
-	WorkerID        tree.WorkerID `db:"worker_id"`   // the last worker to run it; zero: unknown
-	Version         string        `db:"app_version"` // of the application in its last attempt
-	CreatedAt       time.Time     `db:"created_at"`
-	DroppedKey      string        `db:"dropped_key"` // its former dedup key; "": none
-	jobsql.Counters               // of its own children
-	Tags            []string      `db:"tags"`
-	Subject         string        `db:"subject"`
-	Origin          string        `db:"origin"`
-	Impact          tree.Impact   `db:"impact"`
-	Kept            bool          `db:"kept"` // exempt from retention
-	Orphan          bool          `db:"-"`    // set by dlq, from ReadStandings
-	PurgeAt         *time.Time    `db:"-"`    // likewise
+	ID                 tree.ID       `db:"id"`
+	RootID             tree.ID       `db:"root_id"`
+	ParentID           tree.ID       `db:"parent_id"` // zero: a root
+	Kind               string        `db:"kind"`
+	Queue              string        `db:"queue"`
+	Reason             tree.Reason   `db:"reason"`
+	Fingerprint        string        `db:"fingerprint"` // tree.Fingerprint of Error; "": row inserted manually
+	Error              string        `db:"error"`       // at most tree.MaxErrorBytes; "": none was given
+	FailedAt           time.Time     `db:"failed_at"`
+	DeadFor            time.Duration `db:"dead_for"` // since FailedAt
+	Attempt            int           `db:"attempt"`  // attempts started
+	MaxAttempts        int           `db:"max_attempts"`
+	Lost               int           `db:"lost"`        // times a worker died on it
+	WorkerID           tree.WorkerID `db:"worker_id"`   // the last worker to run it; zero: unknown
+	Version            string        `db:"app_version"` // of the application in its last attempt
+	CreatedAt          time.Time     `db:"created_at"`
+	DroppedKey         string        `db:"dropped_key"` // its former dedup key; "": none
+	storetype.Counters               // of its own children
+	Tags               []string      `db:"tags"`
+	Subject            string        `db:"subject"`
+	Origin             string        `db:"origin"`
+	Impact             tree.Impact   `db:"impact"`
+	Kept               bool          `db:"kept"` // exempt from retention
+	Orphan             bool          `db:"-"`    // set by dlq, from ReadStandings
+	PurgeAt            *time.Time    `db:"-"`    // likewise
 }
 
 // DeadLetters lists dead letters by time of death, and returns the After of the next page, or nil if there is none. The

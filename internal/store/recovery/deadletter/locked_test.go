@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,7 +31,7 @@ func holdLocks(k *storetest.Fixture, sql string, args ...any) (pid int, release 
 // requireLocked expects an error that names a job and the transaction that keeps it locked.
 func requireLocked(t *testing.T, err error, id tree.ID, pid int) {
 	t.Helper()
-	var locked *store.LockedError
+	var locked *storetype.LockedError
 	require.ErrorAs(t, err, &locked)
 	require.True(t, store.IsLockedOut(err))
 	require.Equal(t, id, locked.ID)

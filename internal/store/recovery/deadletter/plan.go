@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/pauses"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -55,7 +55,7 @@ type RestorePlan struct {
 	HeldTrees []HeldTree `json:"held_trees"`
 	TreesHeld int        `json:"trees_held"`
 	// Lifts lists the holds that Release would lift, by actor and reason, oldest first.
-	Lifts []pauses.Pause `json:"lifts,omitempty"`
+	Lifts []storetype.Pause `json:"lifts,omitempty"`
 	// WaitingRuns lists the first 100 scheduled runs that would wait for another run of their schedule to end. RunsWaiting
 	// is their total number.
 	WaitingRuns []tree.ID `json:"waiting_runs"`

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,7 +47,7 @@ type Remover func(ids []int64, approve func(pgdb.Tx, []int64) ([]int64, error)) 
 func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge func([]int64, Remover) error) (*Deleted, error) {
 	out := &Deleted{}
 	limit = min(max(limit, 1), PurgeLimit)
-	removal := &Removal{Actor: jobsql.By{Actor: "coppice", Reason: "its retention is over"}, PurgeQueue: queue}
+	removal := &Removal{Actor: storetype.By{Actor: "coppice", Reason: "its retention is over"}, PurgeQueue: queue}
 	var skipped Skipped
 	var after time.Time
 	var afterID int64

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,7 +17,7 @@ type BulkID int64
 // before its start, and that it has not restored before. Unlike the filter and the options, it has no public alias.
 type Request struct {
 	Bulk          BulkID         // the operation
-	Actor         jobsql.By      // who started it
+	Actor         storetype.By   // who started it
 	StartedAt     time.Time      // by the database's clock
 	Filter        *DeadFilter    // nil: the operation's row names the entries
 	DetachedTrees []int64        // trees that were detached from the filter's, and still match it

@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,7 +17,7 @@ import (
 type Batch struct {
 	entrySet
 	options RestoreOptions
-	actor   jobsql.By
+	actor   storetype.By
 }
 
 // Load groups entries by tree, and refuses those that have reached the restore limit. It takes no locks.

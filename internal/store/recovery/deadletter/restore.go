@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,12 +35,12 @@ import (
 // restored along with another, count once. Each tree is restored atomically; small trees share a transaction. A tree
 // that the database rejects is skipped ([Skipped]): the others are restored, and the error names the first skipped
 // tree. The same applies to a tree in which another transaction holds a lock for two seconds, or for the session's own
-// lock_timeout ([*jobsql.LockedError]). After any other error, the result reports the trees restored so far. The call
+// lock_timeout ([*storetype.LockedError]). After any other error, the result reports the trees restored so far. The call
 // is safe to repeat.
 //
 // Locks: the schedules of scheduled runs; then, each set by ascending id, live jobs that may regain children, dead parents,
 // ended ancestors in the history, the dead letters to restore, and finally the records of failures and reruns.
-func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
+func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by storetype.By) (*Restored, error) {
 	if o.Strict && !o.previewed {
 		if _, err := Preview(ctx, db, ids, o); err != nil {
 			return &Restored{}, err
@@ -151,7 +152,7 @@ type restorer struct {
 	db *pgdb.DB
 	tx pgdb.Tx
 	o  RestoreOptions
-	by jobsql.By
+	by storetype.By
 
 	entries entrySet // may include those of other transactions
 	rs      *readSet // the locked rows, and the decision on each entry
@@ -161,7 +162,7 @@ type restorer struct {
 // restoreTrees restores as much of the given trees as it can, in one transaction. Every kind of retry calls it.
 // Scheduled runs that would overlap are held, so that they take turns. After an error, the result is meaningless.
 func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
-	e entrySet, roots []int64, o RestoreOptions, by jobsql.By,
+	e entrySet, roots []int64, o RestoreOptions, by storetype.By,
 ) (*Restored, error) {
 	e, joined, err := joinEntries(ctx, db, tx, e, roots, o)
 	if err != nil {
@@ -277,7 +278,7 @@ func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Outlo
 const restoreBatchSize = 5_000
 
 // restoreInBatches looks up the entries, restores their trees, and notifies the workers whose claims were voided.
-func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped) (*Restored, error) {
+func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by storetype.By, skipped *Skipped) (*Restored, error) {
 	out := &Restored{}
 	o, err := Compare(ctx, db, byIDs(ids), o, nil)
 	if err != nil {
@@ -309,7 +310,7 @@ func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o Restore
 }
 
 // restoreAll restores trees, batching small ones into transactions of about restoreBatchSize dead letters.
-func restoreAll(ctx context.Context, db *pgdb.DB, e entrySet, o RestoreOptions, by jobsql.By, skipped *Skipped, out *Restored) error {
+func restoreAll(ctx context.Context, db *pgdb.DB, e entrySet, o RestoreOptions, by storetype.By, skipped *Skipped, out *Restored) error {
 	release, err := spareBatches(ctx, db, e)
 	if err != nil {
 		return err
@@ -361,7 +362,7 @@ func fitsInBatch(others, tree int) bool {
 // RestoreMatching is Restore for a subset of the dead letters that match f. Trees that the database rejects are recorded in
 // skipped rather than in the error; use the same skipped in all calls for the filter.
 func RestoreMatching(ctx context.Context, db *pgdb.DB,
-	f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped,
+	f DeadFilter, ids []tree.ID, o RestoreOptions, by storetype.By, skipped *Skipped,
 ) (*Restored, error) {
 	if err := Prepare(ctx, db, &f); err != nil {
 		return &Restored{}, fmt.Errorf("restore dead letters: %w", err)
@@ -373,7 +374,7 @@ func RestoreMatching(ctx context.Context, db *pgdb.DB,
 // RestoreTx is [Restore] in the caller's transaction. It is atomic: an error leaves the transaction as it was
 // before the call. Unless the caller calls [AfterRestore] after the commit, workers learn of voided claims only
 // at their next heartbeat, and of restored jobs at their next poll.
-func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (out *Restored, err error) {
+func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by storetype.By) (out *Restored, err error) {
 	err = retryInSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
 		if o, err = compareTx(ctx, db, tx, byIDs(ids), o, nil); err == nil {
 			err = checkStrictTx(ctx, db, tx, ids, o)
@@ -393,7 +394,7 @@ func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o Re
 }
 
 // loadAndRestore looks up where the entries are and restores them, all in one transaction.
-func loadAndRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
+func loadAndRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by storetype.By) (*Restored, error) {
 	e, refused, err := loadEntries(ctx, db, tx, ids, nil, o, by)
 	out := &Restored{Refused: refused}
 	if err != nil || len(e.roots) == 0 {

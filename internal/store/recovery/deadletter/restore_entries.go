@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -94,7 +95,7 @@ const (
 // loadEntries looks up the entries, unless infos is given. It refuses those that are not dead letters or have reached
 // the restore limit.
 func loadEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
-	ids []tree.ID, infos []entryInfo, o RestoreOptions, by jobsql.By,
+	ids []tree.ID, infos []entryInfo, o RestoreOptions, by storetype.By,
 ) (e entrySet, refused []Refusal, err error) {
 	if err := cmp.Or(CheckOptions(o), checkRequest(ids, by)); err != nil {
 		return e, nil, err

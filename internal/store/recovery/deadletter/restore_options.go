@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -184,7 +184,7 @@ func (r *Restored) Add(more *Restored) {
 }
 
 // checkRequest validates the actor and the number of named entries.
-func checkRequest(ids []tree.ID, by jobsql.By) error {
+func checkRequest(ids []tree.ID, by storetype.By) error {
 	return cmp.Or(by.Check(), checkEntryCount(len(ids)))
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -232,7 +233,7 @@ func randomOperation(ctx context.Context, k *storetest.Fixture, s *store.Store, 
 			_, err = s.ResumeQueue(ctx, "a", storetest.Actor())
 		}
 	}
-	var settled *store.NotRunningError
+	var settled *storetype.NotRunningError
 	if storetest.IsNilOrLostRace(err) || errors.As(err, &settled) || errors.Is(err, store.ErrNotFound) {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ const (
 // SetDeadRetention sets how long a queue keeps its dead letters, effective from each reaper's next pass. Nil, the
 // default, keeps them forever. keep must be at least MinDeadRetention and the queue's floor. It returns false if the
 // value is unchanged. Errors: [*FloorError]. Locks: the queue's row.
-func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by jobsql.By) (bool, error) {
+func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by storetype.By) (bool, error) {
 	if keep != nil && (*keep < MinDeadRetention || *keep > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters forever, set none",
 			*keep, MinDeadRetention, MaxDeadRetention)
@@ -48,7 +49,7 @@ func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time
 
 // SetDeadFloor sets a queue's minimum dead-letter retention; nil removes it. The floor overrides an existing shorter
 // retention, and new shorter ones are rejected. Bounds, result and locks: as SetDeadRetention.
-func SetDeadFloor(ctx context.Context, db *pgdb.DB, queue string, floor *time.Duration, by jobsql.By) (bool, error) {
+func SetDeadFloor(ctx context.Context, db *pgdb.DB, queue string, floor *time.Duration, by storetype.By) (bool, error) {
 	if floor != nil && (*floor < MinDeadRetention || *floor > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a floor of %v is outside %v to %v; to lift it, set none", *floor, MinDeadRetention, MaxDeadRetention)
 	}
@@ -82,9 +83,9 @@ func checkFloor(ctx context.Context, db *pgdb.DB, queue string, keep time.Durati
 
 // KeepDead exempts dead letters from retention, or removes the exemption, and returns how many changed. It ignores ids
 // that are not dead letters or already have that setting. Rows that another transaction keeps locked for two seconds
-// are skipped and reported with [*jobsql.LockedError]; the others are still changed, since a purge may be imminent.
+// are skipped and reported with [*storetype.LockedError]; the others are still changed, since a purge may be imminent.
 // Locks: dead parents by ascending id, then the others.
-func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by jobsql.By) (changed int, err error) {
+func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by storetype.By) (changed int, err error) {
 	if err := checkRequest(ids, by); err != nil {
 		return 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -110,7 +111,7 @@ func (s *Skipped) runUnlocked(ctx context.Context, db *pgdb.DB, what string, ids
 			}
 		}
 		for _, id := range pgdb.SortedKeys(found) {
-			locked := &jobsql.LockedError{ID: tree.ID(found[id])}
+			locked := &storetype.LockedError{ID: tree.ID(found[id])}
 			if s.n == 0 { // only the first is named in the error
 				locked = jobsql.NewLockedError(ctx, db, found[id])
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ type batch struct {
 
 	db      *pgdb.DB
 	tx      pgdb.Tx
-	by      jobsql.By
+	by      storetype.By
 	entries []entry // by ascending id, without the refused ones
 
 	action    endstate.Operation

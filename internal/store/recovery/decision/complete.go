@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -60,7 +61,7 @@ var completeSQL = sync.OnceValue(func() string {
 })
 
 // Complete ends dead letters as if their handlers had returned result. Errors: [ErrBadResult].
-func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by jobsql.By) (Result, error) {
+func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by storetype.By) (Result, error) {
 	result = bytes.TrimSpace(result)
 	if !json.Valid(result) || payload.IsEncrypted(result) {
 		return Result{}, fmt.Errorf("%w: expected unencrypted JSON, or null for none", ErrBadResult)

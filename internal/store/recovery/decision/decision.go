@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -17,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -72,7 +72,7 @@ const (
 )
 
 // run applies the operation to the current matches. All entries of a tree share a transaction.
-func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (out Result, err error) {
+func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (out Result, err error) {
 	if r.Filter.IsZero() {
 		return out, deadletter.ErrAll
 	}
@@ -148,7 +148,7 @@ func (o operation) refuseAbsent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id
 func jobID(id int64) tree.ID { return tree.ID(id) }
 
 // runBatch decides on some entries and, unless this is a dry run, changes them under the same locks.
-func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By, ids []int64, out *Result) error {
+func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by storetype.By, ids []int64, out *Result) error {
 	slices.Sort(ids)
 	var b *batch
 	attempt := func(tx pgdb.Tx, _ int) error {

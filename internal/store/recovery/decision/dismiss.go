@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +41,7 @@ var dismissSQL = sync.OnceValue(func() string {
 })
 
 // Dismiss takes dead letters out of the dead-letter queue, and keeps them as evidence. Errors: [ErrNoReason].
-func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
+func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Result, error) {
 	if !r.DryRun && strings.TrimSpace(by.Reason) == "" {
 		return Result{}, ErrNoReason
 	}
@@ -84,7 +85,7 @@ const deleteSQL = `WITH u AS (SELECT unnest($1::bigint[]) AS id),
 	DELETE FROM {s}.dismissed_jobs d USING u WHERE d.id = ANY (ARRAY[u.id])`
 
 // Delete permanently removes dismissed jobs. Their trees do not change.
-func Delete(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
+func Delete(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Result, error) {
 	acceptAll := func(context.Context, *batch) error { return nil }
 	return deletion(acceptAll).run(ctx, db, r, by)
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,7 +63,7 @@ func Purge(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed int64,
 		b.entries = slices.DeleteFunc(b.entries, func(e entry) bool { return !purgeable[e.id] })
 		return err
 	})
-	by := jobsql.By{Actor: "coppice", Reason: "the retention of dismissed jobs is over"}
+	by := storetype.By{Actor: "coppice", Reason: "the retention of dismissed jobs is over"}
 	for chunk := range slices.Chunk(ids, batchSize) {
 		got, err := purge.run(ctx, db, Request{Filter: deadletter.DeadFilter{IDs: chunk}}, by)
 		removed += int64(got.Changed)

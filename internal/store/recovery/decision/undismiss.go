@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -69,7 +70,7 @@ const suspendSQL = `UPDATE {s}.jobs p SET ` + deadletter.SuspendFinalizer + ` FR
 var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND NOT ` + deadletter.Undecided + ` AND ` + deadletter.PastRetention
 
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
-func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
+func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Result, error) {
 	return operation{action: endstate.Undismiss, table: dismissedTable, decide: decideUndismiss, apply: applyUndismiss}.run(ctx, db, r, by)
 }
 

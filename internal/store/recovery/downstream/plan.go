@@ -10,12 +10,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // planner makes one plan.
@@ -239,7 +239,7 @@ func (r *reader) checkRun(ctx context.Context, run *run) (rerun.Result, error) {
 	if !run.needsDryRun() {
 		return rerun.Result{}, nil
 	}
-	return r.insert(ctx, run, 0, jobsql.By{})
+	return r.insert(ctx, run, 0, storetype.By{})
 }
 
 // mayGiveNoResult reports whether the steps after this one could lack its result in the new tree.

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Operation is a bulk operation that carries out a plan.
@@ -21,7 +21,7 @@ type Operation struct {
 	Queues    []string // as in a request
 	ID        int64
 	StartedAt time.Time
-	By        jobsql.By
+	By        storetype.By
 }
 
 // These statements use the primary key of need_repeats. The operation's row protects its marks.
@@ -145,7 +145,7 @@ func (s *step) predates(operation time.Time) bool {
 }
 
 // insert inserts the new tree of a run whose steps are decided. If bulk is zero, it only checks.
-func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By) (rerun.Result, error) {
+func (r *reader) insert(ctx context.Context, run *run, bulk int64, by storetype.By) (rerun.Result, error) {
 	repair := rerun.Repair{
 		Options: r.Options, Intent: run.intent(), Bulk: bulk, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
 		Rebuilt: run.fromDefinition, IsStored: run.rootJob.kind != "", Earlier: run.earlier,

@@ -9,11 +9,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Dismissed is a job that no continuation may run again.
-type Dismissed struct{ *jobsql.JobRow }
+type Dismissed struct{ *storetype.JobRow }
 
 // ReadDismissed returns the dismissed jobs of some trees. It leaves out copies, so that deleting a dismissed job is enough to let it run.
 func ReadDismissed(ctx context.Context, db *pgdb.DB, roots []tree.ID) (jobs []Dismissed, _ error) {
@@ -56,7 +57,7 @@ func (r Remaining) Check(ctx context.Context, db *pgdb.DB, jobs []Dismissed) err
 	return nil
 }
 
-func (r Remaining) couldRepeat(ctx context.Context, db *pgdb.DB, j *jobsql.JobRow) (bool, error) {
+func (r Remaining) couldRepeat(ctx context.Context, db *pgdb.DB, j *storetype.JobRow) (bool, error) {
 	switch rows, isRow := r.Rows[j.Kind]; {
 	case j.ParentID == 0:
 		return true, nil

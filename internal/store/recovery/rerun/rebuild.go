@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -76,7 +77,7 @@ const keepDecisionsSQL = `UPDATE {s}.period_runs n SET dismissed = o.dismissed, 
 		AND EXISTS (SELECT FROM {s}.period_steps WHERE root_id = $1::bigint AND job_id = ANY ($3::bigint[]) AND children > 0)`
 
 // rebuild makes the new tree from the current definition. Like any rerun, it calls no insert hooks.
-func (r *Repair) rebuild(ctx context.Context, d *draft, by jobsql.By) error {
+func (r *Repair) rebuild(ctx context.Context, d *draft, by storetype.By) error {
 	root := &job{Job: Job{ID: r.replaced()}, next: successor{action: repeat}}
 	reused := pgdb.Column(r.reused(), func(s recordedStep) tree.ID { return s.Job })
 	if len(reused) > 0 {

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -91,7 +91,7 @@ const assignSQL = `WITH outcome AS (
 	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
 
 // Insert inserts the new tree. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
-func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) (Result, error) {
+func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By) (Result, error) {
 	d := &draft{Options: r.Options, db: db, tx: tx, whenIdle: true, upstreams: r.Upstreams, deadlines: r.Deadlines}
 	d.Replace = true
 	build := r.copyOld
@@ -107,7 +107,7 @@ func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.
 	return d.out, schedule.TakeTurn(ctx, db, tx, d.out.Tree) // only now has the old tree given up its own
 }
 
-func (r *Repair) copyOld(ctx context.Context, d *draft, by jobsql.By) error {
+func (r *Repair) copyOld(ctx context.Context, d *draft, by storetype.By) error {
 	named, err := d.read(ctx, r.Intent.Tree)
 	if err != nil {
 		return err

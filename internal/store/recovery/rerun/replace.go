@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -118,8 +118,8 @@ func checkSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree
 }
 
 // endOld ends the old tree, once the new one has been copied from it.
-func (d *draft) endOld(ctx context.Context, by jobsql.By) error {
-	cause := jobsql.By{Actor: by.Actor, Reason: fmt.Sprintf("replaced by tree %d", d.out.Tree)}
+func (d *draft) endOld(ctx context.Context, by storetype.By) error {
+	cause := storetype.By{Actor: by.Actor, Reason: fmt.Sprintf("replaced by tree %d", d.out.Tree)}
 	if err := d.locked.CancelReplaced(ctx, d.db, d.tx, cause); err != nil || d.out.CancelledDeadLetters == 0 {
 		return err
 	}

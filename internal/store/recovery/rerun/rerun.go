@@ -45,6 +45,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -98,7 +99,7 @@ type Result struct {
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
 // committed. Locks: the row of the tree's schedule, if that allows no overlap; with Replace, the old live jobs; the old dead letters;
 // then as [endstate.Recheck].
-func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) (out Result, err error) {
+func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by storetype.By) (out Result, err error) {
 	if err := by.Check(); err != nil && !o.DryRun {
 		return out, err
 	}
@@ -133,7 +134,7 @@ func refuseLocalRun() error {
 	return refuse("only its pipeline has the programs, so no worker would run a copy; use coppice run FILE --from STEP, or --new")
 }
 
-func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by jobsql.By) (Result, error) {
+func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by storetype.By) (Result, error) {
 	d, err := prepare(ctx, db, tx, root, o)
 	if err != nil {
 		return Result{}, err
@@ -269,7 +270,7 @@ func (d *draft) describePeriod(ctx context.Context) error {
 }
 
 // write inserts the new tree, and supersedes the old one. It takes the gate's answer so that no path can reach it without one.
-func (d *draft) write(ctx context.Context, _ gate.Assessed, by jobsql.By) (_ Result, err error) {
+func (d *draft) write(ctx context.Context, _ gate.Assessed, by storetype.By) (_ Result, err error) {
 	root := d.jobs[0]
 	if err := lockDeadLetters(ctx, d.db, d.tx, d.jobs, d.Replace); err != nil {
 		return d.out, err
@@ -295,7 +296,7 @@ func (d *draft) write(ctx context.Context, _ gate.Assessed, by jobsql.By) (_ Res
 
 // takeOver follows the insert of a copied or rebuilt tree. It ends the steps to skip and what is left of the old tree, and supersedes
 // the earlier trees.
-func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []tree.ID, by jobsql.By) error {
+func (d *draft) takeOver(ctx context.Context, queue string, skipped, earlier []tree.ID, by storetype.By) error {
 	out := d.out
 	if err := d.passOnNeeds(ctx); err != nil {
 		return err

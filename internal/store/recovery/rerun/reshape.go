@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,7 +36,7 @@ type Reshaped struct {
 //
 // That takes several transactions. If it is interrupted before the insert, a second call finds the same results in the cancelled tree.
 // Locks: as [control.Cancel], [enqueue.InsertTx], [endstate.Supersede] and [deadletter.DeleteReplaced].
-func Reshape(ctx context.Context, db *pgdb.DB, s NewShape, by jobsql.By) (out Reshaped, err error) {
+func Reshape(ctx context.Context, db *pgdb.DB, s NewShape, by storetype.By) (out Reshaped, err error) {
 	queue := s.Plan.Specs[0].Queue
 	if !s.Continues {
 		out.Evidence, err = Abandon(ctx, db, s.Old, queue, by)
@@ -55,7 +56,7 @@ func Reshape(ctx context.Context, db *pgdb.DB, s NewShape, by jobsql.By) (out Re
 	return out, err
 }
 
-func (s NewShape) insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, supersedes bool, by jobsql.By) (reused int, err error) {
+func (s NewShape) insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, supersedes bool, by storetype.By) (reused int, err error) {
 	rows, err := enqueue.InsertTx(ctx, db, tx, s.Plan)
 	if err != nil {
 		return 0, err
@@ -82,7 +83,7 @@ func (s NewShape) insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, supersede
 
 // Abandon cancels a tree that will not continue, deletes its dead letters, and returns how many of those stay as evidence. Its
 // completed jobs stay in the history. root may be zero.
-func Abandon(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by jobsql.By) (evidence int64, err error) {
+func Abandon(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by storetype.By) (evidence int64, err error) {
 	if root == 0 {
 		return 0, nil
 	}
@@ -93,9 +94,9 @@ func Abandon(ctx context.Context, db *pgdb.DB, root tree.ID, queue string, by jo
 }
 
 // cancel cancels a tree, unless it has ended.
-func cancel(ctx context.Context, db *pgdb.DB, root tree.ID, by jobsql.By) error {
-	_, err := control.Cancel(ctx, db, root, control.ScopeTree, by, nil)
-	if errors.As(err, new(*control.NotLiveError)) || errors.Is(err, jobsql.ErrNotFound) {
+func cancel(ctx context.Context, db *pgdb.DB, root tree.ID, by storetype.By) error {
+	_, err := control.Cancel(ctx, db, root, storetype.ScopeTree, by, nil)
+	if errors.As(err, new(*storetype.NotLiveError)) || errors.Is(err, jobsql.ErrNotFound) {
 		return nil
 	}
 	return err

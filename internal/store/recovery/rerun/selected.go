@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -173,7 +174,7 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 }
 
 // writeInBulk is write for a tree that nobody has looked at. The operation's plan has assessed all its trees together.
-func (d *draft) writeInBulk(ctx context.Context, by jobsql.By) (Result, error) {
+func (d *draft) writeInBulk(ctx context.Context, by storetype.By) (Result, error) {
 	switch {
 	case d.out.OnceOnly > 0 && !d.RepeatOnceOnly: // describe puts those warnings first
 		return Result{}, Refuse(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", d.out.Warnings[0])
@@ -184,7 +185,7 @@ func (d *draft) writeInBulk(ctx context.Context, by jobsql.By) (Result, error) {
 }
 
 // Run repeats one tree in tx, which the caller must roll back after an error. Locks: as the function [Run].
-func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, by jobsql.By) (Result, error) {
+func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, by storetype.By) (Result, error) {
 	candidates, err := s.Candidates(ctx, db, tx, []int64{int64(root)})
 	if err != nil {
 		return Result{}, err

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DefaultCheckRows is how many offending rows [Check] lists per invariant by default.
@@ -31,24 +31,9 @@ type CheckOptions struct {
 
 // Report holds the findings of a check, all from one snapshot.
 type Report struct {
-	At       time.Time // the database's clock when the check began
-	Checked  int       // how many invariants were checked
-	Findings []Finding // the broken ones, in the order of the catalog of rules; empty: all hold
-}
-
-// Finding is one broken invariant.
-type Finding struct {
-	Invariant Invariant
-	Rule      string // the violated rule, as a sentence
-	Total     int64  // how many rows break it
-	Rows      []Offender
-}
-
-// Offender is one row that breaks an invariant.
-type Offender struct {
-	Job    tree.ID
-	RootID tree.ID // zero if the row does not identify its tree
-	Detail string  // in words, with numbers: "pending is 3, live children are 2"
+	At       time.Time             // the database's clock when the check began
+	Checked  int                   // how many invariants were checked
+	Findings []storetype.Violation // the broken ones, in the order of the catalog of rules; empty: all hold
 }
 
 // OK reports whether every invariant holds.
@@ -105,8 +90,8 @@ func Check(ctx context.Context, db *pgdb.DB, opts CheckOptions) (Report, error) 
 // readFinding returns a reader for offendersSQL that adds a rule's result to the report.
 func readFinding(r *Report, rule rule) func(pgx.Rows) error {
 	return func(rows pgx.Rows) (err error) {
-		f := Finding{Invariant: rule.invariant, Rule: rule.sentence}
-		f.Rows, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (o Offender, err error) {
+		f := storetype.Violation{Invariant: rule.invariant, Rule: rule.sentence}
+		f.Rows, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (o storetype.Offender, err error) {
 			err = row.Scan(&o.Job, &o.RootID, &o.Detail, &f.Total)
 			return o, err
 		})

@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
-// CheckDistributed is the [Problem.Check] of tables that Citus distributes.
+// CheckDistributed is the [storetype.Problem.Check] of tables that Citus distributes.
 const CheckDistributed = "distributed"
 
 // readableCitusSQL lists the tables of Citus's catalog that exist and that the role may read. Citus 12 added pg_dist_schema.
@@ -28,7 +29,7 @@ const distributedTablesSQL = `SELECT format('%I.%I', n.nspname, c.relname), quot
 
 // Distributed returns the problems of [Diagnose] that concern Citus. It needs no tables, since a distributed schema cannot
 // be migrated. It finds nothing if Citus is absent or the role cannot read its catalog.
-func Distributed(ctx context.Context, db *pgdb.DB) ([]Problem, error) {
+func Distributed(ctx context.Context, db *pgdb.DB) ([]storetype.Problem, error) {
 	d := &diagnoser{db: db, want: schemaObjects(db.QuotedSchema())}
 	err := d.readSession(ctx)
 	if err == nil {

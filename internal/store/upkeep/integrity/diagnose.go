@@ -7,26 +7,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
-
-// Diagnosis is the result of [Diagnose].
-type Diagnosis struct {
-	Problems []Problem // what makes jobs fail or get lost; empty: nothing was found
-	Warnings []Problem // risks that do not stop jobs
-	// Untested is why the write paths were not tried, as a clause: "the server is a standby". If it is empty, they were
-	// tried, and a failure is among Problems with the Check "write".
-	Untested string
-}
-
-// Problem is a fault in how the database is set up.
-type Problem struct {
-	// Check is the stable name of what was checked: "write", "privilege", "setting", "table", "index", "trigger",
-	// "replica_identity", "row_security", "unlogged", "autovacuum", "owner", "sequence" or "distributed".
-	Check  string
-	Detail string   // what is wrong; it may quote names and the server's messages
-	Remedy string   // what to do about it
-	SQL    []string // statements that do so, to be run one by one, outside a transaction; nil: there are none
-}
 
 // Diagnose checks the settings, privileges and schema objects that Coppice depends on, as the pool's role sees them. It
 // then inserts, runs, dead-letters, restores and purges a small tree with the statements that workers and reapers use,
@@ -35,14 +17,14 @@ type Problem struct {
 // It locks no row but its own, and takes the table locks of an ordinary write. It waits at most half a second for a
 // lock, three times. Reading the highest ids waits for DDL as any query does. An error means that the diagnosis could
 // not be completed, never that it found a problem.
-func Diagnose(ctx context.Context, db *pgdb.DB) (Diagnosis, error) {
+func Diagnose(ctx context.Context, db *pgdb.DB) (storetype.Diagnosis, error) {
 	d := &diagnoser{db: db, want: schemaObjects(db.QuotedSchema())}
 	for _, check := range []func(context.Context) error{
 		d.readSession, d.checkCitus, d.readTables, d.checkTables, d.checkIndexes, d.checkTriggers, d.checkPublications,
 		d.checkSequences, d.checkPrivileges, d.checkSession, d.checkSearchPath, d.checkWrites,
 	} {
 		if err := check(ctx); err != nil {
-			return Diagnosis{}, fmt.Errorf("diagnose the database: %w", err)
+			return storetype.Diagnosis{}, fmt.Errorf("diagnose the database: %w", err)
 		}
 	}
 	return d.Diagnosis, nil
@@ -50,7 +32,7 @@ func Diagnose(ctx context.Context, db *pgdb.DB) (Diagnosis, error) {
 
 // diagnoser is a diagnosis in progress. Later checks use what earlier ones have read.
 type diagnoser struct {
-	Diagnosis
+	storetype.Diagnosis
 
 	db        *pgdb.DB
 	want      objects
@@ -60,11 +42,11 @@ type diagnoser struct {
 }
 
 func (d *diagnoser) problem(check, detail, remedy string, sql ...string) {
-	d.Problems = append(d.Problems, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
+	d.Problems = append(d.Problems, storetype.Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
 }
 
 func (d *diagnoser) warning(check, detail, remedy string, sql ...string) {
-	d.Warnings = append(d.Warnings, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
+	d.Warnings = append(d.Warnings, storetype.Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
 }
 
 // skipWrites records the first reason not to try the write paths.

@@ -7,12 +7,13 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // fix is a statement that repairs one invariant.
 type fix struct {
-	invariant Invariant
+	invariant storetype.Invariant
 	sql       string
 }
 

@@ -4,10 +4,11 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // StepNeeds is the invariant that a step is blocked until it is released, and is released once its needs are met.
-const StepNeeds Invariant = "step_needs"
+const StepNeeds storetype.Invariant = "step_needs"
 
 // stepNeedsRule finds the steps that were unblocked without a release, and those that no releaser will look at although they could start.
 const stepNeedsRule = `SELECT c.id AS job, c.root_id AS root,

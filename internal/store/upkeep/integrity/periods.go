@@ -1,7 +1,9 @@
 package integrity
 
+import "github.com/coppicehq/coppice/store/storetype"
+
 // PeriodRecord is the invariant that the records of periods, runs and steps agree with the jobs.
-const PeriodRecord Invariant = "period_record"
+const PeriodRecord storetype.Invariant = "period_record"
 
 // periodRecordRule compares the records with the jobs that are still stored, and each period with its current run.
 const periodRecordRule = `SELECT r.job, r.root_id AS root, format('is %s, but its period records it as %s', j.state, r.state) AS detail

@@ -1,7 +1,9 @@
 package integrity
 
+import "github.com/coppicehq/coppice/store/storetype"
+
 // RemoteQueue is the invariant that a remote worker runs only jobs of the queues that it registered for.
-const RemoteQueue Invariant = "remote_queue"
+const RemoteQueue storetype.Invariant = "remote_queue"
 
 const remoteQueueRule = `SELECT j.id AS job, j.root_id AS root,
 		format('remote worker %s did not register for queue %L', w.id, j.queue) AS detail

@@ -8,20 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// Repaired is the result of repairing one invariant.
-type Repaired struct {
-	Invariant Invariant `json:"invariant"`
-	Rows      int64     `json:"rows"` // rows changed, created or removed
-}
 
 // maxRepairTries bounds how often a repair asks for its locks.
 const maxRepairTries = 12
@@ -41,11 +35,11 @@ const maxRepairTries = 12
 //
 // Afterward it rescues jobs and ends terminating ones, like a reaper. Failures in that phase are not reported; reapers
 // finish the work.
-func Repair(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired, error) {
+func Repair(ctx context.Context, db *pgdb.DB, by storetype.By) ([]storetype.Repaired, error) {
 	if err := by.Check(); err != nil {
 		return nil, err
 	}
-	var done []Repaired
+	var done []storetype.Repaired
 	for try := 1; ; try++ {
 		interruptAutovacuum(ctx, db)
 		err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, func(tx pgx.Tx) (err error) {
@@ -102,11 +96,11 @@ func lockJobTables(ctx context.Context, db *pgdb.DB, tx pgx.Tx) error {
 const analyzeSQL = `ANALYZE (SKIP_LOCKED) {s}.jobs, {s}.dead_jobs, {s}.results`
 
 // applyFixes repairs the locked tables and writes the audit row.
-func applyFixes(ctx context.Context, db *pgdb.DB, tx pgx.Tx, by jobsql.By) ([]Repaired, error) {
+func applyFixes(ctx context.Context, db *pgdb.DB, tx pgx.Tx, by storetype.By) ([]storetype.Repaired, error) {
 	if _, err := tx.Exec(ctx, db.SQL(analyzeSQL)); err != nil {
 		return nil, fmt.Errorf("analyze: %w", err)
 	}
-	var done []Repaired
+	var done []storetype.Repaired
 	for _, f := range fixes() {
 		tag, err := tx.Exec(ctx, db.SQL(f.sql))
 		if err != nil {
@@ -120,14 +114,14 @@ func applyFixes(ctx context.Context, db *pgdb.DB, tx pgx.Tx, by jobsql.By) ([]Re
 			done[last].Rows += n
 			continue
 		}
-		done = append(done, Repaired{Invariant: f.invariant, Rows: n})
+		done = append(done, storetype.Repaired{Invariant: f.invariant, Rows: n})
 	}
 	created, err := retention.EnsureDefaultPartition(ctx, db, tx)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", HistoryDefault, err)
 	}
 	if created {
-		done = append(done, Repaired{Invariant: HistoryDefault, Rows: 1})
+		done = append(done, storetype.Repaired{Invariant: HistoryDefault, Rows: 1})
 	}
 	if len(done) == 0 {
 		return nil, nil
@@ -135,7 +129,7 @@ func applyFixes(ctx context.Context, db *pgdb.DB, tx pgx.Tx, by jobsql.By) ([]Re
 	return done, auditRepair(ctx, db, tx, done, by)
 }
 
-func auditRepair(ctx context.Context, db *pgdb.DB, tx pgx.Tx, done []Repaired, by jobsql.By) error {
+func auditRepair(ctx context.Context, db *pgdb.DB, tx pgx.Tx, done []storetype.Repaired, by storetype.By) error {
 	detail, err := json.Marshal(done)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +30,7 @@ func TestRepairUnblocksFinalizerOfManuallyDeletedChild(t *testing.T) {
 
 	repaired, err := k.Repair(t.Context(), store.By{Actor: "ada", Reason: "a slip"})
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}, {Invariant: store.StuckFinalizer, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}, {Invariant: store.StuckFinalizer, Rows: 1}}, repaired)
 	last := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, last, 1)
 	require.Equal(t, ids[0], last[0].ID)
@@ -92,7 +93,7 @@ func TestRepairWaitingForRowLockBlocksNoInserts(t *testing.T) {
 	parent := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))[0]
 	k.Exec(`UPDATE coppice.jobs SET pending = 2 WHERE id = $1`, int64(parent))
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(parent))
-	var repaired []store.Repaired
+	var repaired []storetype.Repaired
 	done := make(chan error, 1)
 	go func() {
 		var err error
@@ -106,7 +107,7 @@ func TestRepairWaitingForRowLockBlocksNoInserts(t *testing.T) {
 	require.NoError(t, err)
 	commit()
 	require.NoError(t, <-done)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 }
 
 // The role may not create history partitions. The repair still rescues a job.
@@ -122,7 +123,7 @@ func TestRepairSucceedsDespiteFailedMaintenance(t *testing.T) {
 	require.ErrorContains(t, err, "permission denied")
 	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 	k.RequireState(tree.Ready, ids[1])
 }
 
@@ -142,5 +143,5 @@ func TestCheckAndRepairIgnoreStatementTimeout(t *testing.T) {
 	require.Len(t, report.Findings, 1, report.String())
 	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 }

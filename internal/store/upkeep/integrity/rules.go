@@ -6,47 +6,45 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Invariant is the stable name of a rule that no committed state may break.
-type Invariant string
-
 // The invariants that [Check] verifies. Existing names never change their meaning.
 const (
-	PendingCount   Invariant = "pending_count"   // pending is the number of live children
-	DeadCount      Invariant = "dead_count"      // dead is the number of dead children
-	ClosedGate     Invariant = "closed_gate"     // no finalizer runs before its children are settled
-	MissingChild   Invariant = "missing_child"   // no finalizer runs without a child that it requires
-	StuckFinalizer Invariant = "stuck_finalizer" // no finalizer waits for nothing
-	MissingParent  Invariant = "missing_parent"  // no live job without its parent
-	StrayResult    Invariant = "stray_result"    // no result without its parent
-	EarlyResult    Invariant = "early_result"    // no result of a job that has not completed
-	TwoPlaces      Invariant = "two_places"      // no job in two tables
-	HistoryTwice   Invariant = "history_twice"   // no job in the history twice
-	RunningWorker  Invariant = "running_worker"  // running jobs, and only they, name a worker
-	MissingWorker  Invariant = "missing_worker"  // a running job's worker has a row in workers
-	DeadDedupKey   Invariant = "dead_dedup_key"  // no dead letter holds a dedup key
-	Lineage        Invariant = "lineage"         // root and parent links agree
-	NegativeCount  Invariant = "negative_count"  // no counter is negative
-	WaitingLeaf    Invariant = "waiting_leaf"    // only finalizers wait
-	ClosingState   Invariant = "closing_state"   // only waiting and running jobs close
-	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
-	StuckDependent Invariant = "stuck_dependent" // a blocked job waits for a live or dead job
-	EarlyDependent Invariant = "early_dependent" // a job is blocked while a dependency is live or dead
-	DismissedJob   Invariant = "dismissed_job"   // a dismissed job is neither live nor dead
-	UndoneTree     Invariant = "undone_tree"     // a tree whose work is undone is not live
-	SignalStep     Invariant = "signal_step"     // a step that waits for a signal is open
-	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
-	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
-	HistoryDefault Invariant = "history_default" // the history has a default partition
-	HistoryDay     Invariant = "history_day"     // only a purge drops a day of the history
+	PendingCount   storetype.Invariant = "pending_count"   // pending is the number of live children
+	DeadCount      storetype.Invariant = "dead_count"      // dead is the number of dead children
+	ClosedGate     storetype.Invariant = "closed_gate"     // no finalizer runs before its children are settled
+	MissingChild   storetype.Invariant = "missing_child"   // no finalizer runs without a child that it requires
+	StuckFinalizer storetype.Invariant = "stuck_finalizer" // no finalizer waits for nothing
+	MissingParent  storetype.Invariant = "missing_parent"  // no live job without its parent
+	StrayResult    storetype.Invariant = "stray_result"    // no result without its parent
+	EarlyResult    storetype.Invariant = "early_result"    // no result of a job that has not completed
+	TwoPlaces      storetype.Invariant = "two_places"      // no job in two tables
+	HistoryTwice   storetype.Invariant = "history_twice"   // no job in the history twice
+	RunningWorker  storetype.Invariant = "running_worker"  // running jobs, and only they, name a worker
+	MissingWorker  storetype.Invariant = "missing_worker"  // a running job's worker has a row in workers
+	DeadDedupKey   storetype.Invariant = "dead_dedup_key"  // no dead letter holds a dedup key
+	Lineage        storetype.Invariant = "lineage"         // root and parent links agree
+	NegativeCount  storetype.Invariant = "negative_count"  // no counter is negative
+	WaitingLeaf    storetype.Invariant = "waiting_leaf"    // only finalizers wait
+	ClosingState   storetype.Invariant = "closing_state"   // only waiting and running jobs close
+	StrandedJob    storetype.Invariant = "stranded_job"    // no job is parked without a reason
+	StuckDependent storetype.Invariant = "stuck_dependent" // a blocked job waits for a live or dead job
+	EarlyDependent storetype.Invariant = "early_dependent" // a job is blocked while a dependency is live or dead
+	DismissedJob   storetype.Invariant = "dismissed_job"   // a dismissed job is neither live nor dead
+	UndoneTree     storetype.Invariant = "undone_tree"     // a tree whose work is undone is not live
+	SignalStep     storetype.Invariant = "signal_step"     // a step that waits for a signal is open
+	StrayEffect    storetype.Invariant = "stray_effect"    // only a running job is in the middle of a step
+	TallyCount     storetype.Invariant = "tally_count"     // the tallies count the dead letters of each group
+	HistoryDefault storetype.Invariant = "history_default" // the history has a default partition
+	HistoryDay     storetype.Invariant = "history_day"     // only a purge drops a day of the history
 )
 
 // rule is an invariant and a query that returns its violations as (job, root, detail). The queries run in one
 // transaction without row locks. They use sequential scans and hash joins unless their comment names an index.
 type rule struct {
-	invariant Invariant
+	invariant storetype.Invariant
 	sentence  string
 	sql       string
 }

@@ -1,7 +1,9 @@
 package integrity
 
+import "github.com/coppicehq/coppice/store/storetype"
+
 // ScheduleRuns is the invariant that a schedule's runs agree with its row.
-const ScheduleRuns Invariant = "schedule_runs"
+const ScheduleRuns storetype.Invariant = "schedule_runs"
 
 // scheduleRunsRule finds what would let a tick run twice, and runs that no scheduler would look at.
 const scheduleRunsRule = `SELECT coalesce(r.job_id, 0) AS job, coalesce(r.job_id, 0) AS root,

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids.
@@ -132,12 +132,12 @@ func eachLagging(ctx context.Context, db *pgdb.DB, f func(q sequence, taken int6
 //
 // Locks: each lagging sequence, against new ids. If a transaction that has used one stays open for half a second, it
 // changes nothing and returns an error ([pgdb.IsLockTimeout]).
-func RepairSequences(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired, error) {
+func RepairSequences(ctx context.Context, db *pgdb.DB, by storetype.By) ([]storetype.Repaired, error) {
 	if err := by.Check(); err != nil {
 		return nil, err
 	}
 	var lagging []sequence
-	var done []Repaired
+	var done []storetype.Repaired
 	err := eachLagging(ctx, db, func(q sequence, _ int64) {
 		if q.Owned {
 			lagging = append(lagging, q)
@@ -157,7 +157,7 @@ func RepairSequences(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired
 }
 
 // advanceSequences moves the sequences to the highest ids in use, and writes the audit row.
-func advanceSequences(ctx context.Context, db *pgdb.DB, tx pgx.Tx, lagging []sequence, by jobsql.By) ([]Repaired, error) {
+func advanceSequences(ctx context.Context, db *pgdb.DB, tx pgx.Tx, lagging []sequence, by storetype.By) ([]storetype.Repaired, error) {
 	var subscribed bool
 	if err := tx.QueryRow(ctx, `SELECT `+subscribedSQL, db.Schema()).Scan(&subscribed); err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func advanceSequences(ctx context.Context, db *pgdb.DB, tx pgx.Tx, lagging []seq
 	if _, err := tx.Exec(ctx, pgdb.NoTimeoutsSQL); err != nil {
 		return nil, err
 	}
-	done := Repaired{Invariant: "sequence"}
+	done := storetype.Repaired{Invariant: "sequence"}
 	for _, q := range lagging {
 		// LOCK TABLE rejects sequences. ALTER SEQUENCE blocks nextval, and makes the setval part of the transaction.
 		if _, err := tx.Exec(ctx, `ALTER SEQUENCE `+q.SQL+` NO CYCLE`); err != nil {
@@ -183,7 +183,7 @@ func advanceSequences(ctx context.Context, db *pgdb.DB, tx pgx.Tx, lagging []seq
 	if done.Rows == 0 {
 		return nil, nil
 	}
-	return []Repaired{done}, auditRepair(ctx, db, tx, []Repaired{done}, by)
+	return []storetype.Repaired{done}, auditRepair(ctx, db, tx, []storetype.Repaired{done}, by)
 }
 
 func (d *diagnoser) checkSequences(ctx context.Context) (err error) {

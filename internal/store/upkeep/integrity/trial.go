@@ -14,7 +14,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
@@ -24,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/migrations"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -210,7 +210,7 @@ func (t *trial) deadLetter(ctx context.Context) error {
 
 func (t *trial) restore(ctx context.Context) error {
 	restored, err := deadletter.RestoreTx(ctx, t.db, pgdb.PgxTx(t.tx), []tree.ID{t.claims[0].ID},
-		deadletter.RestoreOptions{}, jobsql.By{Actor: trialName})
+		deadletter.RestoreOptions{}, storetype.By{Actor: trialName})
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (t *trial) purgeDead(ctx context.Context) error {
 		return err
 	}
 	purged, err := deadletter.RemoveTx(ctx, t.db, pgdb.PgxTx(t.tx), []int64{int64(t.claims[0].ID)},
-		&deadletter.Removal{Actor: jobsql.By{Actor: trialName}, PurgeQueue: t.queue})
+		&deadletter.Removal{Actor: storetype.By{Actor: trialName}, PurgeQueue: t.queue})
 	if err != nil {
 		return err
 	}

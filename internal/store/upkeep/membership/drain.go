@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 func errLast(n Node) error {
@@ -50,7 +50,7 @@ func (n *Node) CheckLost() error {
 func (n *Node) HasShards() bool { return n.Accepts || n.AllShards > 0 }
 
 // MoveShards has Citus move all shards off a node, and waits for that.
-func (s *Survey) MoveShards(ctx context.Context, n Node, by jobsql.By) error {
+func (s *Survey) MoveShards(ctx context.Context, n Node, by storetype.By) error {
 	if _, err := s.db.Pool().Exec(ctx, `SELECT citus_drain_node($1::text, $2::integer)`, n.Host, n.Port); err != nil {
 		return fmt.Errorf("move the shards: %w; %s, and then repeat this command", err, s.adviseOnMove(ctx, n, err))
 	}
@@ -109,7 +109,7 @@ func change(ctx context.Context, db *pgdb.DB, number int, f func(*Survey, Node) 
 
 // Retire takes a node out of service. Unless it is lost, it must be empty, without shards and not the home node. After an
 // interruption, a second call finishes the work.
-func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool, by jobsql.By) error {
+func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool, by storetype.By) error {
 	return change(ctx, db, number, func(s *Survey, n Node) error {
 		err := n.CheckLost()
 		if !lost {
@@ -180,7 +180,7 @@ func alter(ctx context.Context, node *pgdb.DB, script string, f func(pgx.Tx) err
 }
 
 // audit records a step of a drain that is done. The row goes to the home node, because the drained node's log leaves with it.
-func audit(ctx context.Context, home Node, by jobsql.By, action string, detail map[string]any) error {
+func audit(ctx context.Context, home Node, by storetype.By, action string, detail map[string]any) error {
 	text, err := json.Marshal(detail)
 	if err == nil {
 		_, err = home.DB.Pool().Exec(ctx, home.DB.SQL(`INSERT INTO {s}.audit (action, actor, reason, detail)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // ErrFailedRuns is wrapped by the error for a home node that must stay so for now.
@@ -35,7 +36,7 @@ func (s *Survey) Successor(n Node) (Node, error) {
 // MoveHome hands the schedules and credentials of the home node to its successor. They are frozen before they are copied, and copied
 // before the catalog names their new home, so no tick can fire on both. After an interruption, a second call finishes the work.
 // [Node.ClearHome] must follow. Errors: [ErrFailedRuns], [ErrRunsWithNeeds].
-func MoveHome(ctx context.Context, db *pgdb.DB, number int, by jobsql.By) error {
+func MoveHome(ctx context.Context, db *pgdb.DB, number int, by storetype.By) error {
 	return change(ctx, db, number, func(s *Survey, n Node) error {
 		if err := s.CheckDrain(ctx, n); err != nil || !n.Home {
 			return err

@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // batchSize is how many rows one transaction rewrites. Each may have megabytes of payloads.
@@ -26,7 +26,7 @@ type Result struct {
 
 // Run rewrites every payload that is not as the DB's cipher would store it now. After an error, the result reports what
 // was committed. Locks: a batch of rows of one table at a time, SKIP LOCKED.
-func Run(ctx context.Context, db *pgdb.DB, by jobsql.By) (out Result, err error) {
+func Run(ctx context.Context, db *pgdb.DB, by storetype.By) (out Result, err error) {
 	if !db.Cipher().HasCodec() {
 		return out, errors.New("coppice: re-encrypting needs a store with a codec")
 	}

@@ -10,18 +10,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Forever is the declared retention of dead letters that are never purged.
 const Forever time.Duration = math.MaxInt64
 
-// queueSetting is one setting of a [Policy], in a form in which all can be compared.
+// queueSetting is one setting of a [storetype.Retention], in a form in which all can be compared.
 type queueSetting struct {
 	action string         // in the audit log
 	flag   string         // of "coppice queue retention"
@@ -30,7 +30,7 @@ type queueSetting struct {
 	value  *time.Duration // any value requires an archive
 }
 
-func settingsOf(p Policy) []queueSetting {
+func settingsOf(p storetype.Retention) []queueSetting {
 	const period = ` = $2::bigint * interval '1 microsecond'`
 	var archive *time.Duration
 	if p.Archive {
@@ -98,7 +98,7 @@ const (
 
 // DeclareQueue stores the settings that a service declares for a queue, which must be valid. Nil and false declare nothing, and Dead may
 // be [Forever]. It uses one transaction, so that no purge sees the period without the archive. Locks: as [SetHistory].
-func DeclareQueue(ctx context.Context, db *pgdb.DB, queue string, want Policy, dryRun bool) (out Declared, err error) {
+func DeclareQueue(ctx context.Context, db *pgdb.DB, queue string, want storetype.Retention, dryRun bool) (out Declared, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
 		if out, err = declareQueue(ctx, db, tx, queue, want); err == nil && dryRun {
 			return pgdb.ErrRollback
@@ -114,12 +114,12 @@ func DeclareQueue(ctx context.Context, db *pgdb.DB, queue string, want Policy, d
 	return out, nil
 }
 
-func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, want Policy) (out Declared, _ error) {
+func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, want storetype.Retention) (out Declared, _ error) {
 	var records map[string]declarations // by action
 	if err := tx.QueryRow(ctx, db.SQL(lockQueueSQL), queue).Scan(&records); err != nil {
 		return out, err
 	}
-	var has Policy
+	var has storetype.Retention
 	if err := tx.QueryRow(ctx, db.SQL(policySQL), queue).Scan(&has.Dead, &has.DeadFloor, &has.History, &has.Archive); err != nil {
 		return out, err
 	}
@@ -164,7 +164,7 @@ func (s queueSetting) store(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue s
 	if s.effective() != Forever {
 		micros = new(s.effective().Microseconds())
 	}
-	by := jobsql.By{Actor: "coppice", Reason: "a program's service.Config sets it"}
+	by := storetype.By{Actor: "coppice", Reason: "a program's service.Config sets it"}
 	_, err := queues.UpdateTx(ctx, db, tx, queue, by, s.action, `UPDATE {s}.queues SET `+s.assign+` WHERE name = $1::text RETURNING true`, queue, micros)
 	if err == nil && s.action == "history_retention" {
 		_, err = tx.Exec(ctx, db.SQL(rescanSQL))

@@ -8,12 +8,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -93,7 +93,7 @@ func (r localRun) abandon(ctx context.Context, db *pgdb.DB, keep time.Duration, 
 	if err != nil || len(still) == 0 {
 		return false, err
 	}
-	evidence, err := rerun.Abandon(ctx, db, r.Root, r.Queue, jobsql.By{Actor: "coppice", Reason: "the retention of local runs is over"})
+	evidence, err := rerun.Abandon(ctx, db, r.Root, r.Queue, storetype.By{Actor: "coppice", Reason: "the retention of local runs is over"})
 	if err != nil || evidence > 0 {
 		return false, err
 	}

@@ -12,24 +12,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/migrations"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // MaxPasses is how many passes of each name are kept.
 const MaxPasses = 1_000
-
-// Pass is one pass of a reaper.
-type Pass struct {
-	ID        int64          `db:"id"`
-	Name      string         `db:"name"` // the kind of pass
-	Host      string         `db:"host"`
-	PID       int            `db:"pid"`
-	StartedAt time.Time      `db:"started_at"`
-	Took      *time.Duration `db:"took"`   // nil: still running, or its process died
-	Rows      int64          `db:"rows"`   // rows moved, changed or removed
-	Queues    []string       `db:"queues"` // the affected queues, if known, ascending
-	Error     string         `db:"error"`  // "": success
-}
 
 const passColumns = `id, name, host, pid, started_at, (extract(epoch FROM ended_at - started_at) * 1000000000)::bigint AS took,
 	rows, queues, coalesce(error, '') AS error`
@@ -70,7 +58,7 @@ func BeginPass(ctx context.Context, db *pgdb.DB, name, host string, pid int, def
 }
 
 // EndPass records the result of a pass and returns its row. A nil passErr means success.
-func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, passErr error) (*Pass, error) {
+func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, passErr error) (*storetype.Pass, error) {
 	var text *string
 	if passErr != nil {
 		text = new(tree.CleanText(passErr.Error(), tree.MaxErrorBytes))
@@ -79,7 +67,7 @@ func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, 
 	if queues == nil {
 		queues = []string{}
 	}
-	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[Pass], EndPassSQL, id, rows, queues, text)
+	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[storetype.Pass], EndPassSQL, id, rows, queues, text)
 	if err != nil {
 		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
@@ -107,7 +95,7 @@ func CountRecentPasses(db *pgdb.DB, name string, within time.Duration, n *Recent
 
 // ListPasses lists the latest passes with a name, or with any name if it is "", newest first. limit is 1 to
 // jobsql.MaxPage. It uses passes_pkey or passes_name, and takes no locks. Errors: [jobsql.ErrBadFilter].
-func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pass, error) {
+func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]storetype.Pass, error) {
 	if err := jobsql.CheckSearchTerm("pass", name); err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
 	}
@@ -116,7 +104,7 @@ func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pas
 		where, args = ` WHERE name = $2::text`, append(args, name)
 	}
 	query := `SELECT ` + passColumns + ` FROM {s}.passes` + where + ` ORDER BY id DESC LIMIT $1::integer`
-	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Pass], query, args...)
+	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Pass], query, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
 	}
@@ -133,8 +121,8 @@ const outdatedReapersSQL = `SELECT DISTINCT ON (host, pid) ` + passColumns + ` F
 
 // ListOutdatedReapers returns the last rescue pass of each reaper of release 0.3.0 or older that has run since a time. It returns none
 // unless a live job or a schedule uses something that such a reaper gets wrong: skip_on_timeout, or the deadline of a failed run.
-func ListOutdatedReapers(ctx context.Context, db *pgdb.DB, since time.Time) ([]Pass, error) {
-	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Pass], outdatedReapersSQL, since)
+func ListOutdatedReapers(ctx context.Context, db *pgdb.DB, since time.Time) ([]storetype.Pass, error) {
+	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Pass], outdatedReapersSQL, since)
 	if err != nil {
 		return nil, fmt.Errorf("list outdated reapers: %w", err)
 	}

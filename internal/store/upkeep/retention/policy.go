@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +22,7 @@ const MinHistoryRetention = time.Second
 // tree.DefaultHistoryRetention. Jobs with a tree.KeepFor of their own are not affected. Workers apply it
 // from their next heartbeat on, reapers from their next pass. It returns false if nothing changed. Locks:
 // the queue's row; all rows of history_parts.
-func SetHistory(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by jobsql.By) (bool, error) {
+func SetHistory(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by storetype.By) (bool, error) {
 	if keep != nil && *keep != 0 && (*keep < MinHistoryRetention || *keep > tree.MaxDuration) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep no history, set zero",
 			*keep, MinHistoryRetention, tree.MaxDuration)
@@ -55,29 +55,21 @@ func RescanHistory(ctx context.Context, db *pgdb.DB) error {
 	return nil
 }
 
-// Policy holds how long a queue keeps dead and finished jobs.
-type Policy struct {
-	Dead      *time.Duration `db:"dead_retention"`    // for dead letters; nil: forever
-	DeadFloor *time.Duration `db:"dead_floor"`        // the minimum for Dead, overriding a shorter value; nil: none
-	History   *time.Duration `db:"history_retention"` // finished jobs; nil: tree.DefaultHistoryRetention; zero: none kept
-	Archive   bool           `db:"archive"`           // dead letters are archived before a purge
-}
-
 // policySQL uses queues_pkey, without locks.
 var policySQL = `SELECT ` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention, ` + pgdb.Nanos("dead_floor") + ` AS dead_floor,
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`
 
 // ReadPolicy reads the retention settings of a queue. A queue without a row has the defaults.
-func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) {
+func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (storetype.Retention, error) {
 	if err := tree.CheckQueue(queue); err != nil {
-		return Policy{}, fmt.Errorf("coppice: queue %w", err)
+		return storetype.Retention{}, fmt.Errorf("coppice: queue %w", err)
 	}
-	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy], policySQL, queue)
+	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Retention], policySQL, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return Policy{}, nil
+		return storetype.Retention{}, nil
 	}
 	if err != nil {
-		return Policy{}, fmt.Errorf("read queue %q: %w", queue, err)
+		return storetype.Retention{}, fmt.Errorf("read queue %q: %w", queue, err)
 	}
 	return r, nil
 }

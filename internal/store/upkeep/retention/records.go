@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // Records names data whose retention applies to the whole schema.
@@ -150,7 +150,7 @@ const rescanHeldSQL = rescanSQL + ` WHERE NOT EXISTS (SELECT FROM {s}.retentions
 	AND $2::bigint * interval '1 microsecond' IN (keep, CASE WHEN $3::boolean THEN declared END))`
 
 // Set stores an operator's retentions. Locks: for [HeldHistory], all rows of history_parts; then the retentions' rows, by name.
-func Set(ctx context.Context, db *pgdb.DB, periods Periods, by jobsql.By) error {
+func Set(ctx context.Context, db *pgdb.DB, periods Periods, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -160,10 +160,10 @@ func Set(ctx context.Context, db *pgdb.DB, periods Periods, by jobsql.By) error 
 // Declare stores a program's retentions. One that equals the last declared changes nothing, so that a restart does not undo
 // an operator's [Set]. Locks: as Set.
 func Declare(ctx context.Context, db *pgdb.DB, periods Periods) error {
-	return store(ctx, db, periods, true, jobsql.By{Actor: "coppice", Reason: "a program's reaper.Config sets it"})
+	return store(ctx, db, periods, true, storetype.By{Actor: "coppice", Reason: "a program's reaper.Config sets it"})
 }
 
-func store(ctx context.Context, db *pgdb.DB, periods Periods, declared bool, by jobsql.By) error {
+func store(ctx context.Context, db *pgdb.DB, periods Periods, declared bool, by storetype.By) error {
 	if len(periods) == 0 {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -266,7 +267,7 @@ func (d *demo) unfinished(ctx context.Context) []tree.ID {
 	var out []tree.ID
 	for _, t := range trees {
 		if strings.HasPrefix(t.Queue, demoQueue) && t.RootID != d.root &&
-			t.Place == store.PlaceLive && !served[t.Queue] && d.resumable(ctx, &t) {
+			t.Place == storetype.PlaceLive && !served[t.Queue] && d.resumable(ctx, &t) {
 			out = append(out, t.RootID)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // doctorOptions are the flags of "doctor".
@@ -231,7 +232,7 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 // unlessExplained drops the error of reading a table if a problem explains it: a missing table or privilege, or Citus.
 func (c *findings) unlessExplained(err error) error {
 	found := func(check string) bool {
-		return slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == check })
+		return slices.ContainsFunc(c.Problems, func(p storetype.Problem) bool { return p.Check == check })
 	}
 	if store.IsForbidden(err) && (found("table") || found("privilege")) || found(integrity.CheckDistributed) {
 		return nil

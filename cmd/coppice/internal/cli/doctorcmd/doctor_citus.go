@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // reportDistributed prints what Citus distributes in a schema that is missing or outdated, because migrating it would fail.
@@ -35,13 +36,13 @@ const dropHereSQL = `BEGIN SET LOCAL citus.enable_ddl_propagation = off; LOCK {s
 	`DROP SCHEMA {s} CASCADE; END`
 
 // sharedSchema reports a coordinator that has the same schema as its nodes.
-func sharedSchema(ctx context.Context, db *app.Database) []store.Problem {
+func sharedSchema(ctx context.Context, db *app.Database) []storetype.Problem {
 	here, err := pgdb.New(db.Pool, db.Schema)
 	if err != nil || !app.HasType[*migrations.CoordinatorError](migrations.CheckCoordinator(ctx, db.Pool, db.Schema)) ||
 		app.HasType[*migrations.CoordinatorError](here.CheckSchema(ctx)) {
 		return nil
 	}
-	return []store.Problem{{
+	return []storetype.Problem{{
 		Check:  clusterCheck,
 		Detail: fmt.Sprintf("schema %q is on this Citus coordinator and on its nodes: a plain DROP SCHEMA would drop their jobs too", db.Schema),
 		Remedy: "finish the coordinator's jobs and dead letters, drop its schema with exactly this statement, " +

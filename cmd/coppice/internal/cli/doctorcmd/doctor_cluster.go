@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/upkeep/membership"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // clusterCheck is the Check of problems with a cluster's nodes.
@@ -71,7 +72,7 @@ func writeCluster(a *app.App, d view.ClusterDiagnosis, found []*findings) error 
 	if a.Flags.JSON {
 		return a.WriteJSON(d)
 	}
-	fmt.Fprint(a.Out, problemLines(a, a.Paint, view.List(d.Problems, func(p view.Problem) store.Problem { return store.Problem(p) })))
+	fmt.Fprint(a.Out, problemLines(a, a.Paint, view.List(d.Problems, func(p view.Problem) storetype.Problem { return storetype.Problem(p) })))
 	for _, note := range d.Notes {
 		fmt.Fprintln(a.Out, a.Paint(term.Yellow, "note:"), a.Invocation.Rewrite(note))
 	}

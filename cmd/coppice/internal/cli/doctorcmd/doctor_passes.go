@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // passAbandoned is the age from which a pass that has not recorded its end counts as failed. Scheduled passes time out
@@ -21,13 +22,13 @@ const passAbandoned = 2 * time.Minute
 
 // checkPasses returns a problem for each type of reaper pass that has failed at least twice since it last succeeded,
 // and notes for other failures. now is the database's time.
-func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems []store.Problem, notes []string, err error) {
+func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems []storetype.Problem, notes []string, err error) {
 	for _, name := range []string{reaper.PassRescue, reaper.PassUpkeep, reaper.PassPurge, reaper.PassHistory} {
 		passes, err := st.Passes(ctx, name, store.KeptPasses)
 		if err != nil {
 			return nil, nil, err
 		}
-		passes = slices.DeleteFunc(passes, func(p store.Pass) bool { return inconclusive(p, now) })
+		passes = slices.DeleteFunc(passes, func(p storetype.Pass) bool { return inconclusive(p, now) })
 		status := `"coppice reaper status --pass ` + shell.Quote(name) + `"`
 		switch n := failedInARow(passes); n {
 		case 0:
@@ -38,7 +39,7 @@ func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems 
 		case 1:
 			notes = append(notes, fmt.Sprintf("the last %s pass failed: %s; see %s", name, passFailure(passes[0]), status))
 		default:
-			problems = append(problems, store.Problem{
+			problems = append(problems, storetype.Problem{
 				Check: "reaper",
 				Detail: fmt.Sprintf("the last %s %s passes failed, the latest %s ago: %s",
 					human.Count(n), name, human.Duration(max(now.Sub(passes[0].StartedAt), 0)), passFailure(passes[0])),
@@ -50,7 +51,7 @@ func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems 
 }
 
 // inconclusive reports whether a pass may still be running, or was interrupted because its program stopped.
-func inconclusive(p store.Pass, now time.Time) bool {
+func inconclusive(p storetype.Pass, now time.Time) bool {
 	if p.Took == nil {
 		return now.Sub(p.StartedAt) < passAbandoned
 	}
@@ -63,7 +64,7 @@ func inconclusive(p store.Pass, now time.Time) bool {
 }
 
 // passFailure returns why a pass failed, or "" if it succeeded.
-func passFailure(p store.Pass) string {
+func passFailure(p storetype.Pass) string {
 	if p.Took == nil {
 		return "it did not record a result; check the reaper's log"
 	}
@@ -71,20 +72,20 @@ func passFailure(p store.Pass) string {
 }
 
 // failedInARow counts the failures at the start of passes, which are listed newest first.
-func failedInARow(passes []store.Pass) int {
-	if i := slices.IndexFunc(passes, func(p store.Pass) bool { return passFailure(p) == "" }); i >= 0 {
+func failedInARow(passes []storetype.Pass) int {
+	if i := slices.IndexFunc(passes, func(p storetype.Pass) bool { return passFailure(p) == "" }); i >= 0 {
 		return i
 	}
 	return len(passes)
 }
 
 // failingProcess returns the latest pass of a reaper that ran recently and whose last three passes failed.
-func failingProcess(passes []store.Pass, now time.Time) (store.Pass, bool) {
+func failingProcess(passes []storetype.Pass, now time.Time) (storetype.Pass, bool) {
 	type process struct {
 		host string
 		pid  int
 	}
-	own := map[process][]store.Pass{}
+	own := map[process][]storetype.Pass{}
 	for _, p := range passes {
 		own[process{p.Host, p.PID}] = append(own[process{p.Host, p.PID}], p)
 	}
@@ -93,7 +94,7 @@ func failingProcess(passes []store.Pass, now time.Time) (store.Pass, bool) {
 			return p, true
 		}
 	}
-	return store.Pass{}, false
+	return storetype.Pass{}, false
 }
 
 // reaperNotes names the reapers that are too old for a feature in use.

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // describeDatabase names the examined database in one line.
@@ -25,10 +26,10 @@ func describeDatabase(e view.Database) string {
 
 // findings are everything that doctor found.
 type findings struct {
-	store.Diagnosis
+	storetype.Diagnosis
 
 	report   store.Report
-	repaired []store.Repaired
+	repaired []storetype.Repaired
 	notes    []string
 	growth   string      // what takes much space without a limit, if anything
 	status   *dlq.Status // nil: it could not be read
@@ -81,7 +82,7 @@ func writeFindings(a *app.App, c *findings, d view.Diagnosis) error {
 }
 
 // problemLines formats problems with each SQL statement on its own line, ready to be pasted into psql.
-func problemLines(a *app.App, paint func(term.Color, string) string, problems []store.Problem) string {
+func problemLines(a *app.App, paint func(term.Color, string) string, problems []storetype.Problem) string {
 	var b strings.Builder
 	for _, p := range problems {
 		fmt.Fprintf(&b, "%s %s\n  hint: %s\n", paint(term.Red, "problem:"), human.OneLine(p.Detail, app.MaxErrorBytes),

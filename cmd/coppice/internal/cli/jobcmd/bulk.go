@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // DLQBulkCommand is "coppice bulk" under its earlier name.
@@ -207,7 +208,7 @@ func bulkActionCommand(a *app.App, action bulkAction) *cobra.Command {
 					return err
 				}
 			}
-			var lifts []store.Pause
+			var lifts []storetype.Pause
 			if action.resumes {
 				if lifts, err = s.BulkPauses(cmd.Context(), id); err != nil {
 					return err

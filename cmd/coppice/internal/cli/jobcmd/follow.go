@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -90,7 +91,7 @@ func (f *follower) poll(ctx context.Context, timeout time.Duration) (none view.J
 		return outcome, err
 	case err != nil:
 		return none, err
-	case job.Place != store.PlaceLive:
+	case job.Place != storetype.PlaceLive:
 		return f.ended(ctx, job)
 	}
 	f.root, f.parent = job.RootID, job.ParentID

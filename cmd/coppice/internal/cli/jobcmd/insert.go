@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -83,7 +84,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		insert = enqueue.InsertStrict
 	}
 	jobs, err := insert(ctx, pgdb.Of(st), doc.plan)
-	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
+	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
 		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted")
 	} else if err != nil {
 		if mayHaveCommitted(ctx, err) {

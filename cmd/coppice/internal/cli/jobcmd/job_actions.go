@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -82,7 +83,7 @@ func actionCommand(a *app.App, action ops.JobAction, trees bool) *cobra.Command 
 		default:
 			err = runJobBulk(a, cmd, r, many, ids)
 		}
-		if has, ok := errors.AsType[*store.HasChildrenError](err); ok {
+		if has, ok := errors.AsType[*storetype.HasChildrenError](err); ok {
 			return app.Usage(cmd, "job %d has %s; to %s its descendants too, pass --below",
 				has.ID, human.Inflect(has.Children, "live child", "live children"), r.Name)
 		}

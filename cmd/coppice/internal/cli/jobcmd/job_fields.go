@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,7 +31,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"share", human.OneLine(j.Share, tree.MaxKeyBytes)},
 		{"subject", human.OneLine(j.Subject, tree.MaxKeyBytes)},
 		{"origin", human.OneLine(j.Origin, tree.MaxKindBytes)},
-		{"impact", app.TextIf(j.Subject+j.Origin != "" && j.Place != store.PlaceHistory, string(j.Impact))},
+		{"impact", app.TextIf(j.Subject+j.Origin != "" && j.Place != storetype.PlaceHistory, string(j.Impact))},
 		{"tree", j.RootID.String()},
 		{"parent", app.TextIf(j.ParentID != 0, j.ParentID.String())},
 		{"key", human.OneLine(j.ChildKey, tree.MaxKeyBytes)},
@@ -104,7 +105,7 @@ func describeRestores(j *store.JobRow) string {
 	switch {
 	case j.Restores == 0:
 		return ""
-	case j.Place == store.PlaceDead:
+	case j.Place == storetype.PlaceDead:
 		return human.Plural(j.Restores, "time") + ", and failed again"
 	}
 	return human.Plural(j.Restores, "time") + " from the dead-letter queue"
@@ -175,14 +176,14 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 		return ""
 	}
 	named, isOnce := jobsql.CutOnceEffect(j.Effect)
-	if isOnce && j.Place == store.PlaceDead {
+	if isOnce && j.Place == storetype.PlaceDead {
 		return "its once-only work may have happened. Find out, and then run one of these:" +
 			"\nif it happened:  " + CompleteCommand(a, j.ID) + "\nif it did not:   " + a.Invocation.Command("dlq", "retry", j.ID.String()) +
 			app.TextIf(j.ParentID != 0, "\nor, if its parent has ended:  "+
 				a.Invocation.Command("tree", "rerun", j.RootID.String(), "--from", "id:"+j.ID.String(), "--repeat", "id:"+j.ID.String()))
 	}
 	text := human.OneLine(cmp.Or(named, "its once-only work"), tree.MaxKeyBytes)
-	if j.Place == store.PlaceDead {
+	if j.Place == storetype.PlaceDead {
 		text += "\nThis step may have completed. Check before retrying, because a retry by its ID repeats it. If it completed, run:"
 		for step := range strings.SplitSeq(j.Effect, ", ") {
 			if strings.Contains(step, "\n") { // indenting the lines would change the name

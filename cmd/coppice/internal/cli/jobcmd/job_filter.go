@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +27,7 @@ func addJobFilter(cmd *cobra.Command, trees bool, except ...string) app.Fields {
 }
 
 // openJobFilter checks the flags, opens a session and resolves the filter in it.
-func openJobFilter(a *app.App, cmd *cobra.Command, flags app.Fields) (s *ops.Session, f store.JobFilter, err error) {
+func openJobFilter(a *app.App, cmd *cobra.Command, flags app.Fields) (s *ops.Session, f storetype.JobFilter, err error) {
 	states, _ := input.Names("state", flags.Values()["state"], tree.States()) // the filter reports unknown ones
 	switch i := slices.IndexFunc(states, func(s tree.State) bool { return !s.Live() }); {
 	case i >= 0 && states[i] == tree.Dead:

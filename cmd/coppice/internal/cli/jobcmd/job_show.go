@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -62,7 +63,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 }
 
 // WriteJob prints a job with the name of its run: as JSON with its dismissal, or as its fields and its failed attempts.
-func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fields []term.Field, failed []store.AttemptError, stacks bool) error {
+func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fields []term.Field, failed []storetype.AttemptError, stacks bool) error {
 	s := &ops.Session{Store: st}
 	if err := s.LabelRuns(ctx, &job, nil); err != nil {
 		return err

@@ -6,11 +6,13 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // AddMoveFlags adds the flags that say where jobs go.
-func AddMoveFlags(cmd *cobra.Command, to *store.MoveTarget, withKind bool) {
+func AddMoveFlags(cmd *cobra.Command, to *storetype.MoveTarget, withKind bool) {
 	cmd.Flags().StringVar(&to.Queue, "to-queue", "", "the new queue")
 	if withKind {
 		cmd.Flags().StringVar(&to.Kind, "to-kind", "", "the new kind")
@@ -19,22 +21,22 @@ func AddMoveFlags(cmd *cobra.Command, to *store.MoveTarget, withKind bool) {
 }
 
 // CheckMoveFlags validates these flags.
-func CheckMoveFlags(cmd *cobra.Command, to store.MoveTarget) error {
+func CheckMoveFlags(cmd *cobra.Command, to storetype.MoveTarget) error {
 	switch isSet := cmd.Flags().Changed; {
 	case isSet("to-queue") && to.Queue == "", isSet("to-kind") && to.Kind == "":
 		return app.Usage(cmd, "the new queue or kind is empty (is a shell variable unset?)")
 	case to.Queue == "" && to.Kind == "":
 		return app.Usage(cmd, "missing flag --to-queue%s", app.TextIf(cmd.Flag("to-kind") != nil, " or --to-kind"))
 	}
-	if err := to.Check(); err != nil {
+	if err := control.CheckMoveTarget(to); err != nil {
 		return app.Usage(cmd, "%s", app.Unprefixed(err))
 	}
 	return nil
 }
 
 // WarnOfUnknownTarget warns of a new queue or kind that may be misspelled.
-func WarnOfUnknownTarget(cmd *cobra.Command, st *store.Store, to store.MoveTarget) {
-	if to.Check() == nil {
+func WarnOfUnknownTarget(cmd *cobra.Command, st *store.Store, to storetype.MoveTarget) {
+	if control.CheckMoveTarget(to) == nil {
 		app.Names{browse.QueueName: pgdb.SliceOf(to.Queue), browse.KindName: pgdb.SliceOf(to.Kind)}.WarnUnknown(cmd, st, false)
 	}
 }

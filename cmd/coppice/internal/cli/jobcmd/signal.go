@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -65,7 +66,7 @@ func signalList(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func writeSignals(a *app.App, steps []store.WaitingSignal) error {
+func writeSignals(a *app.App, steps []storetype.WaitingSignal) error {
 	t := term.NewTable("id>", "signal", "tree>", "kind~", "since", "timeout", "prompt~")
 	for _, s := range steps {
 		timeout := "-"
@@ -101,7 +102,7 @@ func signalSend(a *app.App) *cobra.Command {
   coppice signal send --signal approve --queue refunds --dry-run`,
 		Args: signalArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			d := store.Delivery{Strict: a.Flags.Strict}
+			d := storetype.Delivery{Strict: a.Flags.Strict}
 			if cmd.Flags().Changed("payload") {
 				if d.Payload, err = app.ReadJSONFlag(cmd, "payload", payload, tree.MaxSignalPayloadBytes); err != nil {
 					return err
@@ -131,7 +132,7 @@ func signalReject(a *app.App) *cobra.Command {
 		Example: `  coppice signal reject 4711 approve --why "wrong month"`,
 		Args:    signalArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return sendSignal(a, cmd, args, filter, store.Delivery{Reject: true}, dryRun)
+			return sendSignal(a, cmd, args, filter, storetype.Delivery{Reject: true}, dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without rejecting it")
@@ -141,7 +142,7 @@ func signalReject(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFilter, d store.Delivery, dryRun bool) error {
+func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFilter, d storetype.Delivery, dryRun bool) error {
 	if len(args) == 0 {
 		return sendSignals(a, cmd, f, d)
 	}
@@ -160,10 +161,10 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if err == nil {
 		failing, failureJobs, err = ops.EffectsOfSignal(cmd.Context(), st, d, receipt)
 	}
-	if err == nil && receipt.Status != store.SignalRepeated {
+	if err == nil && receipt.Status != storetype.SignalRepeated {
 		err = a.PlaintextGuard().CheckSignal(cmd.Context(), st, d, receipt.JobID)
 	}
-	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
+	if err == nil && !dryRun && receipt.Status != storetype.SignalRepeated {
 		if a.Asks() { // otherwise the result says the same
 			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true)+describeFailing(failing)+app.DescribeFailureJobs(failureJobs))
 		}
@@ -185,22 +186,22 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 }
 
 // describeSignal says what a signal did, or what it would do if it is only planned.
-func describeSignal(r store.SignalReceipt, reject, planned bool) string {
+func describeSignal(r storetype.SignalReceipt, reject, planned bool) string {
 	what, effect := "signal ", "complete"
 	if reject {
 		what, effect = "rejection of ", "dead-letter"
 	}
 	what += fmt.Sprintf("%q", r.Name)
 	switch {
-	case r.Status == store.SignalRepeated:
+	case r.Status == storetype.SignalRepeated:
 		return fmt.Sprintf("%s was already sent by %s at %s; nothing changed", what, human.OneLine(r.Actor, 200), human.Time(&r.SentAt))
 	case r.Corrected && planned:
 		return fmt.Sprintf("%s would replace the payload of job %d, whose parent has failed", what, r.JobID)
 	case r.Corrected:
 		return fmt.Sprintf("%s replaced the payload of job %d; if its parent is a dead letter, retry it", what, r.JobID)
-	case r.Status == store.SignalKept && planned:
+	case r.Status == storetype.SignalKept && planned:
 		return fmt.Sprintf("%s would be kept by job %d until its step exists", what, r.JobID)
-	case r.Status == store.SignalKept:
+	case r.Status == storetype.SignalKept:
 		return fmt.Sprintf("%s is kept by job %d until its step exists", what, r.JobID)
 	case planned:
 		return fmt.Sprintf("%s would %s job %d of tree %d", what, effect, r.JobID, r.RootID)

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // addSignalFilter adds the flags that select waiting steps.
@@ -35,7 +36,7 @@ func signalArgs(cmd *cobra.Command, args []string) error {
 }
 
 // sendSignals counts the steps that match, asks for confirmation, and answers those that it counted.
-func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.Delivery) error {
+func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d storetype.Delivery) error {
 	switch {
 	case f.Name == "":
 		return app.Usage(cmd, `answering many steps requires --signal NAME; see "coppice signal list"`)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -92,7 +93,7 @@ func (w *treeWatcher) run(ctx context.Context, every time.Duration) error {
 		if detail.Job.State == tree.Completed {
 			return nil
 		}
-		if detail.Job.Place != store.PlaceLive {
+		if detail.Job.Place != storetype.PlaceLive {
 			return app.ErrReported // the last line shows the outcome
 		}
 		select {
@@ -109,7 +110,7 @@ func (w *treeWatcher) write(detail *view.TreeDetail) (err error) {
 		w.drawn, err = w.app.Redraw(w.drawn, TreeDrawer{w.app, true}.Draw(detail))
 		return err
 	}
-	if w.seen && maps.Equal(w.last, detail.States) && detail.Job.Place == store.PlaceLive {
+	if w.seen && maps.Equal(w.last, detail.States) && detail.Job.Place == storetype.PlaceLive {
 		return nil
 	}
 	w.seen, w.last = true, detail.States

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // LimitCommand returns "coppice limit".
@@ -55,7 +56,7 @@ Columns:
 			if len(rows) > 0 {
 				defer hintPerNode(a, cmd, s)
 			}
-			defer app.HintNextPage(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
+			defer app.HintNextPage(a, rows, limit, func(last storetype.LimitRow) string { return "--after " + shell.Quote(last.Key) })
 			return app.WriteList(a, rows, "limits", view.NewLimit, writeLimits)
 		}),
 	}
@@ -65,7 +66,7 @@ Columns:
 	return cmd
 }
 
-func writeLimits(a *app.App, rows []store.LimitRow) error {
+func writeLimits(a *app.App, rows []storetype.LimitRow) error {
 	t := term.NewTable("key~", "running>", "rate>", "tokens>", "parked>")
 	for _, l := range rows {
 		running, rate, tokens := human.Count(l.Running), "-", "-"

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 func queueList(a *app.App) *cobra.Command {
@@ -110,7 +111,7 @@ func writeQueues(a *app.App, queues []store.QueueRow, runs map[string]string) er
 		for _, c := range q.Circuits {
 			state := a.Paint(term.Red, "open") + ", trial jobs allowed "
 			switch {
-			case c.State == store.CircuitHalfOpen:
+			case c.State == storetype.CircuitHalfOpen:
 				state = a.Paint(term.Yellow, "half open") + ", trial jobs allowed"
 			case c.In > 0:
 				state += "in " + human.Duration(c.In)

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -95,7 +96,7 @@ func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error
 			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Retention(tree.MaxDuration))
 		}
 	}
-	_, err := ops.ParseRetention("", values, store.Retention{})
+	_, err := ops.ParseRetention("", values, storetype.Retention{})
 	if floor, ok := errors.AsType[*store.FloorError](err); ok {
 		return nil, app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Retention(floor.Keep), human.Retention(floor.Floor))
 	}
@@ -146,7 +147,7 @@ func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values
 	return a.WriteFields(retentionFields(name, p.Settings)...)
 }
 
-func retentionFields(queue string, r store.Retention) []term.Field {
+func retentionFields(queue string, r storetype.Retention) []term.Field {
 	dead, floor, history := "forever", "none", human.Retention(tree.DefaultHistoryRetention)+" (default)"
 	if r.Dead != nil {
 		dead = human.Retention(*r.Dead)

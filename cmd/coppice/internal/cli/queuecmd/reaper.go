@@ -21,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // ReaperCommand returns "coppice reaper".
@@ -78,11 +79,11 @@ has been set with "coppice reaper retention".`,
 			if dryRun {
 				return previewPurge(cmd.Context(), a, s)
 			}
-			var passes []store.Pass
+			var passes []storetype.Pass
 			r, err := reaper.New(st, reaper.Config{
 				NoDefaultRetention: true,
 				Archiver:           a.Archiver,
-				OnPass:             func(p store.Pass) { passes = append(passes, p) },
+				OnPass:             func(p storetype.Pass) { passes = append(passes, p) },
 			})
 			if err != nil {
 				return err
@@ -149,7 +150,7 @@ func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {
 	return a.WriteResult(plan, "%s past retention%s; no changes made", human.Plural(due, "dead letter"), app.DescribeFailureJobs(plan.FailureJobs))
 }
 
-func warnOfPurges(ctx context.Context, a *app.App, s *ops.Session, passes []store.Pass) error {
+func warnOfPurges(ctx context.Context, a *app.App, s *ops.Session, passes []storetype.Pass) error {
 	warnings, err := s.WarnOfPurges(ctx, passes)
 	for _, warning := range warnings {
 		fmt.Fprintf(a.Err, "warning: %s; add --drain to remove them all\n", human.Sanitize(warning))
@@ -181,7 +182,7 @@ func drainReaper(ctx context.Context, a *app.App, s *ops.Session, r *reaper.Reap
 	return err
 }
 
-func writePasses(a *app.App, passes []store.Pass) error {
+func writePasses(a *app.App, passes []storetype.Pass) error {
 	if a.Flags.JSON {
 		return a.WriteJSON(view.List(passes, view.NewPass))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -124,9 +125,9 @@ func (p *progress) show(ctx context.Context) error {
 		settled := job.Completed + job.Dead + job.Cancelled + job.Removed
 		size := max(1, len(rows), settled+job.Pending)
 		switch {
-		case job.Place != store.PlaceLive:
+		case job.Place != storetype.PlaceLive:
 			settled = size
-			if job.Place == store.PlaceHistory {
+			if job.Place == storetype.PlaceHistory {
 				p.printEnd(s, job)
 			}
 		case job.Held:

@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -72,7 +73,7 @@ func queueOf(record string) string { return backlog.LocalRunPrefix + digest(reco
 
 // Poll returns the root of a tree, and whether the tree has ended or can go no further.
 func (r *Run) Poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
-	if root, err = r.store.Job(ctx, id); err != nil || root.Place != store.PlaceLive {
+	if root, err = r.store.Job(ctx, id); err != nil || root.Place != storetype.PlaceLive {
 		return root, true, err
 	}
 	if r.HasConditions() && r.db.Cipher().Encrypts() { // or a step that is about to start would look blocked

@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
@@ -23,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 // actor names the command in the audit log, and as the owner of the schedules that it declares.
@@ -31,8 +31,8 @@ const actor = schedules.PipelineOwner
 // pipelineCheckInterval is how often a worker looks for jobs of removed steps, which an older copy of its file may still insert.
 const pipelineCheckInterval = time.Minute
 
-func onBehalfOf(file *pipelinefile.File) jobsql.By {
-	return jobsql.By{Actor: actor, Reason: "it serves the pipeline " + file.Name}
+func onBehalfOf(file *pipelinefile.File) storetype.By {
+	return storetype.By{Actor: actor, Reason: "it serves the pipeline " + file.Name}
 }
 
 // prepareSchedules returns the schedules that the worker declares, and sets up the pipelines that have never been served.

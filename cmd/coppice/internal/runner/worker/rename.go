@@ -11,11 +11,11 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -100,7 +100,7 @@ func (r *workRun) succeed(ctx context.Context, db *pgdb.DB, def schedule.Definit
 	if err != nil {
 		return err
 	}
-	by := jobsql.By{Actor: actor, Reason: "it replaces " + old.Name + ", which was paused"}
+	by := storetype.By{Actor: actor, Reason: "it replaces " + old.Name + ", which was paused"}
 	if old.Note != "" {
 		by.Reason += ": " + tree.CleanText(old.Note, 500)
 	}

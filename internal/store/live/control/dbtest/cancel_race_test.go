@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +29,7 @@ func TestCancelStopsJobRestoredAndClaimedMeanwhile(t *testing.T) {
 
 	root := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
 	cancelled := make(chan error, 1)
-	var got store.Cancelled
+	var got storetype.Cancelled
 	go func() {
 		var err error
 		got, err = cancels.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor())

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,7 +51,7 @@ func TestCancelEndsBranchOrWholeTree(t *testing.T) {
 	// 0 root, 1 branch, 2 3 its leaves, 4 a leaf of the root.
 	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()))
 	_, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
-	var hasChildren *store.HasChildrenError
+	var hasChildren *storetype.HasChildrenError
 	require.ErrorAs(t, err, &hasChildren)
 	require.Equal(t, 2, hasChildren.Children)
 
@@ -390,7 +391,7 @@ func TestCancelOfSingleJobFailsIfItGetsChildrenMeanwhile(t *testing.T) {
 	}()
 	k.WaitBlocked(1)
 	require.NoError(t, tx.Commit(t.Context()))
-	var hasChildren *store.HasChildrenError
+	var hasChildren *storetype.HasChildrenError
 	require.ErrorAs(t, <-done, &hasChildren)
 	require.Equal(t, 2, hasChildren.Children)
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1 AND closing IS NULL`, int64(parent)))

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,14 +58,14 @@ func TestFailurePropagatesAsIfOneLevelAtATime(t *testing.T) {
 
 	cascaded, err := control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, store.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, cascaded)
+	require.Equal(t, storetype.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, cascaded)
 	require.Equal(t, "fail_fast", k.MustJob(ids[3]).Closing, "it waits for its running child")
 	require.Empty(t, k.MustJob(ids[2]).Closing, "none of its children has died")
 
 	k.MustSettle(w, storetest.Completed(&running[0]))
 	cascaded, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, store.Swept{DeadLettered: 2, Woken: []string{"later"}}, cascaded)
+	require.Equal(t, storetype.Swept{DeadLettered: 2, Woken: []string{"later"}}, cascaded)
 	k.RequireState(tree.Ready, ids[1])
 	k.RequireState(tree.Waiting, ids[0])
 }
@@ -79,7 +80,7 @@ func TestLevelsEndingTogetherKeepCountsAndDieAfterChildren(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(ids[2])) // not cascaded yet
 	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	require.Equal(t, store.Swept{Cancelled: 2, DeadLettered: 4}, got.Swept)
+	require.Equal(t, storetype.Swept{Cancelled: 2, DeadLettered: 4}, got.Swept)
 	require.Equal(t, 1, k.MustJob(ids[1]).Cancelled)
 	require.Equal(t, 1, k.MustJob(ids[2]).Cancelled)
 	require.Equal(t, "b", k.QueryText(`SELECT string_agg(child_key, ',') FROM coppice.results`), "only a dead parent remembers keys")

@@ -10,13 +10,14 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Each time, the opposite operation commits after the jobs have been listed and before they are changed.
 func TestInterleavedHoldAndReleaseLeaveTreeUniform(t *testing.T) {
 	t.Parallel()
-	type operation func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (store.Steered, error)
+	type operation func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (storetype.Steered, error)
 	k := storetest.New(t)
 	for _, c := range []struct {
 		ours, theirs operation

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -172,7 +173,7 @@ func TestHoldIsAuditedWhenOnlyLaterPassChangesJobs(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET held = true, hold_below = true WHERE id = $1`, ids[1])
 	commit := k.Lock(`WITH released AS (UPDATE coppice.jobs SET held = false, hold_below = false WHERE id = $2)
 		UPDATE coppice.jobs SET held = true, hold_below = true WHERE id = $1`, ids[0], ids[1])
-	held := make(chan store.Steered)
+	held := make(chan storetype.Steered)
 	go func() {
 		got, err := k.Hold(t.Context(), ids[0], store.ScopeTree, storetest.Actor())
 		assert.NoError(t, err)

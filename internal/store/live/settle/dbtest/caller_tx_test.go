@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -109,7 +110,7 @@ func TestRescueOfAWorkerSkipsOpenCompletions(t *testing.T) {
 	k.mustComplete(undone, &claims[1])
 	k.ExpireLease(k.w)
 	got, err := lease.Rescue(t.Context(), pgdb.Of(k.Store), 10)
-	require.ErrorIs(t, err, pgdb.ErrLocked)
+	require.ErrorIs(t, err, storetype.ErrLocked)
 	require.Equal(t, 1, got.Retried)
 	require.NoError(t, committed.Commit(t.Context()))
 	require.NoError(t, undone.Rollback(t.Context()))

@@ -1,4 +1,4 @@
-package jobsql
+package storetype
 
 import (
 	"errors"
@@ -13,12 +13,6 @@ type By struct {
 	Reason string // at most MaxReasonBytes; optional
 }
 
-// Limits of By, in bytes.
-const (
-	MaxActorBytes  = 256
-	MaxReasonBytes = 2_048
-)
-
 // Check returns an error if b is invalid.
 func (b By) Check() error {
 	switch {
@@ -31,3 +25,9 @@ func (b By) Check() error {
 	}
 	return nil
 }
+
+// Limits of By, in bytes.
+const (
+	MaxActorBytes  = 256
+	MaxReasonBytes = 2_048
+)
