@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/causes"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -24,7 +25,7 @@ func (f *fixture) breakdown(filter dlq.Filter) *dlq.Breakdown {
 }
 
 // largestDetail returns the detail of the largest cause.
-func (f *fixture) largestDetail(filter dlq.Filter) dlq.CauseDetail {
+func (f *fixture) largestDetail(filter dlq.Filter) dlqtype.CauseDetail {
 	f.t.Helper()
 	b := f.breakdown(filter)
 	return b.Details[b.List.Causes[0].ID]
@@ -45,7 +46,7 @@ func TestVariantSelectsItsDeadLetters(t *testing.T) {
 	require.False(t, d.Sampled)
 	require.Len(t, d.Varies, 1)
 	common, rare := d.Varies[0].Variants[0], d.Varies[0].Variants[1]
-	require.Equal(t, dlq.Variant{
+	require.Equal(t, dlqtype.Variant{
 		ID: rare.ID, Value: "account_closed", Count: 2, Sample: closed[1], Headline: "payout 1: HTTP 402: refused: account_closed",
 	}, rare)
 	require.Equal(t, offline, f.matching(dlq.Filter{ExcludeCauses: []string{rare.ID}}))
@@ -190,19 +191,19 @@ func TestUnselectedVariantIsNamedAmongManyGroupsUnlessHidden(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.refuse(2_000, 402, "bank_offline")
-	plan := new(dlq.Plan)
+	plan := new(deadletter.RestorePlan)
 	plan.Unselected, plan.UnselectedIDs = 2, f.refuse(2, 402, "account_closed")
 	f.die(8_000, "noisy", "k", tree.ReasonFatal, func(int) string { return "the disk is full" })
 	f.exec(`UPDATE coppice.dead_jobs SET fingerprint = md5(id::text)`)
 	ctx := deadletter.ClassifyOnce(t.Context())
 	for range 2 {
-		shares, err := f.Unselected(ctx, plan)
+		shares, err := causes.Unselected(ctx, pgdb.Of(f.store), plan)
 		require.NoError(t, err)
 		require.Len(t, shares, 1)
 		require.Equal(t, "account_closed", shares[0].Variant)
 	}
 	f.exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('pay', true)`)
-	shares, err := f.Unselected(deadletter.ClassifyOnce(t.Context()), plan)
+	shares, err := causes.Unselected(deadletter.ClassifyOnce(t.Context()), pgdb.Of(f.store), plan)
 	require.NoError(t, err)
 	require.Len(t, shares, 1)
 	require.Empty(t, shares[0].Variant)

@@ -3,6 +3,7 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 )
 
@@ -17,30 +18,30 @@ func (l *Letters) Start(ctx context.Context, by By, spec BulkSpec) (*Bulk, error
 }
 
 // Bulk returns a bulk operation. Errors: [ErrNoBulk].
-func (l *Letters) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
+func (l *Letters) Bulk(ctx context.Context, id dlqtype.BulkID) (*Bulk, error) {
 	return bulk.Get(ctx, l.db, id)
 }
 
 // Bulks lists the bulk operations with ids less than before, newest first. If before is zero, it starts with
 // the newest. limit ranges from 1 to [MaxPage]; zero or less means 100.
-func (l *Letters) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
+func (l *Letters) Bulks(ctx context.Context, before dlqtype.BulkID, limit int) ([]Bulk, error) {
 	return bulk.List(ctx, l.db, before, limit)
 }
 
 // Pause suspends a bulk operation until it is resumed or cancelled. It returns false if the operation was
 // already paused or has ended. Errors: [ErrNoBulk].
-func (l *Letters) Pause(ctx context.Context, by By, id BulkID) (bool, error) {
+func (l *Letters) Pause(ctx context.Context, by By, id dlqtype.BulkID) (bool, error) {
 	return bulk.Pause(ctx, l.db, id, by)
 }
 
 // Resume continues a paused bulk operation. It returns false if it was not paused. Errors: [ErrNoBulk].
-func (l *Letters) Resume(ctx context.Context, by By, id BulkID) (bool, error) {
+func (l *Letters) Resume(ctx context.Context, by By, id dlqtype.BulkID) (bool, error) {
 	return bulk.Resume(ctx, l.db, id, by)
 }
 
 // Cancel ends a bulk operation without undoing its completed steps. It returns false if the operation had
 // already ended. Errors: [ErrNoBulk].
-func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
+func (l *Letters) Cancel(ctx context.Context, by By, id dlqtype.BulkID) (bool, error) {
 	return bulk.Cancel(ctx, l.db, id, by)
 }
 
@@ -53,14 +54,14 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 //
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].
-func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
+func (l *Letters) Run(ctx context.Context, id dlqtype.BulkID, progress func(Bulk)) (*Bulk, error) {
 	return failIfStrict(bulk.Run(ctx, l.db, id, progress))
 }
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
 // job of the retry that is still live is held, stalled or awaiting a signal, because those need a person.
 // For a rerun, it waits until the new trees have ended or stalled. progress is also called after each count.
-func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
+func (l *Letters) Wait(ctx context.Context, id dlqtype.BulkID, progress func(Bulk)) (*Bulk, error) {
 	return failIfStrict(bulk.WaitOutcomes(ctx, l.db, id, progress))
 }
 
@@ -73,6 +74,6 @@ func failIfStrict(b *Bulk, err error) (*Bulk, error) {
 
 // CountOutcomes is like [Letters.Bulk], but counts the outcomes of a retry now instead of returning a reaper's last count.
 // Unless they are final, it reads all live jobs and the history since the retry began. Errors: [ErrNoBulk].
-func (l *Letters) CountOutcomes(ctx context.Context, id BulkID) (*Bulk, error) {
+func (l *Letters) CountOutcomes(ctx context.Context, id dlqtype.BulkID) (*Bulk, error) {
 	return bulk.CountOutcomes(ctx, l.db, id)
 }

@@ -1,13 +1,14 @@
 package dlq
 
 import (
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // BulkSpec defines a bulk operation. Its Check method validates it without using the database. Fields:
 //
-//   - Kind ([BulkKind]): [BulkRetry] or [BulkDelete].
+//   - Kind ([dlqtype.BulkKind]): [BulkRetry] or [BulkDelete].
 //   - Filter ([Filter]): selects the dead letters. Exactly one of Filter and IDs must be set.
 //   - IDs ([]tree.ID): lists at most [MaxBulkIDs] dead letters.
 //   - Options ([Options]): apply to a retry.
@@ -22,13 +23,10 @@ type BulkSpec = bulk.Spec
 // ErrTooManyMatches is wrapped by the error returned when more dead letters match than MaxMatched allows.
 var ErrTooManyMatches = deadletter.ErrTooManyMatches
 
-// BulkKind is what a bulk operation does with dead letters, as a string.
-type BulkKind = bulk.Kind
-
 // Kinds of bulk operation.
 const (
-	BulkRetry  BulkKind = bulk.KindRetry  // as [Letters.Retry]
-	BulkDelete BulkKind = bulk.KindDelete // as [Letters.Delete]
+	BulkRetry  dlqtype.BulkKind = bulk.KindRetry  // as [Letters.Retry]
+	BulkDelete dlqtype.BulkKind = bulk.KindDelete // as [Letters.Delete]
 )
 
 // Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. If no other trees are

@@ -1,6 +1,9 @@
 package dlq
 
-import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
+import (
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+)
 
 // Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
 // its Tried method counts the canary's restored trees.
@@ -12,8 +15,8 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 //
 // Fields:
 //
-//   - ID ([BulkID]): identifies the operation.
-//   - State ([BulkState]): its current state.
+//   - ID ([dlqtype.BulkID]): identifies the operation.
+//   - State ([dlqtype.BulkState]): its current state.
 //   - By ([By]): the actor that started it, and the reason.
 //   - Why (string): why it stopped, which lock it is waiting for, why its canary has no outcome, or how many entries vanished.
 //   - Kind, Options, Pace, Canary, Stop, Owner: as in [BulkSpec].
@@ -31,7 +34,7 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 //   - Refused (int64): entries that could not be restored or deleted.
 //   - Failed (int64): entries whose trees the database rejected.
 //   - Died (int64): the jobs of a retry that died; see [BulkOutcomes]. It may lag by seconds.
-//   - Sums ([BulkSums]): further totals of a retry.
+//   - Sums ([dlqtype.BulkSums]): further totals of a retry.
 //   - RefusedBy (map[RefusedBecause]int64): the refusals by reason.
 //   - Refusals ([]Refusal): the first few refused entries.
 //   - Failures ([]BulkFailure): the first few failed entries.
@@ -69,32 +72,12 @@ type Bulk = bulk.Bulk
 //   - CountedAt (time.Time): when they were counted.
 type BulkOutcomes = bulk.Outcomes
 
-// BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
-type BulkID = bulk.ID
-
-// BulkState is the state of a bulk operation, as a string. Its Ended method reports whether the state is final.
-type BulkState = bulk.State
-
 // States of a bulk operation. The last three are final.
 const (
-	BulkRunning   BulkState = bulk.StateRunning
-	BulkCanary    BulkState = bulk.StateCanary    // restoring the canary's trees or waiting for their outcome
-	BulkPaused    BulkState = bulk.StatePaused    // by [Letters.Pause]
-	BulkStopped   BulkState = bulk.StateStopped   // by its [Canary] or [BulkStop]
-	BulkCancelled BulkState = bulk.StateCancelled // by [Letters.Cancel]
-	BulkDone      BulkState = bulk.StateDone
+	BulkRunning   dlqtype.BulkState = bulk.StateRunning
+	BulkCanary    dlqtype.BulkState = bulk.StateCanary    // restoring the canary's trees or waiting for their outcome
+	BulkPaused    dlqtype.BulkState = bulk.StatePaused    // by [Letters.Pause]
+	BulkStopped   dlqtype.BulkState = bulk.StateStopped   // by its [Canary] or [BulkStop]
+	BulkCancelled dlqtype.BulkState = bulk.StateCancelled // by [Letters.Cancel]
+	BulkDone      dlqtype.BulkState = bulk.StateDone
 )
-
-// BulkSums holds further totals of a bulk retry. Fields, all of type int64:
-//
-//   - Waiting, Again, Stopped, Reopened, Detached, Keys, Held, Released, Skipped: as in [Retried].
-//   - Along: entries restored early or cancelled, together with another entry of their tree.
-//   - Cancelled (int64): jobs that a retry or a delete cancelled, for want of a child or dependency.
-//   - Handled: entries that someone else retried, completed, dismissed or changed before their turn. It is set when the retry is done.
-type BulkSums = bulk.Sums
-
-// BulkFailure is an entry whose tree the database rejected. Fields:
-//
-//   - ID (tree.ID): the entry.
-//   - Error (string): the database's error.
-type BulkFailure = bulk.Failure

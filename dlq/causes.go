@@ -44,7 +44,7 @@ type Causes = deadletter.DeadCauseList
 // in a status code. All jobs that died with [tree.ReasonFailFast] form one cause. In a hidden queue, each kind and reason is
 // a cause of its own.
 //
-// Counts are exact for up to 25,000 matches, if the dead-letter queue has at most 4,000 groups ([Group]). Beyond
+// Counts are exact for up to 25,000 matches, if the dead-letter queue has at most 4,000 groups ([dlqtype.Group]). Beyond
 // that, see each cause's Estimated. A filter costs the same as in [Letters.Groups].
 //
 // Errors: [ErrBadFilter].

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -161,7 +162,7 @@ func TestCausesSelectWhatTheyCount(t *testing.T) {
 }
 
 // requireFirstReleaseRejects checks that decoding a bulk operation's filter the way release 0.1.0 does is an error.
-func (f *fixture) requireFirstReleaseRejects(id dlq.BulkID) {
+func (f *fixture) requireFirstReleaseRejects(id dlqtype.BulkID) {
 	f.t.Helper()
 	var stored []byte
 	require.NoError(f.t, f.db.Pool.QueryRow(f.t.Context(), `SELECT filter::text FROM coppice.bulks WHERE id = $1`, id).Scan(&stored))

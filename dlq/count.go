@@ -3,6 +3,7 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
@@ -19,24 +20,8 @@ func (l *Letters) Unevaluated(ctx context.Context, f Filter) (int64, error) {
 	return n, err
 }
 
-// UnevaluatedDismissed is [Letters.Unevaluated] for dismissed entries.
-func (l *Letters) UnevaluatedDismissed(ctx context.Context, f Filter) (int64, error) {
-	return l.Unevaluated(ctx, deadletter.OfDismissed(f))
-}
-
 // MaxGroups is the maximum number of groups that [Letters.Groups] returns: 1,000.
 const MaxGroups = deadletter.MaxDeadGroups
-
-// Group summarizes the dead letters that share a queue, kind, reason and fingerprint. Fields:
-//
-//   - Queue, Kind, Fingerprint (string): what the members share.
-//   - Reason (tree.Reason): why they died.
-//   - Count (int64): the number of members.
-//   - First, Last (time.Time): when the first and the last member died.
-//   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.
-//   - Sample (tree.ID): an arbitrary member.
-//   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
-type Group = deadletter.DeadGroup
 
 // Groups returns exact counts of the dead letters that match f by queue, kind, reason and fingerprint, largest
 // group first. more reports whether the list was truncated to [MaxGroups].
@@ -45,6 +30,6 @@ type Group = deadletter.DeadGroup
 // all matching rows, so use it at most every few seconds, not once per job.
 //
 // Errors: [ErrBadFilter].
-func (l *Letters) Groups(ctx context.Context, f Filter) (groups []Group, more bool, err error) {
+func (l *Letters) Groups(ctx context.Context, f Filter) (groups []dlqtype.Group, more bool, err error) {
 	return deadletter.DeadGroups(ctx, l.db, f)
 }

@@ -1,13 +1,10 @@
 package dlq
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
-	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
@@ -93,27 +90,9 @@ func (l *Letters) Complete(ctx context.Context, by By, d Decision, result json.R
 }
 
 // Dismissal is a dismissed dead letter.
-type Dismissal struct {
-	Entry Entry     // as it was, without Orphan and PurgeAt
-	At    time.Time // when it was dismissed
-	By    By        // by whom and why
-}
+type Dismissal = decision.Dismissed
 
 // Dismissed is [Letters.List] for dismissed entries. It ignores Page.Quick, and cannot select by cause ([ErrBadFilter]).
 func (l *Letters) Dismissed(ctx context.Context, f Filter, p Page) (list []Dismissal, next string, err error) {
-	after, err := deadletter.ParseCursor(p.Cursor, p.OldestFirst)
-	if err != nil {
-		return nil, "", err
-	}
-	page := deadletter.DeadPage{After: after, OldestFirst: p.OldestFirst, Limit: cmp.Or(max(p.Limit, 0), DefaultPage)}
-	entries, last, err := deadletter.DeadLetters(ctx, l.db, deadletter.OfDismissed(f), page)
-	if err != nil {
-		return nil, "", err
-	}
-	ids := pgdb.Column(entries, func(e Entry) tree.ID { return e.ID })
-	dismissals, err := decision.Dismissals(ctx, l.db, ids)
-	for _, d := range dismissals {
-		list = append(list, Dismissal{Entry: entries[slices.Index(ids, d.ID)], At: d.At, By: By{Actor: d.Actor, Reason: d.Reason}})
-	}
-	return list, deadletter.FormatCursor(last, p.OldestFirst), err
+	return decision.List(ctx, l.db, f, deadletter.Page(p))
 }

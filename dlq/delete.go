@@ -3,6 +3,7 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,27 +27,14 @@ type Deleted = deadletter.Deleted
 // the error names the first skipped entry. After any error, the result reports what was deleted.
 func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, error) {
 	out, err := deadletter.DeleteDead(ctx, l.db, ids, by)
-	l.wake(ctx, out.Woken)
+	deadletter.Wake(ctx, l.db, out.Woken)
 	return out, err
 }
 
-// DeletePlan describes what deleting all matches of a filter would do now. Fields:
-//
-//   - Matched (int64): the dead letters that match.
-//   - LiveChildren (int64): matches that would be refused because they have live children.
-//   - Finalizers (int64): live finalizers stalled by matches. They proceed once nothing else blocks them.
-//   - Cancelled (int64): live jobs that would be cancelled, because they require a match or one another.
-//   - Kept (int64): matches that would be deleted although they are exempt from retention.
-//   - Orphans (int64): remaining dead letters whose parents would be deleted.
-//   - AtLeast (bool): only [DeletePlanEntries] matches were examined, so the counts may be higher, and Orphans also lower.
-//   - FailureJobs (*tree.FailurePreview): the failure jobs of the trees that would be cancelled, or nil.
-//   - Undos (int64): undo jobs that could no longer complete, because they or jobs below them would be deleted.
-type DeletePlan = deadletter.DeletePlan
-
-// DeletePlanEntries is the maximum number of matches that a [DeletePlan] examines: 100,000.
+// DeletePlanEntries is the maximum number of matches that a [dlqtype.DeletePlan] examines: 100,000.
 const DeletePlanEntries = deadletter.DeletePlanEntries
 
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
-func (l *Letters) PlanDelete(ctx context.Context, f Filter) (DeletePlan, error) {
+func (l *Letters) PlanDelete(ctx context.Context, f Filter) (dlqtype.DeletePlan, error) {
 	return deadletter.PlanDelete(ctx, l.db, f)
 }

@@ -66,19 +66,6 @@ type EditSpec = deadletter.EditSpec
 //   - FailureJobsLeft (*tree.FailurePreview): the failure jobs that a move leaves in other queues, or nil.
 type Edited = deadletter.Edited
 
-// EditDiff shows what an edit changes in one dead letter. Fields:
-//
-//   - ID (tree.ID): the dead letter.
-//   - Changes ([]FieldChange): up to 100 changes. Hidden args appear as one change, without their values.
-//   - More (int): the number of changes that are not listed.
-type EditDiff = deadletter.EditDiff
-
-// FieldChange is one changed field. Fields:
-//
-//   - Field (string): args, a path that begins with it, tags, priority, max_attempts, step_done, queue or kind.
-//   - Before, After (string): the values as JSON text, cut to 1,000 bytes. Empty means that the field is absent.
-type FieldChange = deadletter.FieldChange
-
 // ErrBadPatch is wrapped by the error returned for an [Edit] whose Patch or Fields do not fit a job's args. A redacted
 // store also returns it for any patch to the args of a hidden queue.
 // It is also returned for any change to the args of a pipeline's run that has started a stage, or of the run of a
@@ -106,7 +93,7 @@ func (l *Letters) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error 
 // written. A refused retry is reported in the result's Refused field.
 func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit, o Options) (*Retried, error) {
 	out, err := deadletter.EditAndRestore(ctx, l.db, id, edit, o, by)
-	l.wake(ctx, out.Woken)
+	deadletter.Wake(ctx, l.db, out.Woken)
 	return out, notFound(id, err)
 }
 
@@ -122,19 +109,10 @@ func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit
 func (l *Letters) EditMany(ctx context.Context, by By, spec EditSpec) (*Edited, error) {
 	out, err := deadletter.EditMany(ctx, l.db, spec, by)
 	if out.Retried != nil {
-		l.wake(ctx, out.Retried.Woken)
-	}
-	if errors.Is(err, deadletter.ErrNotDead) {
-		err = notDeadError{err}
+		deadletter.Wake(ctx, l.db, out.Retried.Woken)
 	}
 	return out, err
 }
-
-// notDeadError is an error that already names the job, and matches [ErrNotFound].
-type notDeadError struct{ error }
-
-// Is makes the error match [ErrNotFound].
-func (notDeadError) Is(target error) bool { return target == ErrNotFound }
 
 func notFound(id tree.ID, err error) error {
 	if errors.Is(err, deadletter.ErrNotDead) {

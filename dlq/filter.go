@@ -14,7 +14,7 @@ import (
 //   - RootID, ParentID (tree.ID): the job's root or parent, which may be in any state.
 //   - Fingerprint (string): the complete [tree.Fingerprint] of the error.
 //   - Causes ([]string): at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches
-//     any job. An empty list matches none, and neither does an id that no dead letter has. A [Variant] has such an id too.
+//     any job. An empty list matches none, and neither does an id that no dead letter has. A [dlqtype.Variant] has such an id too.
 //   - ExcludeCauses ([]string): at most [MaxFilterCauses] ids of causes that the job must not have. A retry still
 //     restores such a job along with an entry of its tree, unless the option Only is set. A delete, a dismissal, a completion and
 //     the end of an exemption fail with [ErrBadFilter] if no dead letter has one of the ids.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -38,7 +39,7 @@ type releasedFilter struct {
 	All          bool            `json:"all,omitempty"`
 }
 
-func (f *fixture) readAsReleased(id dlq.BulkID) (filter *releasedFilter, err error) {
+func (f *fixture) readAsReleased(id dlqtype.BulkID) (filter *releasedFilter, err error) {
 	f.t.Helper()
 	var stored []byte
 	require.NoError(f.t, f.db.Pool.QueryRow(f.t.Context(), `SELECT filter FROM coppice.bulks WHERE id = $1`, id).Scan(&stored))
@@ -144,7 +145,7 @@ func TestStoredFiltersWorkAcrossReleases(t *testing.T) {
 	f.exec(`UPDATE coppice.bulks SET filter = replace(filter::text, 'kinds', 'unknown')::json WHERE id = $1`, b.ID)
 	_, err = bulk.Step(ctx, pgdb.Of(f.store), b.ID)
 	require.ErrorContains(t, err, "needs a newer version")
-	_, err = f.store.CancelBulk(ctx, b.ID, by)
+	_, err = bulk.Cancel(ctx, pgdb.Of(f.store), b.ID, by)
 	require.NoError(t, err)
 	_, err = f.readAsReleased(b.ID)
 	require.NoError(t, err, "cancelling removes the guard")

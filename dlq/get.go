@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNotFound is wrapped by the error returned for a job that is not in the dead-letter queue.
-var ErrNotFound = errors.New("not in the dead-letter queue")
+var ErrNotFound = deadletter.ErrNotDead
 
 // MaxErrors is the maximum number of failed attempts that [Letters.Get] returns: 1,000. Older ones are omitted.
 const MaxErrors = jobsql.MaxPage

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -27,7 +28,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 	f.put(row{"id": 5, "kind": "a", "fingerprint": "b"})
 	f.put(row{"id": 6, "queue": "mail"})
 	f.put(row{"id": 7, "fingerprint": "b", "error": "other"})
-	want := []dlq.Group{
+	want := []dlqtype.Group{
 		{Queue: "q", Kind: "k", Reason: tree.ReasonFatal, Fingerprint: "a", Count: 3, Sample: 3, Error: "last"},
 		{Queue: "mail", Kind: "k", Reason: tree.ReasonFatal, Count: 1, Sample: 6},
 		{Queue: "q", Kind: "a", Reason: tree.ReasonFatal, Fingerprint: "b", Count: 1, Sample: 5},
@@ -59,7 +60,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 	f.put(row{"id": 8, "reason": "lost", "fingerprint": "a"})
 	f.put(row{"id": 9, "fingerprint": "c"})
 	f.exec(`DELETE FROM coppice.dead_jobs WHERE id = 9`)
-	want = []dlq.Group{
+	want = []dlqtype.Group{
 		want[0],
 		{Queue: "q", Kind: "k", Reason: tree.ReasonLost, Fingerprint: "a", Count: 2, Sample: 8},
 		{Queue: "mail", Kind: "a", Reason: tree.ReasonFatal, Fingerprint: "b", Count: 1, Sample: 5},

@@ -1,9 +1,6 @@
 package dlq
 
 import (
-	"context"
-
-	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -36,10 +33,3 @@ const (
 
 // MaxEntries is the maximum number of dead letter ids per call: 10,000.
 const MaxEntries = deadletter.MaxRestoreEntries
-
-// wake notifies workers. If the notification is lost, they find the jobs at their next poll.
-func (l *Letters) wake(ctx context.Context, queues []string) {
-	if len(queues) > 0 {
-		_ = notify.Wake(context.WithoutCancel(ctx), l.db, queues)
-	}
-}

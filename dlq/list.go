@@ -1,20 +1,17 @@
 package dlq
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Page sizes of [Letters.List].
 const (
-	DefaultPage = 50             // used when the limit is zero or less
-	MaxPage     = jobsql.MaxPage // 1,000; larger limits are reduced to this
+	DefaultPage = deadletter.DefaultPage // 50, used when the limit is zero or less
+	MaxPage     = jobsql.MaxPage         // 1,000; larger limits are reduced to this
 )
 
 // ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite
@@ -80,31 +77,5 @@ func (p Page) Check() error {
 //
 // Errors: [ErrBadFilter], [ErrBadCursor].
 func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, next string, err error) {
-	limit := p.Limit
-	if limit <= 0 {
-		limit = DefaultPage
-	}
-	after, err := deadletter.ParseCursor(p.Cursor, p.OldestFirst)
-	if err != nil {
-		return nil, "", err
-	}
-	page := deadletter.DeadPage{After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage)}
-	var searched *deadletter.DeadKey
-	if p.Quick {
-		if f, searched, err = deadletter.Search(ctx, l.db, f, page); err != nil {
-			return nil, "", err
-		}
-	}
-	entries, last, err := deadletter.DeadLetters(ctx, l.db, f, page)
-	if err != nil {
-		return nil, "", err
-	}
-	standings, err := deadletter.ReadStandings(ctx, l.db, pgdb.Column(entries, func(e Entry) tree.ID { return e.ID })...)
-	if err != nil {
-		return nil, "", err
-	}
-	for i, e := range entries {
-		entries[i].Orphan, entries[i].PurgeAt = standings[e.ID].Orphan, standings[e.ID].PurgeAt
-	}
-	return entries, deadletter.FormatCursor(cmp.Or(searched, last), p.OldestFirst), nil
+	return deadletter.List(ctx, l.db, f, deadletter.Page(p))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
@@ -184,7 +185,7 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	plan, _, err = f.PlanMatching(t.Context(), dlq.Options{Allow: tree.Allow{tree.FindingUndecided}}, dlq.Filter{Queue: "q"})
 	require.NoError(t, err)
 	require.Equal(t, 1, plan.InFlight, "unless it is allowed to repeat the effect")
-	require.Equal(t, []dlq.HalfDone{{ID: 1, Step: "charge card"}}, plan.HalfDone)
+	require.Equal(t, []dlqtype.InterruptedStep{{ID: 1, Step: "charge card"}}, plan.HalfDone)
 	got, err := f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Queue: "q", Kind: "other"}, nil)
 	require.NoError(t, err)
 	require.Zero(t, got.Entries)

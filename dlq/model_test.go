@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -276,7 +277,7 @@ func (m *model) requireGroups(t *rapid.T, f dlq.Filter, want []*letter) {
 	require.NoError(t, err)
 	require.False(t, more)
 	require.Len(t, groups, len(of))
-	require.True(t, slices.IsSortedFunc(groups, func(a, b dlq.Group) int { return cmp.Compare(b.Count, a.Count) }))
+	require.True(t, slices.IsSortedFunc(groups, func(a, b dlqtype.Group) int { return cmp.Compare(b.Count, a.Count) }))
 	for _, g := range groups {
 		members := of[key{g.Queue, g.Kind, g.Reason, g.Fingerprint}]
 		require.EqualValues(t, len(members), g.Count)

@@ -1,6 +1,9 @@
 package dlq
 
-import "github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+import (
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+)
 
 // Refusal describes an entry that a retry or delete left unchanged. Its String method explains the reason and the
 // possible remedies in one sentence. Fields:
@@ -105,6 +108,24 @@ const (
 	RefusedUnread RefusedBecause = deadletter.RefusedUnread
 	// RefusedEncrypted means that the entry is encrypted, and the store has no key for its result.
 	RefusedEncrypted RefusedBecause = deadletter.RefusedEncrypted
+)
+
+// Reasons for which a bulk operation on live jobs refuses one.
+const (
+	RefusedNotLive     RefusedBecause = deadletter.RefusedNotLive     // it was named, but has ended or does not exist
+	RefusedHasChildren RefusedBecause = deadletter.RefusedHasChildren // it got children after a cancellation with store.ScopeJob had started
+)
+
+// Reasons for which a bulk rerun refuses a tree, besides those for superseded trees and failure jobs. They name fields of store.RerunOptions.
+const (
+	RefusedRerunBefore   RefusedBecause = deadletter.RefusedRerunBefore   // a bulk rerun has repeated one of its runs; Again accepts that
+	RefusedCutShort      RefusedBecause = rerun.RefusedCutShort           // its latest rerun was cancelled halfway; Again accepts that
+	RefusedOnceOnly      RefusedBecause = deadletter.RefusedOnceOnly      // once-only work would run again; RepeatOnceOnly accepts that
+	RefusedNotEnded      RefusedBecause = deadletter.RefusedNotEnded      // the tree, or another of its runs, has live jobs
+	RefusedNoSuchJob     RefusedBecause = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey, or a key of Skip
+	RefusedDismissed     RefusedBecause = deadletter.RefusedDismissed     // it needs a job that an operator has dismissed, or completed in a later run
+	RefusedAbsentInput   RefusedBecause = rerun.RefusedAbsentInput        // a step would run without a result; Allow accepts that
+	RefusedNotRepeatable RefusedBecause = deadletter.RefusedNotRepeatable // any other refusal of store.Store.RerunTree, which Detail explains
 )
 
 // MaxRestores is the restore limit: a job that died again after 5 restores is refused with [RefusedOften].

@@ -15,15 +15,9 @@ const (
 	MaxDeadRetention = deadletter.MaxDeadRetention // ten years
 )
 
-// FloorError is returned for a retention shorter than the queue's floor. Fields:
-//
-//   - Queue (string): the queue's name.
-//   - Keep, Floor (time.Duration): the requested retention, and the minimum.
-type FloorError = deadletter.FloorError
-
 // SetRetention sets how long a queue keeps its dead letters, starting with the next reaper pass. It returns
 // false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
-// Errors: [*FloorError] if keep is less than the queue's floor.
+// Errors: [*dlqtype.FloorError] if keep is less than the queue's floor.
 //
 // Called at every start of a program, it would undo an operator's change. Use Config.Retention of package engine/service for that.
 //
@@ -55,10 +49,4 @@ func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) 
 // Unkeep makes dead letters subject to retention again. It returns the number changed.
 func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
 	return deadletter.KeepDead(ctx, l.db, ids, false, by)
-}
-
-// PlanUnkeep reports what would be purged if the dead letters that match f lost their exemption from retention.
-// It writes nothing.
-func (l *Letters) PlanUnkeep(ctx context.Context, f Filter) (DeletePlan, error) {
-	return deadletter.PlanUnkeep(ctx, l.db, f)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -31,7 +32,7 @@ func TestRetentionAndFloorCanBeSetAndRemoved(t *testing.T) {
 	keep, floor := settings()
 	require.Equal(t, time.Hour, *keep)
 	require.Equal(t, time.Hour, *floor)
-	var short *dlq.FloorError
+	var short *dlqtype.FloorError
 	_, err := f.SetRetention(t.Context(), testActor(), "q", time.Minute)
 	require.ErrorAs(t, err, &short)
 

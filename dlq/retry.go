@@ -134,18 +134,6 @@ type Differences = deadletter.Differences
 //   - Sampled (int): if not zero, the counts cover only this many dead letters, and are lower bounds.
 type Split = deadletter.Split
 
-// SplitPart is a part of a selection. Fields:
-//
-//   - Where ([]string): the conditions to add to the Where of the [Filter].
-//   - Count (int): the dead letters that it then selects.
-type SplitPart = deadletter.SplitPart
-
-// HeldTree is a tree in which restored jobs would be held. Fields:
-//
-//   - RootID (tree.ID): the tree.
-//   - Jobs (int): the restored jobs that would be held.
-type HeldTree = deadletter.HeldTree
-
 // OrphanGroup counts the entries that are refused because of one ended ancestor. Fields:
 //
 //   - ParentID (tree.ID): that ancestor, which is usually their parent.
@@ -153,25 +141,6 @@ type HeldTree = deadletter.HeldTree
 //   - Because ([RefusedBecause]): the reason, which says whether the ancestor can be reopened.
 //   - Entries (int): the number of entries.
 type OrphanGroup = deadletter.OrphanGroup
-
-// RepeatedFinalizer is a finalizer that a retry makes run a second time. Fields:
-//
-//   - ID, RootID (tree.ID): the finalizer and its tree.
-//   - State (tree.State): running or completed.
-type RepeatedFinalizer = deadletter.RepeatedFinalizer
-
-// HeldKey is a dedup key that a dead letter once held and a newer job has taken. Fields:
-//
-//   - ID (tree.ID): the dead letter.
-//   - Key (string): the dedup key, or FIELD=VALUE for the option SupersededBy.
-//   - By (tree.ID): the newer job.
-type HeldKey = deadletter.HeldKey
-
-// HalfDone is a dead letter that was interrupted during one or more once-only effects. Fields:
-//
-//   - ID (tree.ID): the dead letter.
-//   - Step (string): the steps' names, joined by [tree.StepSeparator].
-type HalfDone = deadletter.InterruptedStep
 
 // Retry restores up to [MaxEntries] dead letters, together with the other restorable dead letters of their trees, and
 // wakes their workers. Jobs keep their definition. Their attempts, errors and age are cleared, and their dedup keys
@@ -186,7 +155,7 @@ type HalfDone = deadletter.InterruptedStep
 func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
 	// The statement that does all this is restoreSQL, in internal/store/recovery/deadletter/restore.go.
 	out, err := deadletter.Restore(ctx, l.db, ids, o, by)
-	l.wake(ctx, out.Woken)
+	deadletter.Wake(ctx, l.db, out.Woken)
 	return out, err
 }
 

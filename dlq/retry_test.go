@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -70,7 +71,7 @@ func TestPlanPredictsTheRetryAndWritesNothing(t *testing.T) {
 	require.Equal(t, 9, f.queryInt(deadSQL))
 	require.Zero(t, f.queryInt(`SELECT count(*) FROM coppice.audit`))
 	require.Equal(t, []tree.ID{10, 11, 12, 20, 21, 22, 30, 31, 32}, plan.Sample)
-	require.Equal(t, []dlq.HeldKey{{ID: 21, Key: "b", By: 99}}, plan.HeldKeys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: 21, Key: "b", By: 99}}, plan.HeldKeys)
 	require.Equal(t, 1, plan.KeysHeld)
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{}, dlq.Filter{All: true}, nil)
 	require.NoError(t, err)

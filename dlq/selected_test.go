@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -33,7 +36,7 @@ func TestBulkLeavesADeadLetterThatComesToMatch(t *testing.T) {
 			func(id tree.ID) { require.NoError(t, storetest.ErrorOf(letters.Undismiss(ctx, by, one(id)))) },
 		},
 	} {
-		for kind, confirmed := range map[dlq.BulkKind][]int{dlq.BulkDelete: {0, 3}, dlq.BulkRetry: {3}} {
+		for kind, confirmed := range map[dlqtype.BulkKind][]int{dlq.BulkDelete: {0, 3}, dlq.BulkRetry: {3}} {
 			for _, n := range confirmed {
 				other := k.InsertDead(w, n+1)[0]
 				c.leave(other)
@@ -47,7 +50,7 @@ func TestBulkLeavesADeadLetterThatComesToMatch(t *testing.T) {
 			}
 		}
 	}
-	_, err := k.CancelBulk(ctx, k.MustStartBulk(storetest.RetryAll()).ID, by)
+	_, err := bulk.Cancel(ctx, pgdb.Of(k), k.MustStartBulk(storetest.RetryAll()).ID, by)
 	require.NoError(t, err)
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.job_bulk_entries`), "an operation that ends removes its lists")
 

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -133,7 +132,7 @@ func TestManualRetryRepeatsTheStep(t *testing.T) {
 	k.work(engine.WorkerConfig{PollInterval: 10 * time.Millisecond})
 	id := k.insert(tree.New(task{})).ID
 	k.await(id, tree.Dead)
-	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{id}, store.RestoreOptions{}, engine.By{Actor: "ann"})
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{id}, deadletter.RestoreOptions{}, engine.By{Actor: "ann"})
 	require.NoError(t, err)
 	k.await(id, tree.Completed)
 	require.Equal(t, 2, runs)

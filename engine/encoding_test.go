@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -78,7 +77,7 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 	require.Len(t, k.failures(failed), 2)
 	// The database's encoding lacks the upper case of some.
 	for text, found := range map[string]int64{`Panic: \U00E9`: 1, "task": 0, "µÿ": 0} {
-		n, err := deadletter.CountDead(t.Context(), pgdb.Of(k.Store()), store.DeadFilter{Text: text})
+		n, err := deadletter.CountDead(t.Context(), pgdb.Of(k.Store()), deadletter.DeadFilter{Text: text})
 		require.NoError(t, err, text)
 		require.Equal(t, found, n, text)
 	}

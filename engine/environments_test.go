@@ -219,7 +219,7 @@ func requireFanOutRestore(t *testing.T, k *fixture) {
 		dead, _ = k.Store().DeadChildren(t.Context(), root, root, 0, 10)
 		return len(dead) == 1
 	}, "the child does not die")
-	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{dead[0].ID}, store.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{dead[0].ID}, deadletter.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
 	require.NoError(t, err)
 	require.JSONEq(t, jsonOf(t, []string{awkward, "second"}), string(k.await(root, tree.Completed).Result))
 }
@@ -339,10 +339,10 @@ func readsOfEveryKind(t *testing.T, k *fixture) {
 	_, err = s.EnsureHistory(ctx)
 	require.NoError(t, err)
 	fatal := []tree.ID{stalled[0].RootID + 2}
-	dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), store.DeadFilter{IDs: fatal}, deadletter.DeadPage{})
+	dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), deadletter.DeadFilter{IDs: fatal}, deadletter.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, dead, 1)
-	deleted, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(s), store.DeadFilter{Kind: "mood"}, fatal, engine.By{Actor: "ann"}, &deadletter.Skipped{})
+	deleted, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(s), deadletter.DeadFilter{Kind: "mood"}, fatal, engine.By{Actor: "ann"}, &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Equal(t, 1, deleted.Entries)
 }

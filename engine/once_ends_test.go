@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -147,7 +146,7 @@ func TestACompletedEffectKeepsOtherJobsFromItsOnceOnlyWork(t *testing.T) {
 	require.Contains(t, second.Error, fmt.Sprintf("may have happened: job %d", first.ID))
 
 	mailIsUp.Store(true)
-	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{first.ID}, store.RestoreOptions{}, engine.By{Actor: "ann"})
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{first.ID}, deadletter.RestoreOptions{}, engine.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.False(t, k.await(first.ID, tree.Completed).Skipped)
 	require.Equal(t, int32(1), charges.Load())

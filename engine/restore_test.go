@@ -12,7 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -230,7 +230,7 @@ func TestFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{})))
 	require.Equal(t, `"died_often"`, string(k.await(r.ID, tree.Completed).Result))
-	require.Equal(t, int32(1+store.MaxRestores), tasks.Load())
+	require.Equal(t, int32(1+deadletter.MaxRestores), tasks.Load())
 }
 
 func TestFinalizerRunsAtOnceWhenItsChildIsDeadLetteredManually(t *testing.T) {

@@ -185,7 +185,7 @@ func TestWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 		ok(k.Cancel(ctx, open, engine.ScopeTree, by))
 	}
 	ok(k.DeadLetter(ctx, failing.ID, engine.ScopeTree, by))
-	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{failing.ID}, Options: dlq.Options{Again: true}})
+	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, IDs: []tree.ID{failing.ID}, Options: dlq.Options{Again: true}})
 	require.NoError(t, err)
 	ok(letters.Run(ctx, bulk.ID, nil))
 	require.Equal(t, tree.Waiting, k.state(failing.ID))

@@ -174,18 +174,18 @@ func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 			k.await(single, tree.Dead)
 			require.InDelta(t, 0.375, *k.await(child, tree.Dead).Progress, 0)
 
-			for _, filter := range []store.DeadFilter{{Text: "GRÖ", FailedAfter: time.Now().Add(-time.Hour)}, {ParentID: root}} {
+			for _, filter := range []deadletter.DeadFilter{{Text: "GRÖ", FailedAfter: time.Now().Add(-time.Hour)}, {ParentID: root}} {
 				dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(st), filter, deadletter.DeadPage{})
 				require.NoError(t, err)
 				require.NotEmpty(t, dead)
 				require.Contains(t, dead[0].Error, addressee)
 				require.WithinDuration(t, time.Now(), dead[0].FailedAt, 10*time.Minute)
 			}
-			_, err = deadletter.PlanRestore(ctx, pgdb.Of(st), []tree.ID{child}, store.RestoreOptions{})
+			_, err = deadletter.PlanRestore(ctx, pgdb.Of(st), []tree.ID{child}, deadletter.RestoreOptions{})
 			require.NoError(t, err)
 			restored.Store(true)
 			k.inTx(s.driver, params, func(_ engine.Inserter, tx store.Tx) {
-				_, err := deadletter.RestoreTx(ctx, pgdb.Of(st), tx, []tree.ID{child}, store.RestoreOptions{}, by)
+				_, err := deadletter.RestoreTx(ctx, pgdb.Of(st), tx, []tree.ID{child}, deadletter.RestoreOptions{}, by)
 				require.NoError(t, err)
 			})
 			k.await(root, tree.Completed)

@@ -8,8 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -18,12 +21,12 @@ import (
 )
 
 // startBulk inserts n dead letters and creates a bulk retry of them, without executing it.
-func startBulk(t *testing.T, s *store.Store, db *testdb.DB, n int, pace float64) store.BulkID {
+func startBulk(t *testing.T, s *store.Store, db *testdb.DB, n int, pace float64) dlqtype.BulkID {
 	t.Helper()
 	_, err := db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'q', 'fatal', '1' FROM generate_series(1, $1::integer) i`, n)
 	require.NoError(t, err)
-	b, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Pace: pace}, testActor())
+	b, err := bulk.Start(t.Context(), pgdb.Of(s), bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}, Pace: pace}, testActor())
 	require.NoError(t, err)
 	return b.ID
 }
@@ -37,8 +40,8 @@ func TestScheduleFinishesABulkOperation(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
-		b, err := s.Bulk(t.Context(), id)
-		return err == nil && b.State == store.BulkDone
+		b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
+		return err == nil && b.State == dlq.BulkDone
 	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, r.Stop(context.Background()))
 	require.Equal(t, map[string]int{"ready": 2500}, countByState(t, db))
@@ -49,7 +52,7 @@ func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	retry := startBulk(t, s, db, 3, 0)
-	_, err := s.RunBulk(t.Context(), retry, nil)
+	_, err := bulk.Run(t.Context(), pgdb.Of(s), retry, nil)
 	require.NoError(t, err)
 	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: storetype.JobFilter{All: true}}
 	_, err = s.StartJobBulk(t.Context(), spec, testActor())
@@ -57,9 +60,9 @@ func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
 	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s"})
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
-	var b *store.Bulk
+	var b *bulk.Bulk
 	require.Eventually(t, func() bool {
-		b, err = s.Bulk(t.Context(), retry)
+		b, err = bulk.Get(t.Context(), pgdb.Of(s), retry)
 		return err == nil && b.Outcomes != nil && b.Outcomes.Final
 	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, r.Stop(context.Background()))
@@ -75,13 +78,13 @@ func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
-		b, err := s.Bulk(t.Context(), id)
+		b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
 		return err == nil && b.Done >= 15 // three steps, all in one pass, since passes never overlap
 	}, 2*time.Minute, 20*time.Millisecond)
 	requirePromptStop(t, r)
-	b, err := s.Bulk(t.Context(), id)
+	b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkRunning, b.State)
+	require.Equal(t, dlq.BulkRunning, b.State)
 }
 
 func TestPassAdvancesEachBulkOperationByOneStep(t *testing.T) {
@@ -93,9 +96,9 @@ func TestPassAdvancesEachBulkOperationByOneStep(t *testing.T) {
 	for range 2 {
 		require.NoError(t, r.Pass(t.Context()))
 	}
-	b, err := s.Bulk(t.Context(), id)
+	b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkDone, b.State)
+	require.Equal(t, dlq.BulkDone, b.State)
 	require.EqualValues(t, 1500, b.Jobs)
 }
 
@@ -114,23 +117,23 @@ func TestCancelledRateLimitedBulkOperationDoesNotBlockOthers(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
-	for b := (&store.Bulk{}); b.Done == 0; {
+	for b := (&bulk.Bulk{}); b.Done == 0; {
 		<-passes
-		b, err = s.Bulk(t.Context(), slow)
+		b, err = bulk.Get(t.Context(), pgdb.Of(s), slow)
 		require.NoError(t, err)
 	}
 	by := store.By{Actor: "ann"}
-	_, err = s.CancelBulk(t.Context(), slow, by)
+	_, err = bulk.Cancel(t.Context(), pgdb.Of(s), slow, by)
 	require.NoError(t, err)
 	for range 3 { // seconds, in which it finds that there is nothing to do
 		<-passes
 	}
-	next, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}}, by)
+	next, err := bulk.Start(t.Context(), pgdb.Of(s), bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}}, by)
 	require.NoError(t, err)
-	for n, b := 0, next; b.State != store.BulkDone; n++ {
+	for n, b := 0, next; b.State != dlq.BulkDone; n++ {
 		require.Less(t, n, 10, "passes, one a second")
 		<-passes
-		b, err = s.Bulk(t.Context(), next.ID)
+		b, err = bulk.Get(t.Context(), pgdb.Of(s), next.ID)
 		require.NoError(t, err)
 	}
 	require.NoError(t, r.Stop(context.Background()))
@@ -150,22 +153,22 @@ func TestBulkOperationWaitingForALockDoesNotBlockOthers(t *testing.T) {
 	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s"})
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
-	until := func(id store.BulkID, is func(*store.Bulk) bool) {
+	until := func(id dlqtype.BulkID, is func(*bulk.Bulk) bool) {
 		require.Eventually(t, func() bool {
-			b, err := s.Bulk(t.Context(), id)
+			b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
 			return err == nil && is(b)
 		}, 2*time.Minute, 20*time.Millisecond)
 	}
-	until(locked, func(b *store.Bulk) bool {
+	until(locked, func(b *bulk.Bulk) bool {
 		return b.Jobs == 400 && strings.Contains(b.Why, "SELECT pg_terminate_backend(")
 	})
 	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'other', 'fatal', '1' FROM generate_series(1001, 9000) i`)
 	require.NoError(t, err)
-	other, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "other"}}, testActor())
+	other, err := bulk.Start(t.Context(), pgdb.Of(s), bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Queue: "other"}}, testActor())
 	require.NoError(t, err)
-	until(other.ID, func(b *store.Bulk) bool { return b.State == store.BulkDone })
+	until(other.ID, func(b *bulk.Bulk) bool { return b.State == dlq.BulkDone })
 	require.NoError(t, tx.Rollback(t.Context()))
-	until(locked, func(b *store.Bulk) bool { return b.State == store.BulkDone && b.Jobs == 500 })
+	until(locked, func(b *bulk.Bulk) bool { return b.State == dlq.BulkDone && b.Jobs == 500 })
 	require.NoError(t, r.Stop(context.Background()))
 }

@@ -9,8 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -75,7 +77,7 @@ func TestBulkOperationStoppedByItsCanaryIsLogged(t *testing.T) {
 	}
 	const dead = `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, bulk_id) VALUES `
 	exec(dead + `(1, 1, 'dead', 'k', 'q', 'fatal', '1', NULL), (2, 2, 'dead', 'k', 'q', 'fatal', '1', NULL)`)
-	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Canary: &store.Canary{Trees: 1}}
+	spec := bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}, Canary: &bulk.Canary{Trees: 1}}
 	b, err := bulk.Start(t.Context(), pgdb.Of(st), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.NoError(t, r.stepBulks(t.Context()))

@@ -12,8 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -45,7 +47,7 @@ func TestStopReturnsWhileTheNetworkDropsPackets(t *testing.T) {
 			t.Parallel()
 			s, db := newStore(t)
 			insertAndFail(t, s, "default", tree.New(job{}))
-			_, err := bulk.Start(t.Context(), pgdb.Of(s), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}},
+			_, err := bulk.Start(t.Context(), pgdb.Of(s), bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: "default"}},
 				testActor())
 			require.NoError(t, err)
 

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -30,7 +32,7 @@ func TestQueueAuditListsActionsOnItsJobs(t *testing.T) {
 		Add(tree.New(storetest.Task{}, tree.Dedup("a")), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.Kill(w, "parents", 1)
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	require.Equal(t, []string{`restore {"jobs":1,"finalizers":1}`}, of("parents"))
 	require.Equal(t, []string{`restore {"jobs":2,"keys":1}`, `drop_keys {"keys" : [{"job" : 2, "key" : "a"}]}`}, of(tree.DefaultQueue))
 
@@ -51,10 +53,10 @@ func TestQueueAuditListsActionsOnItsJobs(t *testing.T) {
 	require.Len(t, rows, 7)
 	require.Equal(t, `delete {"jobs" : [3]}`, rows[0])
 
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "mail"}})
-	_, err = k.PauseBulk(t.Context(), b.ID, storetest.Actor())
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Queue: "mail"}})
+	_, err = bulk.Pause(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
+	_, err = bulk.Resume(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 	require.NoError(t, err)
 	k.RunBulk(b.ID)
 	require.Len(t, of("mail"), 4, "its start, pause, resume and end")
@@ -107,7 +109,7 @@ func TestJobAuditIncludesActionsOnAncestors(t *testing.T) {
 	for _, id := range ids {
 		require.Equal(t, "ann", k.MustJob(id).Actor)
 	}
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	k.MustDeleteDead(ids[1], ids[2])
@@ -173,7 +175,7 @@ func TestJobAuditIncludesActionsBeforeDetach(t *testing.T) {
 	k.CompleteNext(w, "over", 1)
 	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids[1:], true, storetest.Actor())
 	require.NoError(t, err)
-	k.MustRestore(store.RestoreOptions{Detach: true}, ids[1])
+	k.MustRestore(deadletter.RestoreOptions{Detach: true}, ids[1])
 	actions := func(f store.AuditFilter) (out []string) {
 		rows, _, err := k.Audit(t.Context(), f)
 		require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
@@ -103,7 +104,7 @@ type DownstreamRefusal struct {
 	Schedule string // "": the tree is no run of a period
 	Period   string
 	Tree     tree.ID
-	Because  RefusedBecause
+	Because  dlq.RefusedBecause
 	Detail   string // for people
 }
 
@@ -136,9 +137,9 @@ func newDownstreamRun(r downstream.Run) DownstreamRun {
 }
 
 // StartDownstream starts a bulk rerun that repeats at most the steps that [Store.PlanDownstream] returned, each once and in order.
-// Changes to the plan's fields have no effect. Reapers or [Store.RunBulk] insert the new trees, without insert hooks.
+// Changes to the plan's fields have no effect. Reapers or [dlq.Letters.Run] insert the new trees, without insert hooks.
 // If the spec had Strict or PlanDigest, it plans again first, and may fail with [ErrPlanChanged] or [tree.ErrStrict].
-func (s *Store) StartDownstream(ctx context.Context, plan DownstreamPlan, by By) (*Bulk, error) {
+func (s *Store) StartDownstream(ctx context.Context, plan DownstreamPlan, by By) (*dlq.Bulk, error) {
 	if plan.planned == nil {
 		return nil, errors.New("start a bulk operation: the plan must come from PlanDownstream")
 	}

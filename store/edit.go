@@ -14,7 +14,7 @@ import (
 //   - Edit (dlq.Edit): the edit for all matches of Filter.
 //   - SkipUnavailable (bool): a job in Edits that is running or has ended is left out, as with a filter, and is not an error.
 //   - DryRun (bool): writes nothing.
-//   - MaxMatched (*int64): if not nil and more jobs match, nothing is changed and the error wraps [ErrTooManyMatches].
+//   - MaxMatched (*int64): if not nil and more jobs match, nothing is changed and the error wraps [dlq.ErrTooManyMatches].
 type JobEditSpec = deadletter.LiveEditSpec
 
 // JobsEdited is the result of [Store.EditJobs]. Fields:

@@ -51,20 +51,20 @@ func (s *scenario) act(what string) {
 	case "dead-letter":
 		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Actor(), nil)
 	case "edit":
-		err = deadletter.EditDead(ctx, pgdb.Of(s), s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
+		err = deadletter.EditDead(ctx, pgdb.Of(s), s.job, deadletter.Edit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
 	case "replace":
 		s.MustInsert(tree.New(storetest.Task{}, tree.Dedup("key"), tree.OnDuplicate(tree.Replace)))
 	case "retry":
-		s.MustRestore(store.RestoreOptions{Only: true}, s.job)
+		s.MustRestore(deadletter.RestoreOptions{Only: true}, s.job)
 	case "sibling-dies":
 		s.Kill(s.w, "sibling", 1)
 		_, err = control.Cascade(ctx, pgdb.Of(s), s.Fixture.MustJob(s.job).RootID)
 	case "retry-sibling":
-		s.MustRestore(store.RestoreOptions{Only: true}, s.sibling)
+		s.MustRestore(deadletter.RestoreOptions{Only: true}, s.sibling)
 	case "retry-tree":
-		s.MustRestore(store.RestoreOptions{}, s.sibling)
+		s.MustRestore(deadletter.RestoreOptions{}, s.sibling)
 	case "reopen":
-		s.MustRestore(store.RestoreOptions{Reopen: true}, s.sibling)
+		s.MustRestore(deadletter.RestoreOptions{Reopen: true}, s.sibling)
 		s.CompleteNext(s.w, "sibling", 1)
 	case "purge-audit":
 		s.Exec(`DELETE FROM coppice.audit`)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -57,7 +58,7 @@ func TestStallIsExplainedOnlyAtAncestors(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "fatal: "+store.Hidden, e.Reasons[0].Why)
 
-	k.MustRestore(store.RestoreOptions{}, leaf)
+	k.MustRestore(deadletter.RestoreOptions{}, leaf)
 	require.Equal(t, []store.Because{store.BecauseChildren}, k.Reasons(root))
 }
 

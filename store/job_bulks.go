@@ -3,9 +3,9 @@ package store
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // Kinds of bulk operation on live jobs and trees.
@@ -18,39 +18,22 @@ const (
 	BulkMove     = bulk.KindMove     // as [Store.Move]
 )
 
-// Reasons for which such an operation refuses a job.
-const (
-	RefusedNotLive     = deadletter.RefusedNotLive     // it was named, but has ended or does not exist
-	RefusedHasChildren = deadletter.RefusedHasChildren // it got children after a cancellation with ScopeJob had started
-)
-
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
 var ErrAllJobs = control.ErrAllJobs
 
-// ErrTooManyMatches is wrapped by the error returned when more entries match than MaxMatched allows.
-var ErrTooManyMatches = deadletter.ErrTooManyMatches
-
 // JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
 //
-//   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove].
+//   - Kind ([dlqtype.BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove].
 //   - Scope ([Scope]): [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees.
 //   - Filter ([storetype.JobFilter]): the selection. Exactly one of Filter and IDs must be set.
-//   - IDs ([]tree.ID): at most [MaxBulkIDs] jobs. A tree may be named by any of its jobs.
+//   - IDs ([]tree.ID): at most [dlq.MaxBulkIDs] jobs. A tree may be named by any of its jobs.
 //   - Priority (int): for BulkPriority.
 //   - To ([storetype.MoveTarget]): for BulkMove, which may fail with [ErrMoveRefused].
-//   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
+//   - Pace (float64): jobs per second, from one per day to [dlq.MaxBulkPace]; zero means no limit. A cancelled tree or branch
 //     counts as one.
-//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
+//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [dlq.ErrTooManyMatches].
 //   - Owner (string): stored with the operation, for a front end that decides who may control it.
 type JobBulkSpec = bulk.JobBulkSpec
-
-// JobBulk is the Live field of a [Bulk] on live jobs or trees. The entries of such an operation are the selected jobs or
-// trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without their descendants,
-// cancelled. Fields:
-//
-//   - Scope ([Scope]), Priority (int), To ([storetype.MoveTarget]): as in [JobBulkSpec].
-//   - Filter ([*storetype.JobFilter]): nil if the entries were given by id.
-type JobBulk = bulk.JobBulk
 
 // JobBulkCounts counts what a [JobBulkSpec] selects. Fields:
 //
@@ -102,8 +85,8 @@ func (s *Store) CountJobBulk(ctx context.Context, spec JobBulkSpec) (JobBulkCoun
 }
 
 // StartJobBulk starts a bulk operation on live jobs or trees. It stores the ids that match now: jobs that match later are
-// not included, and those that stop matching still are. Reapers or [Store.RunBulk] do the work, so it outlives the caller.
+// not included, and those that stop matching still are. Reapers or [dlq.Letters.Run] do the work, so it outlives the caller.
 // Errors: [ErrAllJobs], [ErrBadFilter]; [*storetype.HasChildrenError] if [ScopeJob] is to cancel a job with live children.
-func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*Bulk, error) {
+func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*dlq.Bulk, error) {
 	return bulk.StartJobBulk(ctx, s.db, spec, by)
 }

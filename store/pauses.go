@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -17,7 +18,7 @@ func (s *Store) QueuePauses(ctx context.Context, queue string) ([]storetype.Paus
 	return pauses.OfQueue(ctx, s.db, s.db.Autocommit(), queue)
 }
 
-// BulkPauses returns the pause that [Store.ResumeBulk] would lift on this server, or nothing if no such operation is paused.
-func (s *Store) BulkPauses(ctx context.Context, id BulkID) ([]storetype.Pause, error) {
+// BulkPauses returns the pause that [dlq.Letters.Resume] would lift on this server, or nothing if no such operation is paused.
+func (s *Store) BulkPauses(ctx context.Context, id dlqtype.BulkID) ([]storetype.Pause, error) {
 	return pauses.OfBulk(ctx, s.db, s.db.Autocommit(), int64(id))
 }

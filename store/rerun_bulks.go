@@ -5,27 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // BulkRerun is the kind of the operation that [Store.StartRerunBulk] starts.
 const BulkRerun = bulk.KindRerun
-
-// Reasons for which a bulk rerun refuses a tree, besides those that package dlq has for superseded trees and failure jobs.
-const (
-	RefusedRerunBefore   = deadletter.RefusedRerunBefore   // a bulk rerun has repeated one of its runs; Again accepts that
-	RefusedCutShort      = rerun.RefusedCutShort           // its latest rerun was cancelled halfway; Again accepts that
-	RefusedOnceOnly      = deadletter.RefusedOnceOnly      // once-only work would run again; RepeatOnceOnly accepts that
-	RefusedNotEnded      = deadletter.RefusedNotEnded      // the tree, or another of its runs, has live jobs
-	RefusedNoSuchJob     = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey, or a key of Skip
-	RefusedDismissed     = deadletter.RefusedDismissed     // it needs a job that an operator has dismissed, or completed in a later run
-	RefusedAbsentInput   = rerun.RefusedAbsentInput        // a step would run without a result; Allow accepts that
-	RefusedNotRepeatable = deadletter.RefusedNotRepeatable // any other refusal of [Store.RerunTree], which Detail explains
-)
 
 // RerunBulkSpec defines a bulk rerun. It selects jobs in any state, as a search does, and reruns the tree of each once. It
 // leaves out failure jobs.
@@ -45,10 +33,10 @@ type RerunBulkSpec struct {
 	// RepeatOnceOnly accepts a tree in which once-only effects, or jobs that an operator completed, would run again.
 	RepeatOnceOnly bool
 
-	Pace       float64 // trees per second, from one per day to [MaxBulkPace]; zero: no limit
-	Canary     *Canary // the oldest trees go first, and the others follow only if these complete; nil: none
-	MaxMatched *int64  // if more trees would be rerun, the start fails with [ErrTooManyMatches]; nil: no bound
-	Owner      string  // stored with the operation, for a front end that decides who may control it
+	Pace       float64     // trees per second, from one per day to [dlq.MaxBulkPace]; zero: no limit
+	Canary     *dlq.Canary // the oldest trees go first, and the others follow only if these complete; nil: none
+	MaxMatched *int64      // if more trees would be rerun, the start fails with [dlq.ErrTooManyMatches]; nil: no bound
+	Owner      string      // stored with the operation, for a front end that decides who may control it
 
 	Skip    []string // as in [RerunOptions]
 	Repeat  []string // likewise
@@ -68,7 +56,7 @@ func (s RerunBulkSpec) internal() bulk.RerunSpec {
 	}
 }
 
-// RerunBulk is the Rerun field of a [Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
+// RerunBulk is the Rerun field of a [dlq.Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
 //   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace, Allow: as in [RerunBulkSpec].
@@ -93,10 +81,10 @@ type RerunBulkPlan struct {
 	OnceOnly int64   // likewise
 	First    []Rerun // the dry runs of the first 20 trees, without their findings
 
-	Refused   int64                    // trees that have a matching job, and would not be rerun
-	RefusedBy map[RefusedBecause]int64 // their number by reason
-	Refusals  []Refusal                // the first few of each reason
-	Warnings  []string                 // for people; the wording may change
+	Refused   int64                        // trees that have a matching job, and would not be rerun
+	RefusedBy map[dlq.RefusedBecause]int64 // their number by reason
+	Refusals  []dlq.Refusal                // the first few of each reason
+	Warnings  []string                     // for people; the wording may change
 
 	Skipped              int64 // the steps that the checked trees skip
 	CancelledJobs        int64 // the sum of that field of [Rerun]
@@ -110,7 +98,7 @@ type RerunBulkPlan struct {
 func (p RerunBulkPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
 // Err returns an error if the plan refuses a tree, unless that has been rerun already, was given up or needs a dismissed job. The Err
-// method of the [Bulk] does the same.
+// method of the [dlq.Bulk] does the same.
 func (p RerunBulkPlan) Err() error { return bulk.RerunPlanError(rerun.Shortfall(p.RefusedBy)) }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
@@ -130,9 +118,9 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 }
 
 // StartRerunBulk makes a plan, and starts a bulk operation that reruns its trees, each as [Store.RerunTree] does. Reapers or
-// [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree.
-// It also waits for a canary that has taken every tree, while a worker can run its jobs. Errors: [ErrBadFilter], [ErrTooManyMatches].
-func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*Bulk, error) {
+// [dlq.Letters.Run] do the work, so it outlives the caller. It is done once it has inserted the last new tree.
+// It also waits for a canary that has taken every tree, while a worker can run its jobs. Errors: [ErrBadFilter], [dlq.ErrTooManyMatches].
+func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*dlq.Bulk, error) {
 	p, err := bulk.PlanRerun(ctx, s.db, spec.internal(), nil)
 	if err != nil {
 		return nil, err

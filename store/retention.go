@@ -43,13 +43,3 @@ const PurgeLimit = deadletter.PurgeLimit
 func (s *Store) DueDead(ctx context.Context) (int64, error) {
 	return deadletter.CountExpired(ctx, s.db)
 }
-
-// The range of a queue's retention of dead letters, which package dlq sets.
-const (
-	MinDeadRetention = deadletter.MinDeadRetention // one second
-	MaxDeadRetention = deadletter.MaxDeadRetention // ten years
-)
-
-// FloorError is returned for a retention shorter than the queue's floor. For the fields, see
-// [github.com/coppicehq/coppice/dlq.FloorError].
-type FloorError = deadletter.FloorError

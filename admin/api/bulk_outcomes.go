@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -26,8 +27,8 @@ type outcomeCounter struct {
 
 // countOutcomes counts the outcomes that are due, as a reaper would, if one of the operations is a retry without final ones.
 // It reports whether the count ended within outcomesWait. Otherwise a later request sees the result.
-func (s *server) countOutcomes(ctx context.Context, bulks ...store.Bulk) bool {
-	provisional := func(b store.Bulk) bool { return b.Kind == store.BulkRetry && (b.Outcomes == nil || !b.Outcomes.Final) }
+func (s *server) countOutcomes(ctx context.Context, bulks ...bulk.Bulk) bool {
+	provisional := func(b bulk.Bulk) bool { return b.Kind == dlq.BulkRetry && (b.Outcomes == nil || !b.Outcomes.Final) }
 	if !slices.ContainsFunc(bulks, provisional) {
 		return false
 	}

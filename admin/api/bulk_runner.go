@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 )
@@ -17,17 +20,17 @@ const bulkRetryWait = 5 * time.Second
 // bulkRunner tracks the bulk operations that this handler runs. Reapers run them too; a step excludes other steps.
 type bulkRunner struct {
 	mu      sync.Mutex
-	running map[dlq.BulkID]bool // true: it was requested again, so its state must be read once more
+	running map[dlqtype.BulkID]bool // true: it was requested again, so its state must be read once more
 }
 
 // runBulk runs a bulk operation in the background until it ends or is paused, so that it does not depend on a reaper.
 // Call it after starting or resuming one.
-func (c *call) runBulk(id dlq.BulkID) {
+func (c *call) runBulk(id dlqtype.BulkID) {
 	s, r := c.server, &c.server.bulks
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running == nil {
-		r.running = map[dlq.BulkID]bool{}
+		r.running = map[dlqtype.BulkID]bool{}
 	}
 	_, started := r.running[id]
 	if r.running[id] = true; started {
@@ -41,7 +44,7 @@ func (c *call) runBulk(id dlq.BulkID) {
 }
 
 // next reports whether the operation was requested since the last call, and otherwise forgets it.
-func (r *bulkRunner) next(id dlq.BulkID) bool {
+func (r *bulkRunner) next(id dlqtype.BulkID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.running[id] {
@@ -52,11 +55,11 @@ func (r *bulkRunner) next(id dlq.BulkID) bool {
 	return true
 }
 
-func (s *server) stepUntilIdle(id dlq.BulkID) {
+func (s *server) stepUntilIdle(id dlqtype.BulkID) {
 	ctx, stop := context.WithCancel(s.config.Context)
 	defer stop()
 	for {
-		_, err := s.config.Store.RunBulk(ctx, id, func(b dlq.Bulk) {
+		_, err := bulk.Run(ctx, pgdb.Of(s.config.Store), id, func(b bulk.Bulk) {
 			if b.State == dlq.BulkPaused {
 				stop()
 			}
@@ -72,7 +75,7 @@ func (s *server) stepUntilIdle(id dlq.BulkID) {
 }
 
 // runs reports whether this handler is running the operation.
-func (r *bulkRunner) runs(id dlq.BulkID) bool {
+func (r *bulkRunner) runs(id dlqtype.BulkID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	_, ok := r.running[id]

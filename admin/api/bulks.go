@@ -8,8 +8,11 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -28,7 +31,7 @@ func (s *server) bulkRoutes() {
 	register(s, operation{
 		ID: "pauseBulk", Method: http.MethodPost, Path: "/bulks/{id}/pause", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Pause a bulk operation",
-	}, changeBulk((*dlq.Letters).Pause))
+	}, changeBulk(bulk.Pause))
 	register(s, operation{
 		ID: "resumeBulk", Method: http.MethodPost, Path: "/bulks/{id}/resume", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Resume a bulk operation", Description: "This server then runs it, even if it was not paused.",
@@ -40,12 +43,12 @@ func (s *server) bulkRoutes() {
 }
 
 type bulkList struct {
-	Bulks []view.Bulk  `json:"bulks"`
-	Next  store.BulkID `json:"next" doc:"The cursor of the next page, or 0."`
+	Bulks []view.Bulk    `json:"bulks"`
+	Next  dlqtype.BulkID `json:"next" doc:"The cursor of the next page, or 0."`
 }
 
 func listBulks(ctx context.Context, c *call, in *param.Page) (out bulkList, err error) {
-	before, err := cursorID[store.BulkID](*in)
+	before, err := cursorID[dlqtype.BulkID](*in)
 	if err != nil {
 		return out, err
 	}
@@ -56,14 +59,14 @@ func listBulks(ctx context.Context, c *call, in *param.Page) (out bulkList, err 
 	if err != nil {
 		return out, err
 	}
-	out.Next = nextCursor(bulks, *in, func(b store.Bulk) store.BulkID { return b.ID })
-	out.Bulks, err = c.bulkViews(ctx, slices.DeleteFunc(bulks, func(b store.Bulk) bool { return !c.allowsBulk(b) })...)
+	out.Next = nextCursor(bulks, *in, func(b bulk.Bulk) dlqtype.BulkID { return b.ID })
+	out.Bulks, err = c.bulkViews(ctx, slices.DeleteFunc(bulks, func(b bulk.Bulk) bool { return !c.allowsBulk(b) })...)
 	return out, err
 }
 
 // allowsBulk reports whether the caller may see and control a bulk operation. If it is limited to queues, that needs an
 // operation of its own that is pinned to them, as deadSelection does.
-func (c *call) allowsBulk(b store.Bulk) bool {
+func (c *call) allowsBulk(b bulk.Bulk) bool {
 	if !c.limited() {
 		return true
 	}
@@ -89,7 +92,7 @@ func (c *call) allowsBulk(b store.Bulk) bool {
 const reaperSilence = 5 * time.Minute
 
 // bulkViews says of each active operation whether it may be waiting for a process to run it, as after a restart.
-func (c *call) bulkViews(ctx context.Context, bulks ...store.Bulk) ([]view.Bulk, error) {
+func (c *call) bulkViews(ctx context.Context, bulks ...bulk.Bulk) ([]view.Bulk, error) {
 	out := view.List(bulks, view.NewBulk)
 	unattended := func(b view.Bulk) bool { return isActive(b.State) && b.Why == "" && !c.server.bulks.runs(b.ID) }
 	if !slices.ContainsFunc(out, unattended) {
@@ -114,14 +117,14 @@ func (c *call) bulkViews(ctx context.Context, bulks ...store.Bulk) ([]view.Bulk,
 	return out, nil
 }
 
-func isActive(state store.BulkState) bool { return !state.Ended() && state != store.BulkPaused }
+func isActive(state dlqtype.BulkState) bool { return !state.Ended() && state != dlq.BulkPaused }
 
 type getBulkInput struct {
-	ID store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	ID dlqtype.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
 }
 
 // bulk reads an operation, and refuses it unless the caller may see it.
-func (c *call) bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error) {
+func (c *call) bulk(ctx context.Context, id dlqtype.BulkID) (*bulk.Bulk, error) {
 	b, err := c.ops.Bulk(ctx, id)
 	if err == nil && !c.allowsBulk(*b) {
 		return nil, problemScope.errorf("these credentials are limited to queues, and did not start bulk operation %d", b.ID)
@@ -132,7 +135,7 @@ func (c *call) bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error) {
 func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) {
 	b, err := c.bulk(ctx, in.ID)
 	if err == nil && c.server.countOutcomes(ctx, *b) {
-		b, err = c.store.Bulk(ctx, in.ID)
+		b, err = bulk.Get(ctx, c.db, in.ID)
 	}
 	if err != nil {
 		return view.Bulk{}, err
@@ -145,12 +148,12 @@ func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) 
 }
 
 type changeBulkInput struct {
-	ID   store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	ID   dlqtype.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
 	Body param.Change
 }
 
 func changeBulk(
-	change func(*dlq.Letters, context.Context, dlq.By, dlq.BulkID) (bool, error),
+	change func(context.Context, *pgdb.DB, dlqtype.BulkID, store.By) (bool, error),
 ) func(context.Context, *call, *changeBulkInput) (view.BulkChange, error) {
 	return func(ctx context.Context, c *call, in *changeBulkInput) (out view.BulkChange, err error) {
 		by, err := c.by(in.Body.Reason)
@@ -160,10 +163,10 @@ func changeBulk(
 		if _, err = getBulk(ctx, c, &getBulkInput{in.ID}); err != nil {
 			return out, err
 		}
-		if out.Changed, err = change(c.letters, ctx, by, in.ID); err != nil {
+		if out.Changed, err = change(ctx, c.db, in.ID, by); err != nil {
 			return out, err
 		}
-		b, err := c.store.Bulk(ctx, in.ID)
+		b, err := bulk.Get(ctx, c.db, in.ID)
 		if err != nil {
 			return out, err
 		}
@@ -175,7 +178,7 @@ func changeBulk(
 }
 
 type cancelBulkInput struct {
-	ID   store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	ID   dlqtype.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
 	Body cancelBulkRequest
 }
 
@@ -195,7 +198,7 @@ func cancelBulk(ctx context.Context, c *call, in *cancelBulkInput) (out view.Bul
 	if spared > 0 && !in.Body.Confirm {
 		return out, unconfirmed([]string{human.Plural(spared, "expired dead letter") + " that retention spares only for this operation"})
 	}
-	out, err = changeBulk((*dlq.Letters).Cancel)(ctx, c, &changeBulkInput{ID: in.ID, Body: in.Body.Change})
+	out, err = changeBulk(bulk.Cancel)(ctx, c, &changeBulkInput{ID: in.ID, Body: in.Body.Change})
 	out.Spared = spared
 	return out, err
 }
@@ -207,7 +210,7 @@ const (
 )
 
 // apply applies a plan that may start a bulk operation, and passes the latest state of that to setBulk.
-func apply[R any](ctx context.Context, c *call, p *ops.Plan[R], setBulk func(store.Bulk)) error {
+func apply[R any](ctx context.Context, c *call, p *ops.Plan[R], setBulk func(bulk.Bulk)) error {
 	err := p.Apply(ctx)
 	if err == nil && p.Started != nil {
 		setBulk(*c.followBulk(ctx, p.Started))
@@ -216,7 +219,7 @@ func apply[R any](ctx context.Context, c *call, p *ops.Plan[R], setBulk func(sto
 }
 
 // followBulk runs a new bulk operation in the background. It waits briefly, so that the state of a small one is final.
-func (c *call) followBulk(ctx context.Context, b *dlq.Bulk) *dlq.Bulk {
+func (c *call) followBulk(ctx context.Context, b *bulk.Bulk) *bulk.Bulk {
 	c.runBulk(b.ID)
 	if b.Pace != 0 || b.Canary != nil {
 		return b
@@ -226,14 +229,14 @@ func (c *call) followBulk(ctx context.Context, b *dlq.Bulk) *dlq.Bulk {
 			break
 		}
 	}
-	if latest, err := c.letters.Bulk(ctx, b.ID); err == nil { // the operation exists, so the request must not fail
+	if latest, err := bulk.Get(ctx, c.db, b.ID); err == nil { // the operation exists, so the request must not fail
 		b = latest
 	}
 	return b
 }
 
 type resumeBulkInput struct {
-	ID   store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	ID   dlqtype.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
 	Body param.Action
 }
 
@@ -247,7 +250,7 @@ func resumeBulk(ctx context.Context, c *call, in *resumeBulkInput) (out view.Bul
 	lifts, err := c.ops.BulkPauses(ctx, in.ID)
 	out.Changed = len(lifts) > 0
 	if err == nil && !in.Body.DryRun {
-		out, err = changeBulk((*dlq.Letters).Resume)(ctx, c, &changeBulkInput{in.ID, param.Change{Reason: in.Body.Reason}})
+		out, err = changeBulk(bulk.Resume)(ctx, c, &changeBulkInput{in.ID, param.Change{Reason: in.Body.Reason}})
 	}
 	out.Lifts = lifts
 	return out, err

@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -206,7 +206,7 @@ func TestLinkedPipelinesShowTheirNeedsAndTheirRepair(t *testing.T) {
 	f.runSchedulerOnce()
 	f.FinishAll(w, "report")
 	assert.Equal(t, "waived", marks(f)["report"])
-	f.MustRestore(store.RestoreOptions{}, dead)
+	f.MustRestore(deadletter.RestoreOptions{}, dead)
 	for _, name := range []string{"source", "middle"} {
 		f.FinishAll(w, name)
 		f.runSchedulerOnce()

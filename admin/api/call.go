@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -15,10 +14,9 @@ import (
 // call is an authorized request.
 type call struct {
 	Identity
-	store   *store.Store // redacted, as are letters and db
-	letters *dlq.Letters
-	db      *pgdb.DB
-	ops     *ops.Session
+	store *store.Store // redacted, as are letters and db
+	db    *pgdb.DB
+	ops   *ops.Session
 
 	evaluation view.Evaluation // of an action's filter
 
@@ -32,7 +30,7 @@ type call struct {
 
 func (s *server) newCall(identity Identity, w http.ResponseWriter, r *http.Request) *call {
 	st := s.config.Store
-	c := &call{Identity: identity, store: st, letters: dlq.New(st), db: pgdb.Of(st), server: s, request: r, writer: w}
+	c := &call{Identity: identity, store: st, db: pgdb.Of(st), server: s, request: r, writer: w}
 	// Completing a prefix would reveal the fingerprints of other queues. Remote workers are woken also without notifications.
 	c.ops = &ops.Session{Store: st, ExactFingerprints: c.limited(), OnWake: s.work.Wake}
 	if c.limited() {

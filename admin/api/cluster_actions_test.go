@@ -11,6 +11,8 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -39,7 +41,7 @@ func TestClusterActionsSpanTheNodes(t *testing.T) {
 
 	limited := f.as(api.RoleOperator, tree.DefaultQueue)
 	id := decode[view.Retry](limited.post("/dead-letters/retry", object{"filter": all, "max_matched": 4})).Bulk.ID
-	_, err := c.Store.RunBulk(t.Context(), id, nil)
+	_, err := bulk.Run(t.Context(), pgdb.Of(c.Store), id, nil)
 	require.NoError(t, err)
 	path := fmt.Sprint("/bulks/", id)
 	require.EqualValues(t, 4, decode[view.Bulk](limited.get(path)).Jobs)

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -39,7 +41,7 @@ func TestAnActionIsLimitedToWhatItsDryRunCounted(t *testing.T) {
 
 		body["as_of"] = plan["as_of"]
 		if got := decode[struct{ Bulk *view.Bulk }](f.post(path, body)); got.Bulk != nil {
-			_, err := f.Store.RunBulk(t.Context(), got.Bulk.ID, nil)
+			_, err := bulk.Run(t.Context(), pgdb.Of(f.Store), got.Bulk.ID, nil)
 			require.NoError(t, err)
 		}
 		require.NotEqual(t, countedBefore, row(counted), path)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 func (s *server) deadActionRoutes() {
@@ -54,7 +55,7 @@ type canaryRequest struct {
 }
 
 // parse returns nil if no canary was requested.
-func (in *canaryRequest) parse() (*dlq.Canary, error) {
+func (in *canaryRequest) parse() (*bulk.Canary, error) {
 	if in == nil {
 		return nil, nil
 	}
@@ -62,7 +63,7 @@ func (in *canaryRequest) parse() (*dlq.Canary, error) {
 	if err != nil {
 		return nil, invalidAt("body.canary.within", err)
 	}
-	return &dlq.Canary{Trees: in.Trees, Share: in.Share, Within: within}, nil
+	return &bulk.Canary{Trees: in.Trees, Share: in.Share, Within: within}, nil
 }
 
 type stopRequest struct {
@@ -71,7 +72,7 @@ type stopRequest struct {
 }
 
 // spec validates the request's options, and returns them as a bulk operation without a selection.
-func (in retryRequest) spec() (spec dlq.BulkSpec, err error) {
+func (in retryRequest) spec() (spec bulk.Spec, err error) {
 	spec.Kind = dlq.BulkRetry
 	if spec.Options, err = retryOptions(in.RetryOptions); err != nil {
 		return spec, err
@@ -86,14 +87,14 @@ func (in retryRequest) spec() (spec dlq.BulkSpec, err error) {
 		return spec, err
 	}
 	if in.Stop != nil {
-		spec.Stop = &dlq.BulkStop{Share: in.Stop.Share, After: in.Stop.After}
+		spec.Stop = &bulk.Stop{Share: in.Stop.Share, After: in.Stop.After}
 	}
 	return spec, ops.CheckBulk(spec)
 }
 
 // retryOptions parses and validates the options of a retry.
-func retryOptions(in param.RetryOptions) (o dlq.Options, err error) {
-	o = dlq.Options{
+func retryOptions(in param.RetryOptions) (o deadletter.RestoreOptions, err error) {
+	o = deadletter.RestoreOptions{
 		Only: in.Only, Detach: in.Detach, Reopen: in.Reopen, Again: in.Again, SkipSuperseded: in.SkipSuperseded, Release: in.Release,
 		Allow: in.Allow, AllowUndone: in.AllowUndone, SupersededBy: in.SupersededBy,
 		Priority: in.Priority, Strict: in.Strict,
@@ -107,7 +108,7 @@ func retryOptions(in param.RetryOptions) (o dlq.Options, err error) {
 	if o.Spread, err = in.Spread.Duration(); err != nil {
 		return o, invalidAt("body.spread", err)
 	}
-	return o, ops.CheckBulk(dlq.BulkSpec{Kind: dlq.BulkRetry, Options: o})
+	return o, ops.CheckBulk(bulk.Spec{Kind: dlq.BulkRetry, Options: o})
 }
 
 // parseRate rejects zero, which may come from a script's arithmetic.
@@ -141,7 +142,7 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 		return out, err
 	}
 	var leftOut error // of a bulk operation that has ended already
-	err = apply(ctx, c, p, func(b dlq.Bulk) {
+	err = apply(ctx, c, p, func(b bulk.Bulk) {
 		p.Result.SetBulk(b)
 		leftOut = bulk.StrictRetryError(&b)
 	})
@@ -163,7 +164,7 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 	}
 	c.ops.Destroys = true
 	pace, err := parseRate(in.Body.Rate)
-	if err := cmp.Or(err, ops.CheckBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace})); err != nil {
+	if err := cmp.Or(err, ops.CheckBulk(bulk.Spec{Kind: dlq.BulkDelete, Pace: pace})); err != nil {
 		return out, err
 	}
 	sel, err := c.selectDead(ctx, in.Body.DeadSelection, in.Body.Action)

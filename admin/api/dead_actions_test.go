@@ -10,10 +10,12 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,10 +30,10 @@ func (f *fixture) retry(body object) retryAnswer {
 }
 
 // awaitBulkDone waits for a bulk operation to finish. No reaper runs in these tests.
-func (f *fixture) awaitBulkDone(id store.BulkID) view.Bulk {
+func (f *fixture) awaitBulkDone(id dlqtype.BulkID) view.Bulk {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
-		b, err := f.Bulk(f.t.Context(), id)
+		b, err := bulk.Get(f.t.Context(), pgdb.Of(f), id)
 		return err == nil && b.State == dlq.BulkDone
 	}, storetest.Timeout, 10*time.Millisecond)
 	return decode[view.Bulk](f.get(fmt.Sprint("/bulks/", id)))
@@ -91,7 +93,7 @@ func TestBulkOperationsRunWithoutAReaper(t *testing.T) {
 	f := newFixture(t)
 	w := f.Worker()
 	ids := f.InsertDead(w, 3)
-	change := func(id store.BulkID, action string) view.BulkChange {
+	change := func(id dlqtype.BulkID, action string) view.BulkChange {
 		return decode[view.BulkChange](f.post(fmt.Sprint("/bulks/", id, "/", action), nil))
 	}
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 )
 
 func (s *server) compareRoutes() {
@@ -16,13 +16,13 @@ func (s *server) compareRoutes() {
 	}, compareDeadLetters)
 }
 
-func compareDeadLetters(ctx context.Context, c *call, in *struct{ param.DeadFilter }) (dlq.Comparison, error) {
+func compareDeadLetters(ctx context.Context, c *call, in *struct{ param.DeadFilter }) (dlqtype.Comparison, error) {
 	filter, err := c.deadFilter(ctx, in.DeadFilter)
 	if err == nil {
 		err = c.reportUnevaluated(ctx, filter)
 	}
 	if err != nil {
-		return dlq.Comparison{}, err
+		return dlqtype.Comparison{}, err
 	}
 	return c.ops.Compare(ctx, filter, c.Queues)
 }

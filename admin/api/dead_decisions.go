@@ -6,9 +6,10 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 )
 
 func (s *server) deadDecisionRoutes() {
@@ -17,12 +18,12 @@ func (s *server) deadDecisionRoutes() {
 		Summary: "Keep dead letters as evidence, and never run them",
 		Description: "Requires a reason. They leave the dead-letter queue and end as cancelled, so their parents and dependents " +
 			"treat them as missing.",
-	}, decideDeadLetters((*dlq.Letters).Dismiss, decisionTraits{Destroys: true}))
+	}, decideDeadLetters(decision.Dismiss, decisionTraits{Destroys: true}))
 	register(s, operation{
 		ID: "undismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/undismiss", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary:     "Return dismissed entries to the dead-letter queue",
 		Description: "An entry is refused once its parent or a dependent has started without it or was cancelled.",
-	}, decideDeadLetters((*dlq.Letters).Undismiss, decisionTraits{Dismissed: true}))
+	}, decideDeadLetters(decision.Undismiss, decisionTraits{Dismissed: true}))
 	register(s, operation{
 		ID: "listDismissed", Method: http.MethodGet, Path: "/dead-letters/dismissed", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List dismissed dead letters", Description: "They cannot be selected by cause. /jobs/{id} has their args and attempts.",
@@ -31,7 +32,7 @@ func (s *server) deadDecisionRoutes() {
 		ID: "deleteDismissed", Method: http.MethodPost, Path: "/dead-letters/dismissed/delete", Nodes: allNodes,
 		Roles: operators, Scoped: true,
 		Summary: "Delete dismissed dead letters permanently",
-	}, decideDeadLetters((*dlq.Letters).DeleteDismissed, decisionTraits{Dismissed: true, Destroys: true}))
+	}, decideDeadLetters(decision.Delete, decisionTraits{Dismissed: true, Destroys: true}))
 	register(s, operation{
 		ID: "completeDeadLetters", Method: http.MethodPost, Path: "/dead-letters/complete", Nodes: allNodes,
 		Roles: operators, Scoped: true, HasArgs: true,
@@ -95,7 +96,7 @@ func listDismissed(ctx context.Context, c *call, in *listDismissedInput) (out vi
 	if err != nil {
 		return out, err
 	}
-	page := dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest}
+	page := deadletter.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest}
 	list, next, err := c.ops.DismissedLetters(ctx, filter, page)
 	if err != nil {
 		return out, err

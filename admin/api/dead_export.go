@@ -9,8 +9,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/export"
 )
 
@@ -59,7 +59,7 @@ func (s *server) deadExportRoutes() {
 const unevaluatedHeader = "Coppice-Unevaluated"
 
 // reportUnevaluated counts the unevaluated dead letters in a header, for a response whose body has no place for that.
-func (c *call) reportUnevaluated(ctx context.Context, f dlq.Filter) error {
+func (c *call) reportUnevaluated(ctx context.Context, f deadletter.DeadFilter) error {
 	leftOut, err := c.ops.UnevaluatedDead(ctx, f, false)
 	if leftOut.Unevaluated > 0 {
 		c.writer.Header().Set(unevaluatedHeader, strconv.FormatInt(leftOut.Unevaluated, 10))

@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 func (s *server) deadLetterRoutes() {
@@ -35,7 +36,7 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 	if err != nil {
 		return out, err
 	}
-	page := dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest, Quick: in.Quick}
+	page := deadletter.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest, Quick: in.Quick}
 	entries, next, err := c.ops.DeadLetters(ctx, filter, page)
 	if err != nil {
 		return out, err

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -76,7 +77,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 			return out, err
 		}
 	}
-	p, err := c.ops.PlanRetry(ctx, sel, dlq.BulkSpec{Kind: dlq.BulkRetry, Options: o})
+	p, err := c.ops.PlanRetry(ctx, sel, bulk.Spec{Kind: dlq.BulkRetry, Options: o})
 	if err != nil {
 		return out, err
 	}
@@ -96,10 +97,10 @@ type editRequest struct {
 
 // edit returns the request's changes, and adds the dead letters in Each to its IDs.
 func (in *editRequest) edit() (e ops.Edit, err error) {
-	common := dlq.Edit{StepDone: in.StepDone, StepResult: in.StepResult, Move: in.MoveTarget}
+	common := deadletter.Edit{StepDone: in.StepDone, StepResult: in.StepResult, Move: in.MoveTarget}
 	e, in.IDs, err = readEdit(in.EditValues, common, in.IDs, in.Filter != nil)
 	if err == nil && in.Retry != nil {
-		e.Retry = &dlq.Options{}
+		e.Retry = &deadletter.RestoreOptions{}
 		*e.Retry, err = retryOptions(*in.Retry)
 	}
 	return e, err

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -46,7 +46,7 @@ func TestPlanAndEditDeadLetters(t *testing.T) {
 
 	for _, guess := range []string{"secret", "wrong"} {
 		answer := f.post("/dead-letters/edit", object{"ids": ids[2:], "args": object{"to": guess}, "dry_run": true})
-		require.Equal(t, []dlq.FieldChange{{Field: "args", Before: `"(hidden)"`, After: `"(hidden)"`}},
+		require.Equal(t, []dlqtype.FieldChange{{Field: "args", Before: `"(hidden)"`, After: `"(hidden)"`}},
 			decode[view.Edit](answer).Diffs[0].Changes)
 	}
 	f.post("/dead-letters/edit", object{"filter": all, "fields": []object{{"path": "to.x", "value": nil}}}).

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // planInParts responds to a quick request for a plan, or continues one.
-func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cursor string) (planResult, error) {
+func (c *call) planInParts(ctx context.Context, f deadletter.DeadFilter, o deadletter.RestoreOptions, cursor string) (planResult, error) {
 	part, err := deadletter.PlanInParts(ctx, c.db, f, o, cursor)
 	if errors.Is(err, deadletter.ErrBadPlanCursor) {
 		err = invalidAt("body.cursor", err)

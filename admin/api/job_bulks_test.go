@@ -7,7 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -22,9 +25,9 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 	own := f.MustInsert(storetest.Tasks(2, tree.Queue("own"))...)
 	changed := func(f *fixture, path string, body object) int64 {
 		t.Helper()
-		b, err := f.Store.RunBulk(t.Context(), decode[view.JobBulk](f.post(path, body)).Bulk.ID, nil)
+		b, err := bulk.Run(t.Context(), pgdb.Of(f.Store), decode[view.JobBulk](f.post(path, body)).Bulk.ID, nil)
 		require.NoError(t, err)
-		require.Equal(t, store.BulkDone, b.State)
+		require.Equal(t, dlq.BulkDone, b.State)
 		require.Equal(t, b.Entries, decode[view.Bulk](f.get(fmt.Sprintf("/bulks/%d", b.ID))).Entries)
 		return b.Entries
 	}

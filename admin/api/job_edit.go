@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -34,7 +34,7 @@ type jobEditRequest struct {
 
 func editJobs(ctx context.Context, c *call, in *struct{ Body jobEditRequest }) (out view.Edit, err error) {
 	body := in.Body
-	edit, ids, err := readEdit(body.EditValues, dlq.Edit{}, body.IDs, body.Filter != nil)
+	edit, ids, err := readEdit(body.EditValues, deadletter.Edit{}, body.IDs, body.Filter != nil)
 	if err := cmp.Or(err, c.begin(body.Action)); err != nil {
 		return out, err
 	}
@@ -57,15 +57,15 @@ func editJobs(ctx context.Context, c *call, in *struct{ Body jobEditRequest }) (
 }
 
 // readEdit adds a request's values to an edit. It returns the request's IDs, which "each" may supply.
-func readEdit(in param.EditValues, common dlq.Edit, ids []tree.ID, hasFilter bool) (e ops.Edit, _ []tree.ID, _ error) {
+func readEdit(in param.EditValues, common deadletter.Edit, ids []tree.ID, hasFilter bool) (e ops.Edit, _ []tree.ID, _ error) {
 	if in.Each != nil && (ids != nil || hasFilter || in.Patch != nil) {
 		return e, nil, invalidAt("body.each", errors.New("cannot be used with ids, filter or patch"))
 	}
 	common.Args, common.Patch, common.Tags, common.Priority, common.MaxAttempts = in.Args, in.Patch, in.Tags, in.Priority, in.MaxAttempts
 	common.IfArgs = in.IfArgs
-	e.Own, e.Common = map[tree.ID]dlq.Edit{}, common
+	e.Own, e.Common = map[tree.ID]deadletter.Edit{}, common
 	for _, field := range in.Fields {
-		e.Common.Fields = append(e.Common.Fields, dlq.FieldEdit{Path: field.Path, Value: field.Value})
+		e.Common.Fields = append(e.Common.Fields, deadletter.FieldEdit{Path: field.Path, Value: field.Value})
 	}
 	for _, entry := range in.Each {
 		if _, repeated := e.Own[entry.ID]; repeated {

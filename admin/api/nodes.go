@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -72,7 +71,7 @@ func (c *call) withNode(p *problem) *problem {
 // on returns the call for the node of a session.
 func (c *call) on(node *ops.Session) *call {
 	on := *c
-	on.ops, on.store, on.letters, on.db = node, node.Store, dlq.New(node.Store), pgdb.Of(node.Store)
+	on.ops, on.store, on.db = node, node.Store, pgdb.Of(node.Store)
 	return &on
 }
 

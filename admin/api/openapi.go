@@ -16,8 +16,9 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,8 +64,7 @@ func schemaNamer() func(reflect.Type, string) string {
 		}
 		name := huma.DefaultSchemaNamer(t, hint)
 		switch {
-		case t == reflect.TypeFor[store.Refusal](), t == reflect.TypeFor[store.BulkFailure](),
-			t == reflect.TypeFor[store.BulkOutcomes](), t == reflect.TypeFor[store.BulkSums]():
+		case t == reflect.TypeFor[deadletter.Refusal](), t == reflect.TypeFor[bulk.Outcomes]():
 			return "Bulk" + name
 		case t == reflect.TypeFor[tree.Failure]():
 			return "TreeFailure"
@@ -72,7 +72,7 @@ func schemaNamer() func(reflect.Type, string) string {
 			return "ActionFinding"
 		case t == reflect.TypeFor[treedoc.Job]():
 			return "JobDefinition"
-		case t == reflect.TypeFor[store.DeadFilter]():
+		case t == reflect.TypeFor[deadletter.DeadFilter]():
 			return "StoredDeadFilter"
 		case t == reflect.TypeFor[view.Delete](), t == reflect.TypeFor[view.Keep]():
 			return name + "Result"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
@@ -301,7 +302,7 @@ func libraryProblem(err error) problemType {
 		return problemNotOpen
 	case isType[*storetype.DuplicateError](err):
 		return problemDuplicate
-	case isType[*dlq.FloorError](err):
+	case isType[*dlqtype.FloorError](err):
 		return problemFloor
 	case store.IsLockedOut(err):
 		return problemLocked

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -58,7 +58,7 @@ func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]
 		return out, invalidAt("body", errors.New("expected at least one of dead, dead_floor, history and archive"))
 	}
 	p, err := c.ops.PlanRetention(ctx, in.Name, values)
-	if floor, ok := errors.AsType[*dlq.FloorError](err); ok {
+	if floor, ok := errors.AsType[*dlqtype.FloorError](err); ok {
 		return out, problemFloor.errorf("the queue must keep dead letters for at least %s", human.Retention(floor.Floor))
 	} else if err != nil {
 		return out, bodyProblem(err)

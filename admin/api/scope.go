@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -110,7 +112,7 @@ func (c *call) searchableReasons(ctx context.Context, requested []tree.Reason) (
 }
 
 // restrictDead keeps a filter to the caller's queues, and from searching hidden data.
-func (c *call) restrictDead(ctx context.Context, f *dlq.Filter) (err error) {
+func (c *call) restrictDead(ctx context.Context, f *deadletter.DeadFilter) (err error) {
 	if f.Where, err = where.Restrict(f.Where, c.Queues); err != nil {
 		return err
 	}
@@ -151,14 +153,14 @@ func (c *call) checkRuns(ctx context.Context, name string, overlap schedule.Over
 }
 
 // checkBulkTrees is checkTrees for one of the caller's bulk operations, whose trees may have grown since it started.
-func (c *call) checkBulkTrees(ctx context.Context, id store.BulkID) error {
+func (c *call) checkBulkTrees(ctx context.Context, id dlqtype.BulkID) error {
 	if !c.limited() {
 		return nil
 	}
 	if err := c.ops.RequireAll(ctx); err != nil {
 		return err
 	}
-	b, err := c.store.Bulk(ctx, id)
+	b, err := bulk.Get(ctx, c.db, id)
 	switch {
 	case err != nil || b.State.Ended():
 		return err

@@ -23,7 +23,7 @@ import (
 )
 
 // deadFilter resolves a filter for reading.
-func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter, error) {
+func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (deadletter.DeadFilter, error) {
 	f, err := c.ops.DeadFilter(ctx, param.Values(in), c.restrictDead)
 	return f, c.filterProblem(err)
 }
@@ -117,9 +117,9 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 	if err := c.begin(action); err != nil {
 		return sel, err
 	}
-	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.DeadFields(), ops.ParseDeadFilter, dlq.Filter.IsZero)
+	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.DeadFields(), ops.ParseDeadFilter, deadletter.DeadFilter.IsZero)
 	if err != nil || in.IDs != nil { // allowsBulk needs the queues
-		return ops.DeadSelection{Filter: dlq.Filter{IDs: in.IDs, Queues: slices.Clone(c.Queues)}, ByID: true}, err
+		return ops.DeadSelection{Filter: deadletter.DeadFilter{IDs: in.IDs, Queues: slices.Clone(c.Queues)}, ByID: true}, err
 	}
 	if sel.Filter, err = c.deadFilter(ctx, *in.Filter); err != nil {
 		return sel, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -45,7 +46,7 @@ func TestSignalsAreListedSentAndRejected(t *testing.T) {
 	k.RequireState(tree.Waiting, w.Job)
 	require.True(t, decode[view.SentSignal](f.post(path, body{"name": "ok", "reject": true, "reason": "too much"})).Rejected)
 	f.post(path, body{"name": "ok"}).requireProblem(http.StatusConflict, "signal-refused")
-	k.MustRestore(store.RestoreOptions{}, w.Job)
+	k.MustRestore(deadletter.RestoreOptions{}, w.Job)
 
 	send := json.RawMessage(`{"name": "ok", "payload": {"cents": 12345678901234567890}}`)
 	require.Equal(t, storetype.SignalDelivered, decode[view.SentSignal](f.post(path, send)).Status)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -63,7 +64,7 @@ func TestStatisticsOutliveJobsAndNeverHoldThemUp(t *testing.T) {
 		GRANT ALL ON ALL SEQUENCES IN SCHEMA coppice TO {role}; REVOKE ALL ON coppice.queue_stats FROM {role}`))
 	assert.Equal(t, [5]int64{0, 0, 0, 0, -1}, totals(f.get("/stats")))
 
-	f.MustRestore(store.RestoreOptions{}, work(f.Store))
+	f.MustRestore(deadletter.RestoreOptions{}, work(f.Store))
 	r, err := reaper.New(f.Store, reaper.Config{})
 	require.NoError(t, err)
 	require.NoError(t, r.Pass(t.Context()))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -26,14 +27,14 @@ func TestRunForCarriesOutBulkOperations(t *testing.T) {
 	letters := dlq.New(env.Client().Store())
 	by := dlq.By{Actor: "ada"}
 	const everyTenMinutes = 1.0 / 600
-	retry := func(canary int) dlq.BulkID {
+	retry := func(canary int) dlqtype.BulkID {
 		b, err := letters.Start(t.Context(), by, dlq.BulkSpec{
 			Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}, Pace: everyTenMinutes, Canary: &dlq.Canary{Trees: canary},
 		})
 		require.NoError(t, err)
 		return b.ID
 	}
-	after := func(id dlq.BulkID, d time.Duration) *dlq.Bulk {
+	after := func(id dlqtype.BulkID, d time.Duration) *dlq.Bulk {
 		env.RunFor(t, d)
 		b, err := letters.Bulk(t.Context(), id)
 		require.NoError(t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -149,7 +150,7 @@ func TestThePeriodFollowsItsTree(t *testing.T) { //nolint:tparallel // the cases
 			clear(n.errs)
 			b, err := n.letters.Start(n.t.Context(), n.by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}})
 			require.NoError(n.t, err)
-			n.must(n.store.RunBulk(n.t.Context(), b.ID, nil))
+			n.must(bulk.Run(n.t.Context(), pgdb.Of(n.store), b.ID, nil))
 			n.is("running,missing a=pending b=pending")
 		},
 		"a deadline passes": func(n *night) {

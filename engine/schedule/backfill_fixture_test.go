@@ -9,8 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -134,7 +134,7 @@ func (b *backfills) giveUpDays(periods string) schedule.GiveUpResult {
 }
 
 func (b *backfills) retryDeadLetters() {
-	b.jobs.MustRestore(store.RestoreOptions{}, column[tree.ID](b.fixture, `SELECT id FROM coppice.dead_jobs`)...)
+	b.jobs.MustRestore(deadletter.RestoreOptions{}, column[tree.ID](b.fixture, `SELECT id FROM coppice.dead_jobs`)...)
 }
 
 func (b *backfills) dismissRun(root tree.ID) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
@@ -149,7 +150,7 @@ func (r *repairs) plan(spec store.DownstreamSpec, want string) store.DownstreamP
 	return plan
 }
 
-func (r *repairs) start(plan store.DownstreamPlan) store.BulkID {
+func (r *repairs) start(plan store.DownstreamPlan) dlqtype.BulkID {
 	r.t.Helper()
 	b, err := r.client.Store().StartDownstream(r.t.Context(), plan, ann())
 	require.NoError(r.t, err)
@@ -157,7 +158,7 @@ func (r *repairs) start(plan store.DownstreamPlan) store.BulkID {
 }
 
 // advance runs one step of an operation, and then all that can run, so that anything which can start too early does.
-func (r *repairs) advance(id store.BulkID) *bulk.StepResult {
+func (r *repairs) advance(id dlqtype.BulkID) *bulk.StepResult {
 	r.t.Helper()
 	step, err := bulk.Step(r.t.Context(), pgdb.Of(r.client.Store()), id)
 	require.NoError(r.t, err)
@@ -167,7 +168,7 @@ func (r *repairs) advance(id store.BulkID) *bulk.StepResult {
 }
 
 // finish advances an operation until it ends or waits.
-func (r *repairs) finish(id store.BulkID) *bulk.StepResult {
+func (r *repairs) finish(id dlqtype.BulkID) *bulk.StepResult {
 	r.t.Helper()
 	for {
 		if step := r.advance(id); step.State.Ended() || step.Locked {

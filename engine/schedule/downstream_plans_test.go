@@ -10,6 +10,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -42,7 +44,7 @@ func TestRepairKeepsTheOldTreeFromPaying(t *testing.T) {
 			require.Contains(r.t, r.finish(id).Why, "is held")
 			r.succeeds(r.client.Release(r.t.Context(), transfer, scope, ann()))
 			r.work() // a worker is quicker than the repair
-			require.Equal(r.t, store.BulkDone, r.finish(id).State)
+			require.Equal(r.t, dlq.BulkDone, r.finish(id).State)
 			r.requireDone(want)
 			require.Empty(r.t, column[tree.ID](r.fixture, `SELECT id FROM coppice.jobs`))
 		}
@@ -57,7 +59,7 @@ func TestRepairKeepsTheOldTreeFromPaying(t *testing.T) {
 			id := r.start(r.plan(r.fromLoad("payout:transfer"), "load1 sum1"))
 			r.endRunningStep()
 			r.requireDone("sum1")
-			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.succeeds(bulk.Cancel(r.t.Context(), pgdb.Of(r.client.Store()), id, ann()))
 			r.work()
 			r.requireDone("transfer1")
 		},
@@ -65,7 +67,7 @@ func TestRepairKeepsTheOldTreeFromPaying(t *testing.T) {
 			transfer := r.beginPayout()
 			id := r.start(r.plan(r.fromLoad("payout:transfer"), "load1 sum1"))
 			r.succeeds(r.client.Hold(r.t.Context(), transfer, engine.ScopeJob, ann()))
-			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.succeeds(bulk.Cancel(r.t.Context(), pgdb.Of(r.client.Store()), id, ann()))
 			r.endRunningStep()
 			r.requireDone("sum1")
 		},
@@ -109,7 +111,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			r.nights(1)
 			first := r.tree("s", 1)
 			spec := store.RerunBulkSpec{Where: []string{"schedule=s"}}
-			rerunAll := func() *store.Bulk {
+			rerunAll := func() *bulk.Bulk {
 				b, err := r.client.Store().StartRerunBulk(r.t.Context(), spec, ann())
 				require.NoError(r.t, err)
 				r.finish(b.ID)
@@ -121,7 +123,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			}
 			r.requireDone("pay1")
 			r.failing = ""
-			require.EqualValues(r.t, 1, rerunAll().RefusedBy[store.RefusedCutShort])
+			require.EqualValues(r.t, 1, rerunAll().RefusedBy[rerun.RefusedCutShort])
 			r.requireDone("")
 			r.plan(store.DownstreamSpec{Tree: first}, "")
 			spec.Again = true

@@ -9,6 +9,9 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -210,13 +213,13 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			r.work()
 			for range 2 {
 				spec := r.fromLoad()
-				require.Equal(r.t, store.RefusedOnceOnly, r.plan(spec, "load1 sum1 mail1").LeftOut[0].Because)
+				require.Equal(r.t, deadletter.RefusedOnceOnly, r.plan(spec, "load1 sum1 mail1").LeftOut[0].Because)
 				spec.RepeatOnceOnly = true
 				r.plan(spec, wholeChain)
 				r.expire()
 			}
 			spec := store.DownstreamSpec{Tree: r.tree("s", 2), FromKey: "load"}
-			require.Equal(r.t, store.RefusedDismissed, r.plan(spec, "load2").LeftOut[0].Because)
+			require.Equal(r.t, deadletter.RefusedDismissed, r.plan(spec, "load2").LeftOut[0].Because)
 			spec.Skip = []string{"report:mail"}
 			r.repair(spec, "load2<sum2<copy2")
 		},
@@ -230,7 +233,7 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			dead := column[tree.ID](r.fixture, `SELECT id FROM coppice.dead_jobs`)
 			require.Len(r.t, dead, 1)
 			r.failing = ""
-			r.jobs.MustRestore(store.RestoreOptions{}, dead...)
+			r.jobs.MustRestore(deadletter.RestoreOptions{}, dead...)
 			r.work()
 			r.requireDone("load1<total1<total2")
 			r.requireOutdated()
@@ -254,7 +257,7 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			r.advance(id)
 			r.plan(spec, "")
 			r.advance(id)
-			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.succeeds(bulk.Cancel(r.t.Context(), pgdb.Of(r.client.Store()), id, ann()))
 			r.requireDone("load1 sum1 mail1")
 			r.repair(spec, "copy1")
 		},

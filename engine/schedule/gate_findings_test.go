@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -75,7 +76,7 @@ func TestFindingsAfterACancellation(t *testing.T) {
 			r.repeatFirstLoad()
 			require.Contains(r.t, r.strictRerun(r.tree("export", 1)), "would run on outdated work")
 			id := r.start(r.plan(r.fromLoad(), "load1 sum1 mail1 copy1"))
-			r.succeeds(r.client.Store().CancelBulk(ctx, id, ann()))
+			r.succeeds(bulk.Cancel(ctx, pgdb.Of(r.client.Store()), id, ann()))
 			r.work()
 			require.Regexp(r.t, `^outdated_input: export:copy .* would wait, .*$`, r.strictRerun(r.tree("export", 1)))
 			r.succeeds(r.client.Store().RerunTree(ctx, r.tree("export", 1), store.RerunOptions{}, ann()))
@@ -114,7 +115,7 @@ func TestAStrictRerunSeesRequestsFurtherUpstream(t *testing.T) {
 			r.nights(1, 2)
 			id := r.startRerunOfS("tidy")
 			require.Empty(r.t, r.strictRerun(r.tree("export", 2)))
-			r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+			r.succeeds(bulk.Cancel(r.t.Context(), pgdb.Of(r.client.Store()), id, ann()))
 			r.startRerunOfS("fetch")
 			require.Regexp(r.t, aboutToOutdate, r.strictRerun(r.tree("export", 2)))
 		},

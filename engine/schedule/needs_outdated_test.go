@@ -7,6 +7,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -27,7 +29,7 @@ func (r *repairs) cancelRepair(spec store.DownstreamSpec, plan string) {
 	r.t.Helper()
 	id := r.start(r.plan(spec, plan))
 	r.advance(id)
-	r.succeeds(r.client.Store().CancelBulk(r.t.Context(), id, ann()))
+	r.succeeds(bulk.Cancel(r.t.Context(), pgdb.Of(r.client.Store()), id, ann()))
 }
 
 // cancelRepairOfTotals leaves three totals built on the old load of the first day, and the fourth waiting.

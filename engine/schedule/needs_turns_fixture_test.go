@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -131,7 +131,7 @@ func (n *neighbors) completeDead() {
 }
 
 func (n *neighbors) retryAll() {
-	n.jobs.MustRestore(store.RestoreOptions{}, column[tree.ID](n.fixture, `SELECT id FROM coppice.dead_jobs`)...)
+	n.jobs.MustRestore(deadletter.RestoreOptions{}, column[tree.ID](n.fixture, `SELECT id FROM coppice.dead_jobs`)...)
 }
 
 // requireDays compares the days for which a step has completed, in that order.

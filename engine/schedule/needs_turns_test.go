@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -257,7 +258,7 @@ func TestTurnsDoNotDeadlockWithNeeds(t *testing.T) {
 }
 
 // stepBulk alternates the steps of a bulk operation with all other work, until it ends or has had ten steps.
-func (n *neighbors) stepBulk(id store.BulkID) (b store.Bulk) {
+func (n *neighbors) stepBulk(id dlqtype.BulkID) (b bulk.Bulk) {
 	for i := 0; i < 10 && !b.State.Ended(); i++ {
 		step, err := bulk.Step(n.t.Context(), pgdb.Of(n.client.Store()), id)
 		require.NoError(n.t, err)
@@ -267,7 +268,7 @@ func (n *neighbors) stepBulk(id store.BulkID) (b store.Bulk) {
 	return b
 }
 
-func (n *neighbors) startRetry(filter dlq.Filter, canary *dlq.Canary) store.BulkID {
+func (n *neighbors) startRetry(filter dlq.Filter, canary *dlq.Canary) dlqtype.BulkID {
 	b, err := dlq.New(n.client.Store()).Start(n.t.Context(), ann(), dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: filter, Canary: canary})
 	require.NoError(n.t, err)
 	return b.ID

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
@@ -146,7 +147,7 @@ func (r *repairs) requireWaitOfReport(day int, want string) {
 	require.Equal(r.t, want, fmt.Sprint(steps[0].Cause.Text, " ", steps[0].Cause.Command[:2]))
 }
 
-func (r *repairs) startRerunOfS(from string) store.BulkID {
+func (r *repairs) startRerunOfS(from string) dlqtype.BulkID {
 	b, err := r.client.Store().StartRerunBulk(r.t.Context(), store.RerunBulkSpec{Where: []string{"schedule=s"}, FromKey: from}, ann())
 	require.NoError(r.t, err)
 	return b.ID

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -89,7 +90,7 @@ func TestARunThatOnlyMayBeTheSameWorkSupersedesNothing(t *testing.T) {
 			require.NoError(f.t, err)
 			started, err := st.StartDownstream(f.t.Context(), plan, ann())
 			require.NoError(f.t, err)
-			f.succeeds(st.RunBulk(f.t.Context(), started.ID, nil))
+			f.succeeds(bulk.Run(f.t.Context(), pgdb.Of(st), started.ID, nil))
 			f.complete("load mail pipeline:s")
 			f.retryQueue(dlq.Options{})
 			f.jobs.RequireState(tree.Ready, uploads...)

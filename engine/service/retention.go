@@ -11,8 +11,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,7 +44,7 @@ type Retention struct {
 
 func (r Retention) check() (errs []error) {
 	inRange := func(field string, period time.Duration, special ...time.Duration) {
-		if !slices.Contains(special, period) && (period < store.MinDeadRetention || period > tree.MaxDuration) {
+		if !slices.Contains(special, period) && (period < deadletter.MinDeadRetention || period > tree.MaxDuration) {
 			errs = append(errs, fmt.Errorf("%s %v is outside one second to ten years", field, period))
 		}
 	}

@@ -21,9 +21,9 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/telemetry"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -96,7 +96,7 @@ func TestTraces(t *testing.T) { //nolint:tparallel // the subtests share a worke
 		assert.JSONEq(t, fmt.Sprintf(`{"tenant": "a", "traceparent": "00-%s-%s-01"}`, send.SpanContext().TraceID(), idsOf(send)[0]),
 			f.QueryText(`SELECT meta::text FROM coppice.dead_jobs`))
 
-		f.MustRestore(store.RestoreOptions{}, receipt.ID)
+		f.MustRestore(deadletter.RestoreOptions{}, receipt.ID)
 		f.client.Wake(tree.DefaultQueue)
 		_, attempts = ended(1)
 		assert.Equal(t, idsOf(send), linksOf(attempts[0]))

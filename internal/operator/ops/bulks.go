@@ -3,21 +3,21 @@ package ops
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Bulk returns a bulk operation, with the progress of all nodes. Errors: store.ErrNoBulk.
-func (s *Session) Bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error) {
+func (s *Session) Bulk(ctx context.Context, id dlqtype.BulkID) (*bulk.Bulk, error) {
 	if _, err := s.reachable(ctx); err != nil {
 		return nil, err
 	}
-	return s.Store.Bulk(ctx, id)
+	return bulk.Get(ctx, s.db(), id)
 }
 
 // SparedBy is [deadletter.CountSpared] for all nodes.
-func (s *Session) SparedBy(ctx context.Context, id store.BulkID) (total int64, err error) {
+func (s *Session) SparedBy(ctx context.Context, id dlqtype.BulkID) (total int64, err error) {
 	counts, err := Each(ctx, s, func(node *Session) (int64, error) { return deadletter.CountSpared(ctx, node.db(), id) })
 	for _, n := range counts {
 		total += n
@@ -26,12 +26,12 @@ func (s *Session) SparedBy(ctx context.Context, id store.BulkID) (total int64, e
 }
 
 // Bulks is [store.Store.Bulks] for all nodes.
-func (s *Session) Bulks(ctx context.Context, before store.BulkID, limit int) ([]store.Bulk, error) {
+func (s *Session) Bulks(ctx context.Context, before dlqtype.BulkID, limit int) ([]bulk.Bulk, error) {
 	switch nodes, err := s.reachable(ctx); {
 	case err != nil:
 		return nil, err
 	case nodes[0] == s:
-		return s.Store.Bulks(ctx, before, limit)
+		return bulk.List(ctx, s.db(), before, limit)
 	}
 	return bulk.ListReachable(ctx, s.db(), before, limit)
 }

@@ -3,7 +3,7 @@ package ops
 import (
 	"context"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/causes"
@@ -43,7 +43,7 @@ func (s *Session) spanningCauses(ctx context.Context) (context.Context, error) {
 }
 
 // Causes is [dlq.Letters.Causes] for all nodes.
-func (s *Session) Causes(ctx context.Context, f dlq.Filter, limit int) (*dlq.Causes, error) {
+func (s *Session) Causes(ctx context.Context, f deadletter.DeadFilter, limit int) (*deadletter.DeadCauseList, error) {
 	ctx, err := s.spanningCauses(ctx)
 	if err != nil {
 		return nil, err
@@ -52,25 +52,25 @@ func (s *Session) Causes(ctx context.Context, f dlq.Filter, limit int) (*dlq.Cau
 }
 
 // Breakdown is [dlq.Letters.Breakdown] for all nodes.
-func (s *Session) Breakdown(ctx context.Context, f dlq.Filter, limit int) (*dlq.Breakdown, error) {
+func (s *Session) Breakdown(ctx context.Context, f deadletter.DeadFilter, limit int) (*causes.Report, error) {
 	ctx, err := s.spanningCauses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.letters().Breakdown(ctx, f, limit)
+	return causes.Read(ctx, s.db(), f, limit)
 }
 
 // Compare is [dlq.Letters.Compare] for all nodes.
-func (s *Session) Compare(ctx context.Context, f dlq.Filter, queues []string) (dlq.Comparison, error) {
+func (s *Session) Compare(ctx context.Context, f deadletter.DeadFilter, queues []string) (dlqtype.Comparison, error) {
 	ctx, err := s.spanning(ctx)
 	if err != nil {
-		return dlq.Comparison{}, err
+		return dlqtype.Comparison{}, err
 	}
-	return s.letters().Compare(ctx, f, queues)
+	return causes.Compare(ctx, s.db(), f, queues)
 }
 
 // QuickFilter returns f if the tallies count its matches. Otherwise it returns a sample, and whether more may match.
-func (s *Session) QuickFilter(ctx context.Context, f dlq.Filter) (_ dlq.Filter, partial bool, err error) {
+func (s *Session) QuickFilter(ctx context.Context, f deadletter.DeadFilter) (_ deadletter.DeadFilter, partial bool, err error) {
 	if err := s.prepare(ctx, &f); err != nil || deadletter.IsTallied(f) {
 		return f, false, err
 	}
@@ -81,7 +81,7 @@ func (s *Session) QuickFilter(ctx context.Context, f dlq.Filter) (_ dlq.Filter, 
 }
 
 // prepare is [deadletter.Prepare] with the causes of all nodes.
-func (s *Session) prepare(ctx context.Context, f *dlq.Filter) (err error) {
+func (s *Session) prepare(ctx context.Context, f *deadletter.DeadFilter) (err error) {
 	if f.Causes != nil || len(f.ExcludeCauses) > 0 {
 		if ctx, err = s.Classify(ctx); err != nil {
 			return err

@@ -8,7 +8,6 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -31,7 +30,7 @@ func SearchSource(f store.JobSearch) Source {
 }
 
 // DeadSource is the source of [Session.DeadLetters] or [Session.DismissedLetters].
-func DeadSource(f dlq.Filter, dismissed bool) Source {
+func DeadSource(f deadletter.DeadFilter, dismissed bool) Source {
 	if dismissed {
 		f = deadletter.OfDismissed(f)
 	}

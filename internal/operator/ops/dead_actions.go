@@ -5,24 +5,25 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/causes"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // DeadSelection is the dead letters that an action applies to.
 type DeadSelection struct {
-	Filter dlq.Filter // from [Session.DeadFilter], unless ByID is set
-	ByID   bool       // the user listed Filter.IDs, so each that is not a dead letter is reported. Only Queues may be set besides
+	Filter deadletter.DeadFilter // from [Session.DeadFilter], unless ByID is set
+	ByID   bool                  // the user listed Filter.IDs, so each that is not a dead letter is reported. Only Queues may be set besides
 
 	LeftOut view.LeftOut // from [Session.UnevaluatedDead], for the result of the action
 }
 
 // bounded returns the selection's filter and its maximum count, as the session bounds them now. A list of IDs cannot grow.
-func (s *Session) bounded(sel DeadSelection) (dlq.Filter, *int64) {
+func (s *Session) bounded(sel DeadSelection) (deadletter.DeadFilter, *int64) {
 	if sel.ByID || sel.Filter.IsZero() {
 		return sel.Filter, nil
 	}
@@ -31,7 +32,7 @@ func (s *Session) bounded(sel DeadSelection) (dlq.Filter, *int64) {
 }
 
 // selecting adds a selection to a bulk operation.
-func (s *Session) selecting(spec dlq.BulkSpec, sel DeadSelection) dlq.BulkSpec {
+func (s *Session) selecting(spec bulk.Spec, sel DeadSelection) bulk.Spec {
 	spec.Owner = s.Owner
 	if sel.ByID && sel.Filter.Queues == nil {
 		spec.IDs = sel.Filter.IDs
@@ -42,14 +43,14 @@ func (s *Session) selecting(spec dlq.BulkSpec, sel DeadSelection) dlq.BulkSpec {
 }
 
 // CheckBulk validates the options of a retry or delete, without its selection. Errors: [*InvalidError].
-func CheckBulk(spec dlq.BulkSpec) error {
+func CheckBulk(spec bulk.Spec) error {
 	spec.Filter.All = true
 	return invalid(spec.Check())
 }
 
 // PlanRetry plans a retry with the options in spec. A filter, pace, canary or stop condition makes it a bulk operation.
 // If the retry is strict and any node has a finding, the plan comes with tree.ErrStrict.
-func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (*Plan[view.Retry], error) {
+func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec bulk.Spec) (*Plan[view.Retry], error) {
 	s.SkipPreview = s.SkipPreview && !spec.Options.Strict
 	spec.Options = bulk.PlanOptions(spec)
 	ctx, err := s.classifyFor(ctx, sel)
@@ -85,7 +86,7 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 }
 
 // addDifferences compares the selected dead letters of all nodes with each other.
-func (s *Session) addDifferences(ctx context.Context, plan *view.Retry, f dlq.Filter, o dlq.Options) error {
+func (s *Session) addDifferences(ctx context.Context, plan *view.Retry, f deadletter.DeadFilter, o deadletter.RestoreOptions) error {
 	ctx, err := s.spanning(ctx)
 	if err != nil || plan.Jobs == 0 {
 		return err
@@ -96,8 +97,8 @@ func (s *Session) addDifferences(ctx context.Context, plan *view.Retry, f dlq.Fi
 }
 
 // AdviseOnRetry looks up the examples and commands for the warnings in the plan for f.
-func (s *Session) AdviseOnRetry(ctx context.Context, plan *dlq.Plan, f dlq.Filter) (a view.RetryAdvice, err error) {
-	if a.UnselectedCauses, err = s.letters().Unselected(ctx, plan); err != nil {
+func (s *Session) AdviseOnRetry(ctx context.Context, plan *deadletter.RestorePlan, f deadletter.DeadFilter) (a view.RetryAdvice, err error) {
+	if a.UnselectedCauses, err = causes.Unselected(ctx, s.db(), plan); err != nil {
 		return a, err
 	}
 	if a.LocalRuns, err = s.localRunCommands(ctx, plan, f); err != nil {
@@ -115,19 +116,19 @@ func (s *Session) classifyFor(ctx context.Context, sel DeadSelection) (context.C
 	return s.Classify(ctx)
 }
 
-func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (_ *Plan[view.Retry], err error) {
-	plan, matched := &dlq.Plan{}, new(int64)
+func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec bulk.Spec) (_ *Plan[view.Retry], err error) {
+	plan, matched := &deadletter.RestorePlan{}, new(int64)
 	var count int64
 	switch {
 	case sel.ByID:
 		matched, count = nil, int64(len(sel.Filter.IDs))
 		plan, err = deadletter.PlanRestore(ctx, s.db(), sel.Filter.IDs, spec.Options)
 	case s.SkipPreview:
-		var first []dlq.Entry
-		first, _, err = s.letters().List(ctx, sel.Filter, dlq.Page{Limit: 1})
+		var first []deadletter.DeadRow
+		first, _, err = deadletter.List(ctx, s.db(), sel.Filter, deadletter.Page{Limit: 1})
 		count = int64(len(first))
 		if err == nil && spec.Options.Release { // only a plan names the holds
-			var full *dlq.Plan
+			var full *deadletter.RestorePlan
 			if full, _, err = deadletter.PlanMatching(ctx, s.db(), sel.Filter, spec.Options); err == nil {
 				plan.Lifts = full.Lifts
 			}
@@ -157,7 +158,8 @@ func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
 	p.bulkParts = func() []bulk.Part { return p.asBulkParts(s.selecting(spec, sel), nil) }
 	p.change = func(ctx context.Context) error {
-		got, err := s.letters().Retry(ctx, s.By, spec.Options, sel.Filter.IDs...)
+		got, err := deadletter.Restore(ctx, s.db(), sel.Filter.IDs, spec.Options, s.By)
+		deadletter.Wake(ctx, s.db(), got.Woken)
 		p.Result.SetResult(got)
 		return err
 	}
@@ -173,13 +175,13 @@ func (s *Session) PlanDelete(ctx context.Context, sel DeadSelection, pace float6
 }
 
 func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float64, quick bool) (*Plan[view.Delete], error) {
-	var plan dlq.DeletePlan
+	var plan dlqtype.DeletePlan
 	var lowerBound bool
 	refused, err := s.refuseNotDead(ctx, sel)
 	if err == nil && quick {
 		plan, lowerBound, err = s.quickDeletePlan(ctx, sel.Filter)
 	} else if err == nil {
-		plan, err = s.letters().PlanDelete(ctx, sel.Filter)
+		plan, err = deadletter.PlanDelete(ctx, s.db(), sel.Filter)
 	}
 	if err != nil {
 		return nil, err
@@ -192,10 +194,11 @@ func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float6
 	p.Empty = plan.Matched == 0
 	p.InBulk = !sel.ByID || pace != 0
 	p.bulkParts = func() []bulk.Part {
-		return p.asBulkParts(s.selecting(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace}, sel), nil)
+		return p.asBulkParts(s.selecting(bulk.Spec{Kind: dlq.BulkDelete, Pace: pace}, sel), nil)
 	}
 	p.change = func(ctx context.Context) error {
-		got, err := s.letters().Delete(ctx, s.By, sel.Filter.IDs...)
+		got, err := deadletter.DeleteDead(ctx, s.db(), sel.Filter.IDs, s.By)
+		deadletter.Wake(ctx, s.db(), got.Woken)
 		p.Result.SetResult(got)
 		return err
 	}
@@ -207,7 +210,7 @@ func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float6
 const QuickMatches = 2_000
 
 // quickDeletePlan plans the delete of a sample. lowerBound reports whether even Matched is a lower bound.
-func (s *Session) quickDeletePlan(ctx context.Context, f dlq.Filter) (plan dlq.DeletePlan, lowerBound bool, err error) {
+func (s *Session) quickDeletePlan(ctx context.Context, f deadletter.DeadFilter) (plan dlqtype.DeletePlan, lowerBound bool, err error) {
 	if err := deadletter.Prepare(ctx, s.db(), &f); err != nil {
 		return plan, false, err
 	}
@@ -215,14 +218,14 @@ func (s *Session) quickDeletePlan(ctx context.Context, f dlq.Filter) (plan dlq.D
 	if err != nil {
 		return plan, false, err
 	}
-	if plan, err = s.letters().PlanDelete(ctx, sample); err != nil || !more {
+	if plan, err = deadletter.PlanDelete(ctx, s.db(), sample); err != nil || !more {
 		return plan, false, err
 	}
 	plan.AtLeast, plan.Orphans = true, 0 // the sample's children may be among the other matches
 	if !deadletter.IsTallied(f) {
 		return plan, true, nil
 	}
-	plan.Matched, err = s.letters().Count(ctx, f)
+	plan.Matched, err = deadletter.CountDead(ctx, s.db(), f)
 	return plan, false, err
 }
 
@@ -238,17 +241,17 @@ func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 }
 
 func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*Plan[view.Keep], error) {
-	var expired dlq.DeletePlan
+	var expired dlqtype.DeletePlan
 	refused, err := s.refuseNotDead(ctx, sel)
 	if err == nil && !keep {
-		expired, err = s.letters().PlanUnkeep(ctx, sel.Filter)
+		expired, err = deadletter.PlanUnkeep(ctx, s.db(), sel.Filter)
 	}
 	if err != nil {
 		return nil, err
 	}
 	p := newPlan(s, view.NewKeep(expired, refused, s.DryRun), expired.Matched)
 	if !s.SkipPreview || s.MaxMatched != nil {
-		n, err := s.letters().Count(ctx, sel.Filter)
+		n, err := deadletter.CountDead(ctx, s.db(), sel.Filter)
 		if err != nil {
 			return nil, err
 		}
@@ -257,13 +260,13 @@ func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 	already := sel.Filter.Kept != nil && *sel.Filter.Kept == keep
 	if s.DryRun && !already {
 		sel.Filter.Kept = new(!keep)
-		n, err := s.letters().Count(ctx, sel.Filter)
+		n, err := deadletter.CountDead(ctx, s.db(), sel.Filter)
 		p.Result.Changed = int(n)
 		return p, err
 	}
 	if !keep {
 		p.recount = func(ctx context.Context) (int64, error) {
-			expired, err := s.letters().PlanUnkeep(ctx, sel.Filter)
+			expired, err := deadletter.PlanUnkeep(ctx, s.db(), sel.Filter)
 			return expired.Matched, err
 		}
 	}
@@ -272,11 +275,9 @@ func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 		switch {
 		case already:
 		case !sel.ByID:
-			p.Result.Changed, err = s.letters().KeepMatching(ctx, s.By, keep, f, p.Progress)
-		case keep:
-			p.Result.Changed, err = s.letters().Keep(ctx, s.By, f.IDs...)
+			p.Result.Changed, err = deadletter.KeepMatching(ctx, s.db(), f, keep, s.By, p.Progress)
 		default:
-			p.Result.Changed, err = s.letters().Unkeep(ctx, s.By, f.IDs...)
+			p.Result.Changed, err = deadletter.KeepDead(ctx, s.db(), f.IDs, keep, s.By)
 		}
 		return err
 	}
@@ -285,13 +286,13 @@ func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 }
 
 // refuseNotDead returns a refusal for each listed job that is not a dead letter.
-func (s *Session) refuseNotDead(ctx context.Context, sel DeadSelection) ([]store.Refusal, error) {
+func (s *Session) refuseNotDead(ctx context.Context, sel DeadSelection) ([]deadletter.Refusal, error) {
 	if !sel.ByID {
 		return nil, nil
 	}
 	ids, dead := sel.Filter.IDs, map[tree.ID]bool{}
 	for chunk := range slices.Chunk(ids, dlq.MaxPage) {
-		entries, _, err := s.letters().List(ctx, dlq.Filter{IDs: chunk}, dlq.Page{Limit: dlq.MaxPage})
+		entries, _, err := deadletter.List(ctx, s.db(), deadletter.DeadFilter{IDs: chunk}, deadletter.Page{Limit: dlq.MaxPage})
 		if err != nil {
 			return nil, err
 		}
@@ -302,7 +303,7 @@ func (s *Session) refuseNotDead(ctx context.Context, sel DeadSelection) ([]store
 	if ids = slices.DeleteFunc(slices.Clone(ids), func(id tree.ID) bool { return dead[id] }); len(ids) == 0 {
 		return nil, nil
 	}
-	plan, err := s.letters().Plan(ctx, dlq.Options{}, ids...) // its refusals include each job's state
+	plan, err := deadletter.Preview(ctx, s.db(), ids, deadletter.RestoreOptions{}) // its refusals include each job's state
 	if err != nil {
 		return nil, err
 	}

@@ -7,25 +7,27 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Decider is a method of [dlq.Letters] that takes a [dlq.Decision].
-type Decider func(*dlq.Letters, context.Context, dlq.By, dlq.Decision) (*dlq.Decided, error)
+// Decider is a function of package decision, such as [decision.Dismiss].
+type Decider func(context.Context, *pgdb.DB, decision.Request, store.By) (decision.Result, error)
 
 // Completing returns the Decider that completes dead letters with a result.
 func Completing(result json.RawMessage) Decider {
-	return func(l *dlq.Letters, ctx context.Context, by dlq.By, d dlq.Decision) (*dlq.Decided, error) {
-		return l.Complete(ctx, by, d, result)
+	return func(ctx context.Context, db *pgdb.DB, d decision.Request, by store.By) (decision.Result, error) {
+		return decision.Complete(ctx, db, d, result, by)
 	}
 }
 
 // Strictly returns the Decider with the option Strict, if that is set.
 func (decide Decider) Strictly(strict bool) Decider {
-	return func(l *dlq.Letters, ctx context.Context, by dlq.By, d dlq.Decision) (*dlq.Decided, error) {
+	return func(ctx context.Context, db *pgdb.DB, d decision.Request, by store.By) (decision.Result, error) {
 		d.Strict = strict
-		return decide(l, ctx, by, d)
+		return decide(ctx, db, d, by)
 	}
 }
 
@@ -39,9 +41,9 @@ func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide De
 func (s *Session) planDecision(ctx context.Context, sel DeadSelection, decide Decider) (*Plan[view.Decision], error) {
 	p := newPlan(s, view.Decision{}, 0)
 	run := func(ctx context.Context, dryRun bool) error {
-		d := dlq.Decision{DryRun: dryRun}
+		d := decision.Request{DryRun: dryRun}
 		d.Filter, d.MaxMatched = s.bounded(sel)
-		got, err := decide(s.letters(), ctx, s.By, d)
+		got, err := decide(ctx, s.db(), d, s.By)
 		blocks := p.Result.Blocks
 		p.Result = view.NewDecision(got, s.DryRun)
 		p.Result.Blocks = blocks

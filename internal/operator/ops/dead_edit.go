@@ -7,31 +7,31 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Edit is a request to edit dead letters or live jobs.
 type Edit struct {
-	Common dlq.Edit
-	Own    map[tree.ID]dlq.Edit // replaces Common for these dead letters, which must be selected by ID
-	Retry  *dlq.Options         // nil: they stay dead
+	Common deadletter.Edit
+	Own    map[tree.ID]deadletter.Edit // replaces Common for these dead letters, which must be selected by ID
+	Retry  *deadletter.RestoreOptions  // nil: they stay dead
 }
 
 // Of returns the edit of one dead letter.
-func (e Edit) Of(id tree.ID) dlq.Edit {
+func (e Edit) Of(id tree.ID) deadletter.Edit {
 	if own, ok := e.Own[id]; ok {
 		return own
 	}
 	return e.Common
 }
 
-func (e Edit) spec(sel DeadSelection) dlq.EditSpec {
-	spec := dlq.EditSpec{Filter: sel.Filter, Edit: e.Common, Retry: e.Retry}
+func (e Edit) spec(sel DeadSelection) deadletter.EditSpec {
+	spec := deadletter.EditSpec{Filter: sel.Filter, Edit: e.Common, Retry: e.Retry}
 	if sel.ByID {
-		spec = dlq.EditSpec{Edits: map[tree.ID]dlq.Edit{}, Retry: e.Retry}
+		spec = deadletter.EditSpec{Edits: map[tree.ID]deadletter.Edit{}, Retry: e.Retry}
 		for _, id := range sel.Filter.IDs {
 			spec.Edits[id] = e.Of(id)
 		}
@@ -77,14 +77,18 @@ func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Pla
 
 func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *Plan[view.Edit], err error) {
 	spec := e.spec(sel)
-	run := func(ctx context.Context, dryRun bool) (*dlq.Edited, error) {
+	run := func(ctx context.Context, dryRun bool) (*deadletter.Edited, error) {
 		spec.DryRun = dryRun
 		if !sel.ByID {
 			spec.Filter, spec.MaxMatched = s.bounded(sel)
 		}
-		return s.letters().EditMany(ctx, s.By, spec)
+		got, err := deadletter.EditMany(ctx, s.db(), spec, s.By)
+		if got.Retried != nil {
+			deadletter.Wake(ctx, s.db(), got.Retried.Woken)
+		}
+		return got, err
 	}
-	p, preview := newPlan(s, view.Edit{}, 0), &dlq.Edited{}
+	p, preview := newPlan(s, view.Edit{}, 0), &deadletter.Edited{}
 	isShown := s.DryRun || (!s.SkipPreview && !sel.ByID)
 	if isShown || e.Retry != nil || s.Node.Number != 0 { // it must fit on all nodes first
 		if preview, err = run(ctx, true); err != nil {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
@@ -20,9 +19,9 @@ import (
 )
 
 // DeadFields lists the fields of a dead-letter filter.
-func DeadFields() []Field { return deadFields(&dlq.Filter{}, time.Time{}) }
+func DeadFields() []Field { return deadFields(&deadletter.DeadFilter{}, time.Time{}) }
 
-func deadFields(f *dlq.Filter, now time.Time) []Field {
+func deadFields(f *deadletter.DeadFilter, now time.Time) []Field {
 	args := func(texts []string) ([]json.RawMessage, error) { return input.Each(texts, input.JSON) }
 	kept := func(texts []string) error {
 		f.Kept = new(bool)
@@ -74,7 +73,7 @@ func attempts(to *int, minimum int64, tightest func([]int64) int64) parser {
 }
 
 // ParseDeadFilter is the part of [Session.DeadFilter] that needs no database. Errors: [*input.FieldError], [dlq.ErrBadFilter].
-func ParseDeadFilter(v Values, now time.Time) (f dlq.Filter, err error) {
+func ParseDeadFilter(v Values, now time.Time) (f deadletter.DeadFilter, err error) {
 	if err := v.parse(deadFields(&f, now)); err != nil {
 		return f, err
 	}
@@ -86,7 +85,7 @@ func ParseDeadFilter(v Values, now time.Time) (f dlq.Filter, err error) {
 
 // DeadFilter parses a filter, and resolves its ages, trees and fingerprints. restrict, if not nil, narrows it to what the
 // user may see before any dead letter is read. In a cluster it also resolves the causes, so the filter means the same on every node.
-func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(context.Context, *dlq.Filter) error) (dlq.Filter, error) {
+func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(context.Context, *deadletter.DeadFilter) error) (deadletter.DeadFilter, error) {
 	f, err := parseNow(ctx, s, v, ParseDeadFilter)
 	if err == nil && s.Destroys {
 		err = cmp.Or(refuseIgnored(v, DeadFields()), refuseMonths(v))
@@ -140,7 +139,7 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 }
 
 // checkExclusions refuses to ignore an excluded cause that may have another id only because a node is down.
-func (s *Session) checkExclusions(f *dlq.Filter) error {
+func (s *Session) checkExclusions(f *deadletter.DeadFilter) error {
 	for _, id := range deadletter.UnknownCauses(*f) {
 		if s.down != nil && slices.Contains(f.ExcludeCauses, id) {
 			return fmt.Errorf("%w, and the other nodes have no cause %s to exclude: list the causes again", s.refusal(), id)
@@ -150,7 +149,7 @@ func (s *Session) checkExclusions(f *dlq.Filter) error {
 }
 
 // PinCauses fixes what the filter's causes stand for, so that a change that waits for a prompt selects what its plan counted.
-func (s *Session) PinCauses(ctx context.Context, f *dlq.Filter) error {
+func (s *Session) PinCauses(ctx context.Context, f *deadletter.DeadFilter) error {
 	if err := s.prepare(ctx, f); err != nil || s.OnUnknown == nil {
 		return err
 	}

@@ -7,32 +7,34 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // DeadLetters is [dlq.Letters.List] for all nodes.
-func (s *Session) DeadLetters(ctx context.Context, f dlq.Filter, p dlq.Page) ([]dlq.Entry, string, error) {
-	return deadPage(ctx, s, f, p, (*dlq.Letters).List, deadKey)
+func (s *Session) DeadLetters(ctx context.Context, f deadletter.DeadFilter, p deadletter.Page) ([]deadletter.DeadRow, string, error) {
+	return deadPage(ctx, s, f, p, deadletter.List, deadKey)
 }
 
 // DismissedLetters is [dlq.Letters.Dismissed] for all nodes.
-func (s *Session) DismissedLetters(ctx context.Context, f dlq.Filter, p dlq.Page) ([]dlq.Dismissal, string, error) {
-	return deadPage(ctx, s, f, p, (*dlq.Letters).Dismissed, func(d dlq.Dismissal) deadletter.DeadKey { return deadKey(d.Entry) })
+func (s *Session) DismissedLetters(ctx context.Context, f deadletter.DeadFilter, p deadletter.Page) ([]decision.Dismissed, string, error) {
+	return deadPage(ctx, s, f, p, decision.List, func(d decision.Dismissed) deadletter.DeadKey { return deadKey(d.Entry) })
 }
 
-func deadKey(e dlq.Entry) deadletter.DeadKey {
+func deadKey(e deadletter.DeadRow) deadletter.DeadKey {
 	return deadletter.DeadKey{FailedAt: e.FailedAt, ID: e.ID}
 }
 
 // deadPage merges the nodes' pages. A cursor is a time and an id, so one serves all nodes.
 func deadPage[Row any](
-	ctx context.Context, s *Session, f dlq.Filter, p dlq.Page,
-	list func(*dlq.Letters, context.Context, dlq.Filter, dlq.Page) ([]Row, string, error), key func(Row) deadletter.DeadKey,
+	ctx context.Context, s *Session, f deadletter.DeadFilter, p deadletter.Page,
+	list func(context.Context, *pgdb.DB, deadletter.DeadFilter, deadletter.Page) ([]Row, string, error), key func(Row) deadletter.DeadKey,
 ) ([]Row, string, error) {
 	type page struct {
 		rows []Row
@@ -45,7 +47,7 @@ func deadPage[Row any](
 		}
 	}
 	pages, err := Each(ctx, s, func(node *Session) (own page, err error) {
-		own.rows, own.next, err = list(node.letters(), ctx, f, p)
+		own.rows, own.next, err = list(ctx, node.db(), f, p)
 		return own, err
 	})
 	if err != nil {
@@ -90,20 +92,20 @@ func (s *Session) CountJobs(ctx context.Context, queues []string) (sum browse.Co
 }
 
 // DeadGroups is [dlq.Letters.Groups] for all nodes. A node adds only its dlq.MaxGroups largest groups to the counts.
-func (s *Session) DeadGroups(ctx context.Context, f dlq.Filter) (groups []dlq.Group, more bool, err error) {
+func (s *Session) DeadGroups(ctx context.Context, f deadletter.DeadFilter) (groups []dlqtype.Group, more bool, err error) {
 	type list struct {
-		groups []dlq.Group
+		groups []dlqtype.Group
 		more   bool
 	}
 	lists, err := Each(ctx, s, func(node *Session) (own list, err error) {
-		own.groups, own.more, err = node.letters().Groups(ctx, f)
+		own.groups, own.more, err = deadletter.DeadGroups(ctx, node.db(), f)
 		return own, err
 	})
 	if err != nil {
 		return nil, false, err
 	}
-	key := func(g dlq.Group) [4]string { return [4]string{g.Queue, g.Kind, string(g.Reason), g.Fingerprint} }
-	groups = mergeByKey(pgdb.Column(lists, func(l list) []dlq.Group { return l.groups }), key, func(sum *dlq.Group, g dlq.Group) {
+	key := func(g dlqtype.Group) [4]string { return [4]string{g.Queue, g.Kind, string(g.Reason), g.Fingerprint} }
+	groups = mergeByKey(pgdb.Column(lists, func(l list) []dlqtype.Group { return l.groups }), key, func(sum *dlqtype.Group, g dlqtype.Group) {
 		sum.Count += g.Count
 		if g.First.Before(sum.First) {
 			sum.First, sum.FirstAge = g.First, g.FirstAge
@@ -112,13 +114,13 @@ func (s *Session) DeadGroups(ctx context.Context, f dlq.Filter) (groups []dlq.Gr
 			sum.Last, sum.LastAge, sum.Sample, sum.Error = g.Last, g.LastAge, g.Sample, g.Error
 		}
 	})
-	slices.SortStableFunc(groups, func(a, b dlq.Group) int { return cmp.Compare(b.Count, a.Count) })
+	slices.SortStableFunc(groups, func(a, b dlqtype.Group) int { return cmp.Compare(b.Count, a.Count) })
 	more = len(groups) > dlq.MaxGroups || slices.ContainsFunc(lists, func(l list) bool { return l.more })
 	return groups[:min(len(groups), dlq.MaxGroups)], more, nil
 }
 
 // Export is [archive.Export] for all nodes. It needs all that may match, because a file cannot say that it is incomplete.
-func (s *Session) Export(ctx context.Context, out io.Writer, f dlq.Filter, o archive.Options) (int64, error) {
+func (s *Session) Export(ctx context.Context, out io.Writer, f deadletter.DeadFilter, o archive.Options) (int64, error) {
 	if _, err := s.keepTo(ctx, deadWithin(f)); err != nil {
 		return 0, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -23,7 +22,7 @@ import (
 const maxSuggestedReruns = 5
 
 // adviseOnOrphans finds out what would run the orphans that a plan refuses, so that it suggests only what works.
-func (s *Session) adviseOnOrphans(ctx context.Context, plan *dlq.Plan) (advice []view.OrphanAdvice, err error) {
+func (s *Session) adviseOnOrphans(ctx context.Context, plan *deadletter.RestorePlan) (advice []view.OrphanAdvice, err error) {
 	remedies, err := deadletter.FindOrphanRemedies(ctx, s.db(), plan)
 	if err != nil {
 		return nil, err
@@ -45,10 +44,10 @@ func (s *Session) adviseOnOrphans(ctx context.Context, plan *dlq.Plan) (advice [
 }
 
 // adviseOnUnrepeated says how to run the rows that a plan refuses as superseded, although the later run went on without them.
-func (s *Session) adviseOnUnrepeated(ctx context.Context, plan *dlq.Plan) (advice []view.OrphanAdvice, err error) {
+func (s *Session) adviseOnUnrepeated(ctx context.Context, plan *deadletter.RestorePlan) (advice []view.OrphanAdvice, err error) {
 	var letters []tree.ID
 	for _, r := range plan.Refused {
-		if r.Because == dlq.RefusedRerun && s.Scope == nil {
+		if r.Because == deadletter.RefusedRerun && s.Scope == nil {
 			letters = append(letters, r.ID)
 		}
 	}

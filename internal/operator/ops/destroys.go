@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -45,7 +44,7 @@ func refuseMonths(v Values) error {
 }
 
 // refuseUnknownExclusions returns an [*input.FieldError] if no dead letter in the session's scope has one of the excluded causes.
-func (s *Session) refuseUnknownExclusions(ctx context.Context, f dlq.Filter) error {
+func (s *Session) refuseUnknownExclusions(ctx context.Context, f deadletter.DeadFilter) error {
 	for _, id := range f.ExcludeCauses {
 		switch found, err := s.hasCause(ctx, id, s.Scope); {
 		case err != nil:
@@ -60,7 +59,7 @@ func (s *Session) refuseUnknownExclusions(ctx context.Context, f dlq.Filter) err
 
 // hasCause is [deadletter.MayMatch] for a cause or variant, on all nodes. Nil queues are all.
 func (s *Session) hasCause(ctx context.Context, id string, queues []string) (bool, error) {
-	only := dlq.Filter{Causes: []string{id}, Queues: queues}
+	only := deadletter.DeadFilter{Causes: []string{id}, Queues: queues}
 	if err := s.prepare(ctx, &only); err != nil {
 		return false, err
 	}

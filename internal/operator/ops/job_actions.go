@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/store"
@@ -20,9 +21,9 @@ type JobAction struct {
 	Help        string // on the command line
 	Done        string // as in "12 jobs held"
 
-	Bulk          store.BulkKind // the operation for many jobs; "": it takes one ID
-	Destructive   bool           // it cannot be undone. Unless it is JobOnly, it refuses a job without its live children
-	JobOnly       bool           // it has no scope
+	Bulk          dlqtype.BulkKind // the operation for many jobs; "": it takes one ID
+	Destructive   bool             // it cannot be undone. Unless it is JobOnly, it refuses a job without its live children
+	JobOnly       bool             // it has no scope
 	TakesPriority bool
 
 	apply       applyFunc

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -21,14 +21,14 @@ type JobSelection struct {
 
 // PlanJobEdit plans an edit of live jobs. Errors: [*InvalidError], and those of [store.Store.EditJobs].
 func (s *Session) PlanJobEdit(ctx context.Context, sel JobSelection, e Edit) (*Plan[view.Edit], error) {
-	if err := e.check(DeadSelection{ByID: len(sel.IDs) > 0, Filter: dlq.Filter{IDs: sel.IDs, All: true}}); err != nil {
+	if err := e.check(DeadSelection{ByID: len(sel.IDs) > 0, Filter: deadletter.DeadFilter{IDs: sel.IDs, All: true}}); err != nil {
 		return nil, invalid(err)
 	}
 	within := slices.Concat(sel.IDs, pgdb.SliceOf(sel.Filter.RootID))
 	p, err := planNodes(ctx, s, within, (*view.Edit).Add, func(node *Session, own []tree.ID) (*Plan[view.Edit], error) {
 		spec := store.JobEditSpec{Filter: sel.Filter, Edit: e.Common}
 		if len(sel.IDs) > 0 {
-			spec = store.JobEditSpec{Edits: map[tree.ID]dlq.Edit{}, SkipUnavailable: sel.Matches}
+			spec = store.JobEditSpec{Edits: map[tree.ID]deadletter.Edit{}, SkipUnavailable: sel.Matches}
 			for _, id := range own {
 				spec.Edits[id] = e.Of(id)
 			}

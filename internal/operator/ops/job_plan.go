@@ -136,7 +136,7 @@ func (s *Session) planJobs(ctx context.Context, spec store.JobBulkSpec, ids []tr
 		if len(ids) == 0 {
 			spec.Filter.CreatedBefore = s.before(spec.Filter.CreatedBefore)
 		}
-		return p.asBulkParts(store.BulkSpec{}, &spec)
+		return p.asBulkParts(bulk.Spec{}, &spec)
 	}
 	return p, nil
 }

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -21,7 +21,7 @@ import (
 const maxLocalRuns = 10
 
 // localRunCommands returns the commands of the runs of "coppice run" that have a dead letter among those of a retry.
-func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Filter) (commands []string, err error) {
+func (s *Session) localRunCommands(ctx context.Context, plan *deadletter.RestorePlan, f deadletter.DeadFilter) (commands []string, err error) {
 	if plan.Jobs == 0 {
 		return nil, nil
 	}
@@ -29,7 +29,7 @@ func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Fi
 		return nil, err
 	}
 	for len(f.Queues) > 0 && len(commands) < maxLocalRuns {
-		entries, _, err := s.letters().List(ctx, f, dlq.Page{Limit: 1})
+		entries, _, err := deadletter.List(ctx, s.db(), f, deadletter.Page{Limit: 1})
 		if err != nil || len(entries) == 0 {
 			return commands, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	records "github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -55,7 +56,7 @@ func (s *Session) addGridNeeds(ctx context.Context, grid *view.RunGrid, queues [
 }
 
 // blockedByDead counts the steps that wait for the dead letters of a filter. Few dead letters block any, so it tests only those.
-func (s *Session) blockedByDead(ctx context.Context, f dlq.Filter) (*tree.Blocks, error) {
+func (s *Session) blockedByDead(ctx context.Context, f deadletter.DeadFilter) (*tree.Blocks, error) {
 	if s.Dismissed {
 		return nil, nil
 	}
@@ -67,7 +68,7 @@ func (s *Session) blockedByDead(ctx context.Context, f dlq.Filter) (*tree.Blocks
 		for chunk := range slices.Chunk(refs, dlq.MaxPage) {
 			f.All = false
 			f.IDs = view.List(chunk, func(ref tree.StepRef) tree.ID { return ref.Job })
-			entries, _, err := s.letters().List(ctx, f, dlq.Page{Limit: dlq.MaxPage})
+			entries, _, err := deadletter.List(ctx, s.db(), f, deadletter.Page{Limit: dlq.MaxPage})
 			if err != nil {
 				return nil, err
 			}

@@ -3,10 +3,10 @@ package ops
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,7 +30,7 @@ func (s *Session) ResumeFindings(ctx context.Context, queue string) ([]tree.Find
 }
 
 // BulkPauses is [store.Store.BulkPauses] for all nodes.
-func (s *Session) BulkPauses(ctx context.Context, id store.BulkID) ([]storetype.Pause, error) {
+func (s *Session) BulkPauses(ctx context.Context, id dlqtype.BulkID) ([]storetype.Pause, error) {
 	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) { return node.Store.BulkPauses(ctx, id) })
 	return pauses.Merge(found...), err
 }

@@ -13,10 +13,10 @@ import (
 
 // Plan is a change that has been checked and counted.
 type Plan[R any] struct {
-	Result  R           // what would happen; after Apply, what did, even if it failed partway
-	Empty   bool        // nothing matches, or all would be refused, so no bulk operation starts
-	InBulk  bool        // Apply starts a bulk operation. A front end may choose this for a retry or delete by ID
-	Started *store.Bulk // that operation, which the front end runs or leaves to the reapers
+	Result  R          // what would happen; after Apply, what did, even if it failed partway
+	Empty   bool       // nothing matches, or all would be refused, so no bulk operation starts
+	InBulk  bool       // Apply starts a bulk operation. A front end may choose this for a retry or delete by ID
+	Started *bulk.Bulk // that operation, which the front end runs or leaves to the reapers
 
 	Progress func(done int) // called by changes that take several transactions
 
@@ -79,7 +79,7 @@ func (p *Plan[R]) reportLeftOut() {
 }
 
 // asBulkParts returns the bulk operation of one server's plan.
-func (p *Plan[R]) asBulkParts(dead store.BulkSpec, live *store.JobBulkSpec) []bulk.Part {
+func (p *Plan[R]) asBulkParts(dead bulk.Spec, live *store.JobBulkSpec) []bulk.Part {
 	return []bulk.Part{{DB: p.session.db(), Node: p.session.Node, Matched: p.count, Dead: dead, Live: live}}
 }
 

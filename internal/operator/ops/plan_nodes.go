@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -60,7 +59,7 @@ func (s *Session) keepTo(ctx context.Context, ids []tree.ID) (map[int][]tree.ID,
 }
 
 // deadWithin returns jobs whose nodes have all matches of f, or nil if any node may.
-func deadWithin(f dlq.Filter) []tree.ID {
+func deadWithin(f deadletter.DeadFilter) []tree.ID {
 	return slices.Concat(f.IDs, f.RootIDs, pgdb.SliceOf(f.RootID))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -70,7 +71,7 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 	result := view.Reruns{
 		DryRun: s.DryRun, Jobs: planned.Jobs, Matched: int64(len(planned.Trees)), Unchecked: planned.Unchecked,
 		Repeated: planned.Repeated, Reused: planned.Reused, OnceOnly: planned.OnceOnly, Trees: view.List(planned.First, view.NewRerun),
-		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]store.Refusal{}, planned.Refusals...),
+		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]deadletter.Refusal{}, planned.Refusals...),
 		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected, RerunFindings: view.RerunFindings(planned.Findings),
 		Skipped: planned.Skipped, CancelledJobs: planned.CancelledJobs, CancelledDeadLetters: planned.CancelledDeadLetters,
 	}

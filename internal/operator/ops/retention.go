@@ -9,10 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -21,7 +22,7 @@ import (
 )
 
 // ErrTooShort is wrapped by the error for a retention such as zero, which could mean keeping all or none.
-var ErrTooShort = errors.New("less than " + store.MinDeadRetention.String())
+var ErrTooShort = errors.New("less than " + deadletter.MinDeadRetention.String())
 
 // RetentionFields lists the retention settings of a queue.
 func RetentionFields() []Field { return retentionFields(&storetype.Retention{}) }
@@ -58,7 +59,7 @@ func period(to **time.Duration, forever *time.Duration, words map[string]*time.D
 			*to = forever
 		case err != nil:
 			return err
-		case d < store.MinDeadRetention:
+		case d < deadletter.MinDeadRetention:
 			return fmt.Errorf("%v is %w", d, ErrTooShort)
 		case d > tree.MaxDuration:
 			return fmt.Errorf("must be at most %s", human.Duration(tree.MaxDuration))
@@ -69,11 +70,11 @@ func period(to **time.Duration, forever *time.Duration, words map[string]*time.D
 	})
 }
 
-// ParseRetention returns r with the given settings. Errors: [*input.FieldError], [*dlq.FloorError].
+// ParseRetention returns r with the given settings. Errors: [*input.FieldError], [*dlqtype.FloorError].
 func ParseRetention(queue string, v Values, r storetype.Retention) (storetype.Retention, error) {
 	err := v.parse(retentionFields(&r))
 	if err == nil && v["dead"] != nil && r.Dead != nil && *r.Dead < floorOf(r) {
-		err = &dlq.FloorError{Queue: queue, Keep: *r.Dead, Floor: floorOf(r)}
+		err = &dlqtype.FloorError{Queue: queue, Keep: *r.Dead, Floor: floorOf(r)}
 	}
 	return r, err
 }
@@ -193,7 +194,7 @@ func (s *Session) planNodeRetention(ctx context.Context, queue string, v Values)
 		if err != nil {
 			return 0, err
 		}
-		expired, err := s.letters().PlanDelete(ctx, dlq.Filter{Queue: queue, FailedBefore: now.Add(-keep), Kept: new(false)})
+		expired, err := deadletter.PlanDelete(ctx, s.db(), deadletter.DeadFilter{Queue: queue, FailedBefore: now.Add(-keep), Kept: new(false)})
 		p.Result.Expiry = view.NewExpiry(expired)
 		return expired.Matched, err
 	}

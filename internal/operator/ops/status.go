@@ -11,11 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/membership"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -27,7 +29,7 @@ const statusListed = 10
 
 // Status is the status of the nodes that could be reached.
 type Status struct {
-	*dlq.Status
+	*summary.Status
 	MissingNodes []string
 }
 
@@ -40,7 +42,7 @@ func (s Status) View() view.Status {
 
 // nodeStatus is one node's part of a [Status].
 type nodeStatus struct {
-	*dlq.Status
+	*summary.Status
 	node     int
 	leases   map[workerProcess]int
 	settings map[string]string
@@ -66,7 +68,7 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 	}
 	parts, err := Each(ctx, s, func(node *Session) (p nodeStatus, err error) {
 		p.node = node.Node.Number
-		if p.Status, err = node.letters().Status(ctx, dlq.StatusFilter{Queues: queues}); err == nil && node != s {
+		if p.Status, err = summary.Read(ctx, node.db(), queues, summary.MaxRows); err == nil && node != s {
 			err = p.readForMerge(ctx, node, queues)
 		}
 		return p, err
@@ -77,12 +79,12 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 	if parts[0].leases == nil { // a single server
 		return Status{Status: parts[0].Status}, nil
 	}
-	causes, err := s.Causes(ctx, dlq.Filter{Queues: queues}, summary.MaxCauses) // a cause may be large only in total
+	causes, err := s.Causes(ctx, deadletter.DeadFilter{Queues: queues}, summary.MaxCauses) // a cause may be large only in total
 	if err != nil {
 		return out, err
 	}
 	out.MissingNodes = pgdb.Column(s.missing(), cluster.Node.String)
-	out.Status = &dlq.Status{
+	out.Status = &summary.Status{
 		At: parts[0].At, DeadLetters: causes.Total, Causes: causes.Causes, MoreCauses: causes.More || causes.Other > 0,
 		PausedBy: map[string]string{}, Workers: countWorkers(parts),
 	}
@@ -93,7 +95,7 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 		addStatus(out.Status, p)
 		maps.Copy(created, p.created)
 		if differing := membership.Differences(p.settings, parts[0].settings); differing != "" {
-			out.Problems = append(out.Problems, dlq.StatusProblem{
+			out.Problems = append(out.Problems, summary.Problem{
 				Type: summary.UnevenSettings, NeedsAttention: true, Command: []string{"audit"},
 				Text: fmt.Sprintf("nodes %d and %d differ in %s; repeat the last change, to store it on all nodes", parts[0].node, p.node, differing),
 			})
@@ -106,13 +108,13 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 }
 
 // wholeBulks replaces the nodes' parts of bulk operations with their sums: unfinished ones first, then the newest.
-func (s *Session) wholeBulks(ctx context.Context, parts []store.Bulk) ([]store.Bulk, error) {
-	var unfinished, ended []store.Bulk
-	slices.SortFunc(parts, func(a, b store.Bulk) int { return b.StartedAt.Compare(a.StartedAt) })
-	parts = mergeByKey([][]store.Bulk{parts}, func(b store.Bulk) store.BulkID { return b.ID }, func(*store.Bulk, store.Bulk) {})
+func (s *Session) wholeBulks(ctx context.Context, parts []bulk.Bulk) ([]bulk.Bulk, error) {
+	var unfinished, ended []bulk.Bulk
+	slices.SortFunc(parts, func(a, b bulk.Bulk) int { return b.StartedAt.Compare(a.StartedAt) })
+	parts = mergeByKey([][]bulk.Bulk{parts}, func(b bulk.Bulk) dlqtype.BulkID { return b.ID }, func(*bulk.Bulk, bulk.Bulk) {})
 	for _, part := range parts {
-		switch b, err := s.Store.Bulk(ctx, part.ID); {
-		case errors.Is(err, store.ErrNoBulk): // it has been purged since
+		switch b, err := bulk.Get(ctx, s.db(), part.ID); {
+		case errors.Is(err, bulk.ErrNoBulk): // it has been purged since
 		case err != nil:
 			return nil, err
 		case b.State.Ended():
@@ -125,8 +127,8 @@ func (s *Session) wholeBulks(ctx context.Context, parts []store.Bulk) ([]store.B
 	return all[:min(len(all), summary.MaxBulks)], nil
 }
 
-func addStatus(sum *dlq.Status, p nodeStatus) {
-	for total, c := range map[*dlq.StatusCount]dlq.StatusCount{
+func addStatus(sum *summary.Status, p nodeStatus) {
+	for total, c := range map[*summary.Count]summary.Count{
 		&sum.DeathsPerMinute: p.DeathsPerMinute, &sum.StalledTrees: p.StalledTrees, &sum.Orphans: p.Orphans, &sum.OrphanTrees: p.OrphanTrees,
 		&sum.HeldTrees: p.HeldTrees, &sum.IncompleteTrees: p.IncompleteTrees, &sum.WaitingSignals: p.WaitingSignals,
 	} {
@@ -162,8 +164,8 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 	sum.Bulks = append(sum.Bulks, p.Bulks...)
 }
 
-func addStatusCounts(a, b dlq.StatusCount) dlq.StatusCount {
-	return dlq.StatusCount{N: a.N + b.N, AtLeast: a.AtLeast || b.AtLeast}
+func addStatusCounts(a, b summary.Count) summary.Count {
+	return summary.Count{N: a.N + b.N, AtLeast: a.AtLeast || b.AtLeast}
 }
 
 // workerProcess is what a worker's leases on different nodes have in common.
@@ -191,7 +193,7 @@ func (s *Session) leases(ctx context.Context, queues []string) (map[workerProces
 }
 
 // countWorkers counts a worker once for each state that its leases are in.
-func countWorkers(parts []nodeStatus) dlq.StatusWorkers {
+func countWorkers(parts []nodeStatus) summary.Workers {
 	counted, n := map[workerProcess]int{}, map[store.Lease]int{}
 	for _, p := range parts {
 		for process, workers := range p.leases {
@@ -199,13 +201,13 @@ func countWorkers(parts []nodeStatus) dlq.StatusWorkers {
 			counted[process] = max(counted[process], workers)
 		}
 	}
-	return dlq.StatusWorkers{Live: n[store.LeaseHeld], Stopping: n[store.LeaseStopping], Expired: n[store.LeaseOver]}
+	return summary.Workers{Live: n[store.LeaseHeld], Stopping: n[store.LeaseStopping], Expired: n[store.LeaseOver]}
 }
 
 // sharedProblem is a problem as the node with the longest wait has it, with the nodes that have it too.
 type sharedProblem struct {
-	dlq.StatusProblem
-	total dlq.StatusCount
+	summary.Problem
+	total summary.Count
 	nodes []string
 }
 
@@ -219,11 +221,11 @@ func (p sharedProblem) key() [6]string {
 }
 
 // mergeProblems lists each problem once, and names its nodes unless all have it.
-func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem, unexamined bool) {
+func mergeProblems(parts []nodeStatus, nodes int) (problems []summary.Problem, unexamined bool) {
 	lists := pgdb.Column(parts, func(part nodeStatus) []sharedProblem {
 		all, more := summary.AllProblems(part.Status)
 		unexamined = unexamined || more
-		return pgdb.Column(all, func(p dlq.StatusProblem) sharedProblem {
+		return pgdb.Column(all, func(p summary.Problem) sharedProblem {
 			return sharedProblem{p, p.Count, []string{strconv.Itoa(part.node)}}
 		})
 	})
@@ -242,14 +244,14 @@ func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem,
 		default:
 			p.Text = fmt.Sprintf("on nodes %s, %s", strings.Join(p.nodes, " and "), p.Text)
 		}
-		problems = append(problems, p.StatusProblem)
+		problems = append(problems, p.Problem)
 	}
 	return problems, unexamined
 }
 
 func addProblem(sum *sharedProblem, p sharedProblem) {
 	if p.Wait > sum.Wait {
-		sum.StatusProblem, p.StatusProblem = p.StatusProblem, sum.StatusProblem
+		sum.Problem, p.Problem = p.Problem, sum.Problem
 	}
 	sum.total, sum.nodes, sum.Change = addStatusCounts(sum.total, p.total), append(sum.nodes, p.nodes...), cmp.Or(sum.Change, p.Change)
 	if p.Type == summary.HeldJobs && p.Change != nil {
@@ -264,7 +266,7 @@ func addProblem(sum *sharedProblem, p sharedProblem) {
 }
 
 // hasJobs returns the words in which a problem's text gives its count.
-func hasJobs(c dlq.StatusCount) string {
+func hasJobs(c summary.Count) string {
 	if c.AtLeast {
 		return " has " + human.Count(c.N) + "+ jobs "
 	}

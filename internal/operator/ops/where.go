@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -40,7 +39,7 @@ func (s *Session) ResolveWhere(ctx context.Context, texts []string) ([]string, e
 
 // UnevaluatedDead counts, on all nodes, the dead letters for which the Where of f cannot be evaluated. With quick it examines a
 // bounded number. That suits a list with further pages, which has not read all dead letters either. It also reviews the conditions.
-func (s *Session) UnevaluatedDead(ctx context.Context, f dlq.Filter, quick bool) (view.LeftOut, error) {
+func (s *Session) UnevaluatedDead(ctx context.Context, f deadletter.DeadFilter, quick bool) (view.LeftOut, error) {
 	if err := s.ReviewWhere(ctx, f.Where, DeadSource(f, s.Dismissed), quick); err != nil {
 		return view.LeftOut{}, err
 	}
@@ -50,7 +49,7 @@ func (s *Session) UnevaluatedDead(ctx context.Context, f dlq.Filter, quick bool)
 }
 
 // UnevaluatedOnPage is [Session.UnevaluatedDead] for a page of a list, given the cursor of the next. Only the first has a count.
-func (s *Session) UnevaluatedOnPage(ctx context.Context, f dlq.Filter, p dlq.Page, next string) (view.LeftOut, error) {
+func (s *Session) UnevaluatedOnPage(ctx context.Context, f deadletter.DeadFilter, p deadletter.Page, next string) (view.LeftOut, error) {
 	if p.Cursor != "" {
 		return view.LeftOut{}, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store"
 )
@@ -17,7 +18,7 @@ type AuditAction struct {
 	Key    string         `json:"key"`            // the same on every page that has rows of this bulk operation
 	Row    AuditRow       `json:"row"`            // the one that describes it best
 	Counts map[string]int `json:"counts"`         // of its rows, by their action
-	Bulk   store.BulkID   `json:"bulk,omitempty"` // its bulk operation
+	Bulk   dlqtype.BulkID `json:"bulk,omitempty"` // its bulk operation
 	Since  time.Time      `json:"since"`          // its rows are those of the actor from this time
 	Until  time.Time      `json:"until"`          // and before this one
 	More   bool           `json:"more,omitempty"` // it may have older rows, which the page did not reach
@@ -70,13 +71,13 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 
 // operation is an action that goes on after its first transaction: a bulk operation, or a backfill.
 type operation struct {
-	bulk     store.BulkID
+	bulk     dlqtype.BulkID
 	backfill int64 // the ID of the row of its start
 }
 
 // auditDetail is what grouping reads of a row's detail.
 type auditDetail struct {
-	Bulk     store.BulkID
+	Bulk     dlqtype.BulkID
 	Kind     string // of a bulk operation, at its start
 	Matched  int    // likewise
 	Schedule string

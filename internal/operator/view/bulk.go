@@ -3,7 +3,9 @@ package view
 import (
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -11,45 +13,45 @@ import (
 
 // Bulk is the settings and progress of a bulk operation.
 type Bulk struct {
-	ID      store.BulkID         `json:"id"`
-	Kind    store.BulkKind       `json:"kind"`
-	State   store.BulkState      `json:"state"`
-	Why     string               `json:"why,omitempty"` // why it stopped or is waiting
-	Actor   string               `json:"actor"`
-	Reason  string               `json:"reason,omitempty"`
-	Filter  *store.DeadFilter    `json:"filter"` // null: selected by ID, or on live jobs
-	Options store.RestoreOptions `json:"options"`
-	Pace    float64              `json:"pace"` // jobs per second; 0: no limit
-	Canary  *Canary              `json:"canary"`
-	Stop    *BulkStop            `json:"stop"`
+	ID      dlqtype.BulkID            `json:"id"`
+	Kind    dlqtype.BulkKind          `json:"kind"`
+	State   dlqtype.BulkState         `json:"state"`
+	Why     string                    `json:"why,omitempty"` // why it stopped or is waiting
+	Actor   string                    `json:"actor"`
+	Reason  string                    `json:"reason,omitempty"`
+	Filter  *deadletter.DeadFilter    `json:"filter"` // null: selected by ID, or on live jobs
+	Options deadletter.RestoreOptions `json:"options"`
+	Pace    float64                   `json:"pace"` // jobs per second; 0: no limit
+	Canary  *Canary                   `json:"canary"`
+	Stop    *BulkStop                 `json:"stop"`
 
 	StartedAt   time.Time  `json:"started_at"`
 	FinishedAt  *time.Time `json:"finished_at"`
 	SteppedAt   *time.Time `json:"stepped_at"`
 	TookSeconds float64    `json:"took_seconds"`
 
-	Matched   int64                          `json:"matched"`   // entries at the start: processed plus left
-	Processed int64                          `json:"processed"` // entries that need no more work; use this for progress
-	Done      int64                          `json:"done"`      // entries that were reached in turn, without those restored along with another
-	Left      int64                          `json:"left"`
-	Entries   int64                          `json:"entries"`
-	Trees     int64                          `json:"trees"`
-	Jobs      int64                          `json:"jobs"`
-	Resumed   int64                          `json:"resumed"`
-	Refused   int64                          `json:"refused"`
-	Failed    int64                          `json:"failed"`
-	Died      int64                          `json:"died"`
-	Sums      store.BulkSums                 `json:"sums"` // mostly of retries
-	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
-	Refusals  []store.Refusal                `json:"refusals"` // the first few
-	Failures  []store.BulkFailure            `json:"failures"` // the first few
+	Matched   int64                               `json:"matched"`   // entries at the start: processed plus left
+	Processed int64                               `json:"processed"` // entries that need no more work; use this for progress
+	Done      int64                               `json:"done"`      // entries that were reached in turn, without those restored along with another
+	Left      int64                               `json:"left"`
+	Entries   int64                               `json:"entries"`
+	Trees     int64                               `json:"trees"`
+	Jobs      int64                               `json:"jobs"`
+	Resumed   int64                               `json:"resumed"`
+	Refused   int64                               `json:"refused"`
+	Failed    int64                               `json:"failed"`
+	Died      int64                               `json:"died"`
+	Sums      dlqtype.BulkSums                    `json:"sums"` // mostly of retries
+	RefusedBy map[deadletter.RefusedBecause]int64 `json:"refused_by"`
+	Refusals  []deadletter.Refusal                `json:"refusals"` // the first few
+	Failures  []dlqtype.BulkFailure               `json:"failures"` // the first few
 
-	Outcomes *store.BulkOutcomes `json:"outcomes"` // of a retry, as last counted; null: none
-	Live     *LiveBulk           `json:"live"`     // null: the operation is on dead letters, or is a rerun
+	Outcomes *bulk.Outcomes `json:"outcomes"` // of a retry, as last counted; null: none
+	Live     *LiveBulk      `json:"live"`     // null: the operation is on dead letters, or is a rerun
 
 	Shortfall string `json:"shortfall,omitempty"` // the selected work that it has left undone so far; if set, it has failed
 
-	Rerun *store.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
+	Rerun *bulk.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
 }
 
 // LiveBulk is the settings of a bulk operation on live jobs or trees.
@@ -64,14 +66,14 @@ type LiveBulk struct {
 type JobBulk struct {
 	Evaluation
 
-	Action  store.BulkKind `json:"action"`
-	Scope   store.Scope    `json:"scope"`
-	DryRun  bool           `json:"dry_run"`
-	Matched int64          `json:"matched"`  // jobs or trees, before the action
-	Parents int64          `json:"parents"`  // those with live children
-	Reached Reach          `json:"reached"`  // the matching jobs, or the live jobs of the matching branches or trees
-	NotLive []tree.ID      `json:"not_live"` // named jobs or trees that have ended or do not exist
-	Bulk    *Bulk          `json:"bulk"`     // null: a dry run, or nothing matched
+	Action  dlqtype.BulkKind `json:"action"`
+	Scope   store.Scope      `json:"scope"`
+	DryRun  bool             `json:"dry_run"`
+	Matched int64            `json:"matched"`  // jobs or trees, before the action
+	Parents int64            `json:"parents"`  // those with live children
+	Reached Reach            `json:"reached"`  // the matching jobs, or the live jobs of the matching branches or trees
+	NotLive []tree.ID        `json:"not_live"` // named jobs or trees that have ended or do not exist
+	Bulk    *Bulk            `json:"bulk"`     // null: a dry run, or nothing matched
 
 	Childless int64 `json:"childless,omitempty"` // matching roots that are left out because they have no children yet; a kind selects them
 
@@ -92,7 +94,7 @@ type JobBulk struct {
 }
 
 // SetBulk records the operation that was started.
-func (j *JobBulk) SetBulk(b store.Bulk) { j.Bulk = new(NewBulk(b)) }
+func (j *JobBulk) SetBulk(b bulk.Bulk) { j.Bulk = new(NewBulk(b)) }
 
 // NewJobBulk returns the plan of an action on many jobs or trees.
 func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobBulk {
@@ -139,7 +141,7 @@ type BulkChange struct {
 }
 
 // NewBulk returns the view of a bulk operation.
-func NewBulk(b store.Bulk) Bulk {
+func NewBulk(b bulk.Bulk) Bulk {
 	out := Bulk{
 		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason,
 		Filter: b.Filter, Options: b.Options, Pace: b.Pace,

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -15,8 +15,8 @@ const maxDifference = 100
 
 // CauseDifferences says what sets each cause apart from the others whose headlines are the same when cut to a width. The result has
 // the IDs of those causes as its keys.
-func CauseDifferences(causes []dlq.Cause, width int) map[string]string {
-	byLine := map[string][]dlq.Cause{}
+func CauseDifferences(causes []deadletter.DeadCause, width int) map[string]string {
+	byLine := map[string][]deadletter.DeadCause{}
 	for _, c := range causes {
 		line := human.OneLine(cmp.Or(c.Common, c.Headline), width)
 		byLine[line] = append(byLine[line], c)
@@ -25,22 +25,22 @@ func CauseDifferences(causes []dlq.Cause, width int) map[string]string {
 	for _, alike := range byLine {
 		// The template comes before the error, in which IDs and times differ too.
 		tellApart(differences, alike,
-			func(c dlq.Cause) string { return c.Status },
-			func(c dlq.Cause) string { return c.Template },
-			func(c dlq.Cause) string { return c.Error },
-			func(c dlq.Cause) string { return "kind " + strings.Join(c.Kinds, ", ") },
-			func(c dlq.Cause) string { return "queue " + strings.Join(c.Queues, ", ") })
+			func(c deadletter.DeadCause) string { return c.Status },
+			func(c deadletter.DeadCause) string { return c.Template },
+			func(c deadletter.DeadCause) string { return c.Error },
+			func(c deadletter.DeadCause) string { return "kind " + strings.Join(c.Kinds, ", ") },
+			func(c deadletter.DeadCause) string { return "queue " + strings.Join(c.Queues, ", ") })
 	}
 	return differences
 }
 
 // tellApart adds the words in which the causes differ in the first aspect. Those that are still alike go on to the next.
-func tellApart(differences map[string]string, alike []dlq.Cause, aspects ...func(dlq.Cause) string) {
+func tellApart(differences map[string]string, alike []deadletter.DeadCause, aspects ...func(deadletter.DeadCause) string) {
 	if len(alike) < 2 || len(aspects) == 0 {
 		return
 	}
-	texts := List(alike, func(c dlq.Cause) []string { return strings.Fields(aspects[0](c)) })
-	byPart := map[string][]dlq.Cause{}
+	texts := List(alike, func(c deadletter.DeadCause) []string { return strings.Fields(aspects[0](c)) })
+	byPart := map[string][]deadletter.DeadCause{}
 	for i, part := range differingParts(texts) {
 		byPart[part] = append(byPart[part], alike[i])
 	}
@@ -91,7 +91,7 @@ func differingParts(texts [][]string) []string {
 }
 
 // listCauses returns the views of causes, with their differences.
-func listCauses(causes []dlq.Cause, toView func(dlq.Cause) DeadCause) []DeadCause {
+func listCauses(causes []deadletter.DeadCause, toView func(deadletter.DeadCause) DeadCause) []DeadCause {
 	differences := CauseDifferences(causes, headline.MaxBytes)
 	out := List(causes, toView)
 	for i := range out {

@@ -3,7 +3,9 @@ package view
 import (
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/causes"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -85,27 +87,27 @@ type RelatedCauses struct {
 }
 
 // NewDeadCauses returns the view of a list of causes.
-func NewDeadCauses(b *dlq.Breakdown) DeadCauses {
-	detailed := func(c dlq.Cause) DeadCause {
+func NewDeadCauses(b *causes.Report) DeadCauses {
+	detailed := func(c deadletter.DeadCause) DeadCause {
 		out, d := NewDeadCause(c), b.Details[c.ID]
 		out.Examined, out.Sampled, out.Deaths = d.Examined, d.Sampled, d.Deaths
 		for _, v := range d.Versions {
 			out.Versions = append(out.Versions, VersionCount(v))
 		}
 		for _, p := range d.Varies {
-			out.Varies = append(out.Varies, VaryingPart{p.Name, List(p.Variants, func(v dlq.Variant) Variant { return Variant(v) }), p.Other})
+			out.Varies = append(out.Varies, VaryingPart{p.Name, List(p.Variants, func(v dlqtype.Variant) Variant { return Variant(v) }), p.Other})
 		}
 		return out
 	}
 	return DeadCauses{
 		Causes: listCauses(b.List.Causes, detailed), Total: b.List.Total, Other: b.List.Other, More: b.List.More,
 		From: orNil(b.From), To: orNil(b.To),
-		Related: List(b.Related, func(r dlq.RelatedCauses) RelatedCauses { return RelatedCauses(r) }),
+		Related: List(b.Related, func(r dlqtype.RelatedCauses) RelatedCauses { return RelatedCauses(r) }),
 	}
 }
 
 // DescribeKept says how many dead letters of a cause are exempt from retention.
-func DescribeKept(c dlq.Cause) string {
+func DescribeKept(c deadletter.DeadCause) string {
 	if c.MoreTrees {
 		return human.Count(c.Kept) + "+ kept"
 	}
@@ -113,7 +115,7 @@ func DescribeKept(c dlq.Cause) string {
 }
 
 // NewDeadCause returns the view of a cause.
-func NewDeadCause(c dlq.Cause) DeadCause {
+func NewDeadCause(c deadletter.DeadCause) DeadCause {
 	return DeadCause{
 		ID: c.ID, Template: c.Template, Status: c.Status, Count: c.Count, Estimated: c.Estimated, Trees: c.Trees, MoreTrees: c.MoreTrees,
 		Queues: c.Queues, Kinds: c.Kinds, Reasons: c.Reasons, First: c.First, Last: c.Last, Sample: c.Sample, Error: c.Error,

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -39,10 +39,10 @@ type Retry struct {
 	Keys     int `json:"keys"`
 	Left     int `json:"left"` // zero for a bulk operation, which does not count them
 
-	Held      int            `json:"held"`     // restored jobs that stay held
-	Released  int            `json:"released"` // live jobs whose holds were lifted
-	TreesHeld int            `json:"trees_held"`
-	HeldTrees []dlq.HeldTree `json:"held_trees"` // the largest few
+	Held      int                `json:"held"`     // restored jobs that stay held
+	Released  int                `json:"released"` // live jobs whose holds were lifted
+	TreesHeld int                `json:"trees_held"`
+	HeldTrees []dlqtype.HeldTree `json:"held_trees"` // the largest few
 
 	RunsWaiting      int       `json:"runs_waiting"`                 // scheduled runs that wait for another run of their schedule
 	AlreadyRerun     int       `json:"already_rerun,omitempty"`      // trees that are restored by id although a later run supersedes them
@@ -53,16 +53,16 @@ type Retry struct {
 	Periods       []RunPeriod `json:"periods,omitempty"`        // the first 100, by schedule and period
 	GivenUp       int         `json:"given_up,omitempty"`       // trees that are restored by id although their periods were given up
 
-	Orphans       int               `json:"orphans"` // entries refused because an ancestor has ended
-	OrphanParents int               `json:"orphan_parents"`
-	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
+	Orphans       int                      `json:"orphans"` // entries refused because an ancestor has ended
+	OrphanParents int                      `json:"orphan_parents"`
+	OrphanGroups  []deadletter.OrphanGroup `json:"orphan_groups"` // the largest few
 
-	Skipped       int           `json:"skipped"`        // superseded dead letters and their descendants, cancelled instead of restored
-	Cancelled     int           `json:"cancelled"`      // jobs cancelled because a child or dependency that they require is missing or skipped
-	Superseded    []dlq.HeldKey `json:"superseded"`     // the first few
-	KeysCompleted int           `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
-	CompletedKeys []dlq.HeldKey `json:"completed_keys"` // the first few
-	KeysUnknown   int           `json:"keys_unknown"`   // dropped dedup keys for which the history is too short to tell
+	Skipped       int               `json:"skipped"`        // superseded dead letters and their descendants, cancelled instead of restored
+	Cancelled     int               `json:"cancelled"`      // jobs cancelled because a child or dependency that they require is missing or skipped
+	Superseded    []dlqtype.HeldKey `json:"superseded"`     // the first few
+	KeysCompleted int               `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
+	CompletedKeys []dlqtype.HeldKey `json:"completed_keys"` // the first few
+	KeysUnknown   int               `json:"keys_unknown"`   // dropped dedup keys for which the history is too short to tell
 
 	SupersededBy  string `json:"superseded_by,omitempty"`  // the field by which jobs were compared
 	ValuesMissing int    `json:"values_missing,omitempty"` // restored jobs that have no value for it
@@ -71,17 +71,17 @@ type Retry struct {
 	ProgressSampled    int `json:"progress_sampled,omitempty"`    // only this many were examined for the warnings later_run and further
 	ProgressUnreadable int `json:"progress_unreadable,omitempty"` // examined, but with hidden or encrypted logs or checkpoints
 
-	Finalizers []dlq.RepeatedFinalizer `json:"finalizers"` // the first few that run a second time
+	Finalizers []dlqtype.RepeatedFinalizer `json:"finalizers"` // the first few that run a second time
 
-	KeysHeld   int             `json:"keys_held"`   // dropped dedup keys that newer jobs hold
-	HeldKeys   []store.HeldKey `json:"held_keys"`   // the first few
-	KeysShared int             `json:"keys_shared"` // restored jobs that had the same dedup key as another
-	Sample     []tree.ID       `json:"sample"`      // some of the restored jobs
+	KeysHeld   int               `json:"keys_held"`   // dropped dedup keys that newer jobs hold
+	HeldKeys   []dlqtype.HeldKey `json:"held_keys"`   // the first few
+	KeysShared int               `json:"keys_shared"` // restored jobs that had the same dedup key as another
+	Sample     []tree.ID         `json:"sample"`      // some of the restored jobs
 
 	Groups int `json:"groups"` // groups whose live jobs wait for the delayed ones
 
-	InFlight int              `json:"in_flight"` // jobs that repeat once-only work that may have happened
-	HalfDone []store.HalfDone `json:"half_done"` // the first few
+	InFlight int                       `json:"in_flight"` // jobs that repeat once-only work that may have happened
+	HalfDone []dlqtype.InterruptedStep `json:"half_done"` // the first few
 
 	Unkept int `json:"unkept,omitempty"` // restored jobs that are no longer exempt from retention
 
@@ -105,8 +105,8 @@ type Retry struct {
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 
-	plan         dlq.Plan // after the retry, with its actual counts
-	outlookIsSet bool     // it no longer follows plan
+	plan         deadletter.RestorePlan // after the retry, with its actual counts
+	outlookIsSet bool                   // it no longer follows plan
 	ofCanary     []tree.Finding
 	localRuns    []string
 	orphanAdvice []OrphanAdvice
@@ -116,29 +116,29 @@ type Retry struct {
 
 // NewRetry returns the plan of a retry. matched is the number of dead letters that match its filter, or nil if they
 // were selected by ID. SetResult or SetBulk adds the result.
-func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
+func NewRetry(plan *deadletter.RestorePlan, matched *int64, dryRun bool) Retry {
 	r := Retry{DryRun: dryRun, Matched: matched, plan: *plan}
 	r.summarize()
 	return r
 }
 
 // SetOutlook takes the findings from another plan, for a retry that starts without one of its own.
-func (r *Retry) SetOutlook(plan *dlq.Plan) {
+func (r *Retry) SetOutlook(plan *deadletter.RestorePlan) {
 	r.Outlook = Outlook{plan.Findings(), plan.Releases()}
 	r.outlookIsSet = true
 }
 
 // SetResult replaces the planned counts and refusals with the actual ones. The findings stay those of the plan.
-func (r *Retry) SetResult(got *dlq.Retried) {
+func (r *Retry) SetResult(got *deadletter.Restored) {
 	r.plan = deadletter.WithResult(r.plan, got)
 	r.outlookIsSet = true
 	r.summarize()
 }
 
 // SetBulk is [Retry.SetResult] for a bulk operation.
-func (r *Retry) SetBulk(b dlq.Bulk) {
+func (r *Retry) SetBulk(b bulk.Bulk) {
 	s := b.Sums
-	r.plan.Restored = dlq.Retried{
+	r.plan.Restored = deadletter.Restored{
 		Entries: int(b.Entries), Trees: int(b.Trees), Jobs: int(b.Jobs), Waiting: int(s.Waiting), Again: int(s.Again), Stopped: int(s.Stopped),
 		Reopened: int(s.Reopened), Detached: int(s.Detached), Keys: int(s.Keys), Held: int(s.Held), Released: int(s.Released),
 		Skipped: int(s.Skipped), Cancelled: int(s.Cancelled), Refused: b.Refusals,
@@ -218,7 +218,7 @@ type Delete struct {
 
 // NewDelete returns the plan of a delete, given the refusals that are known in advance. SetResult or SetBulk adds the
 // result.
-func NewDelete(plan store.DeletePlan, refused []store.Refusal, dryRun bool) Delete {
+func NewDelete(plan dlqtype.DeletePlan, refused []deadletter.Refusal, dryRun bool) Delete {
 	return Delete{
 		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
 		Requiring: plan.Cancelled, Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
@@ -227,12 +227,12 @@ func NewDelete(plan store.DeletePlan, refused []store.Refusal, dryRun bool) Dele
 }
 
 // SetResult records the result of a delete by ID.
-func (d *Delete) SetResult(got *dlq.Deleted) {
+func (d *Delete) SetResult(got *deadletter.Deleted) {
 	d.Deleted, d.Resumed, d.Cancelled, d.RefusalSummary = got.Entries, got.Resumed, got.Cancelled, summarizeRefusals(got.Refused)
 }
 
 // SetBulk records the result of a bulk delete.
-func (d *Delete) SetBulk(b dlq.Bulk) {
+func (d *Delete) SetBulk(b bulk.Bulk) {
 	d.Deleted, d.Resumed, d.Cancelled = int(b.Entries), int(b.Resumed), int(b.Sums.Cancelled)
 	d.RefusalSummary, d.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
 }
@@ -249,7 +249,7 @@ type Keep struct {
 }
 
 // NewKeep returns the plan of a keep or unkeep.
-func NewKeep(expired store.DeletePlan, refused []store.Refusal, dryRun bool) Keep {
+func NewKeep(expired dlqtype.DeletePlan, refused []deadletter.Refusal, dryRun bool) Keep {
 	return Keep{DryRun: dryRun, Expiry: NewExpiry(expired), RefusalSummary: summarizeRefusals(refused)}
 }
 
@@ -264,14 +264,14 @@ type Expiry struct {
 }
 
 // NewExpiry returns the view of a planned purge.
-func NewExpiry(p store.DeletePlan) Expiry {
+func NewExpiry(p dlqtype.DeletePlan) Expiry {
 	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast, p.FailureJobs}
 }
 
 // RefusalSummary describes the dead letters that an action was not applied to.
 type RefusalSummary struct {
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // counts by reason
-	Refusals []Refusal                    `json:"refusals"` // the first few
+	Refused  map[deadletter.RefusedBecause]int `json:"refused"`  // counts by reason
+	Refusals []Refusal                         `json:"refusals"` // the first few
 }
 
 // Total returns the number of refused dead letters.
@@ -284,18 +284,18 @@ func (s RefusalSummary) Total() (total int) {
 
 // Refusal says why an action was not applied to a dead letter.
 type Refusal struct {
-	ID       tree.ID              `json:"id"`
-	Because  store.RefusedBecause `json:"because"`
-	Ancestor tree.ID              `json:"ancestor,omitempty"`
-	Sentence string               `json:"sentence"`
-	State    tree.State           `json:"-"` // set if the job exists but is not a dead letter, for front ends that link to it
+	ID       tree.ID                   `json:"id"`
+	Because  deadletter.RefusedBecause `json:"because"`
+	Ancestor tree.ID                   `json:"ancestor,omitempty"`
+	Sentence string                    `json:"sentence"`
+	State    tree.State                `json:"-"` // set if the job exists but is not a dead letter, for front ends that link to it
 }
 
 // maxRefusals is the maximum number of refusals that a result lists.
 const maxRefusals = 20
 
-func summarizeRefusals(all []store.Refusal) RefusalSummary {
-	out := RefusalSummary{Refused: map[store.RefusedBecause]int{}, Refusals: []Refusal{}}
+func summarizeRefusals(all []deadletter.Refusal) RefusalSummary {
+	out := RefusalSummary{Refused: map[deadletter.RefusedBecause]int{}, Refusals: []Refusal{}}
 	for _, r := range all {
 		out.Refused[r.Because]++
 		if len(out.Refusals) < maxRefusals {
@@ -306,7 +306,7 @@ func summarizeRefusals(all []store.Refusal) RefusalSummary {
 }
 
 // summarizeBulkRefusals takes the counts from the operation, which stores only its first refusals.
-func summarizeBulkRefusals(b dlq.Bulk) RefusalSummary {
+func summarizeBulkRefusals(b bulk.Bulk) RefusalSummary {
 	out := summarizeRefusals(b.Refusals)
 	clear(out.Refused)
 	for because, n := range b.RefusedBy {

@@ -3,7 +3,9 @@ package view
 import (
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,12 +34,12 @@ type Decision struct {
 }
 
 // NewDecision returns the view of a decision.
-func NewDecision(d *dlq.Decided, dryRun bool) Decision {
+func NewDecision(d decision.Result, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
 		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided,
-		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{d.Findings(), d.Releases()},
+		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{gate.Merge(d.Outlook.Findings), d.Outlook.Releases},
 	}
 }
 
@@ -63,8 +65,8 @@ type Dismissal struct {
 }
 
 // NewDismissedLetters returns the view of a page.
-func NewDismissedLetters(list []dlq.Dismissal, next string) DismissedLetters {
-	return DismissedLetters{Next: next, Letters: List(list, func(d dlq.Dismissal) DismissedLetter {
-		return DismissedLetter{NewDeadLetters([]dlq.Entry{d.Entry}, "").Letters[0], Dismissal{d.At, d.By.Actor, d.By.Reason}}
+func NewDismissedLetters(list []decision.Dismissed, next string) DismissedLetters {
+	return DismissedLetters{Next: next, Letters: List(list, func(d decision.Dismissed) DismissedLetter {
+		return DismissedLetter{NewDeadLetters([]deadletter.DeadRow{d.Entry}, "").Letters[0], Dismissal{d.At, d.By.Actor, d.By.Reason}}
 	})}
 }

@@ -1,6 +1,6 @@
 package view
 
-import "github.com/coppicehq/coppice/dlq"
+import "github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 
 // WarningPart is one of the parts into which a warning divides the selection.
 type WarningPart struct {
@@ -10,7 +10,7 @@ type WarningPart struct {
 }
 
 // SetDifferences adds the warnings that divide the selection.
-func (r *Retry) SetDifferences(d dlq.Differences) {
+func (r *Retry) SetDifferences(d deadletter.Differences) {
 	r.plan.Differences = d
 	r.summarize()
 }
@@ -18,7 +18,7 @@ func (r *Retry) SetDifferences(d dlq.Differences) {
 // SomeGotFurther reports whether the plan has a warning of the type further.
 func (r *Retry) SomeGotFurther() bool { return len(r.plan.Differences.Further) > 0 }
 
-func (w *Warning) setSplit(s *dlq.Split) {
+func (w *Warning) setSplit(s *deadletter.Split) {
 	w.Unevaluated = s.Unevaluated
 	w.Sampled = s.Sampled
 	for i, part := range s.Parts {

@@ -1,7 +1,8 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -10,13 +11,13 @@ import (
 type Edit struct {
 	Evaluation
 
-	DryRun  bool           `json:"dry_run"`
-	ID      tree.ID        `json:"id"`     // zero unless exactly one dead letter was named
-	Edited  bool           `json:"edited"` // at least one was written
-	Matched int            `json:"matched"`
-	Changed int            `json:"changed"` // those whose values the edit changes
-	Written int            `json:"written"`
-	Diffs   []dlq.EditDiff `json:"diffs"` // of the first few
+	DryRun  bool               `json:"dry_run"`
+	ID      tree.ID            `json:"id"`     // zero unless exactly one dead letter was named
+	Edited  bool               `json:"edited"` // at least one was written
+	Matched int                `json:"matched"`
+	Changed int                `json:"changed"` // those whose values the edit changes
+	Written int                `json:"written"`
+	Diffs   []dlqtype.EditDiff `json:"diffs"` // of the first few
 
 	Running   int `json:"running,omitempty"`    // matching live jobs that are left out because a worker has claimed them
 	DedupKeys int `json:"dedup_keys,omitempty"` // live jobs that get other args and keep a dedup key
@@ -29,7 +30,7 @@ type Edit struct {
 }
 
 // NewEdit returns the result of an edit. plan is that of its retry, from an earlier dry run, or nil.
-func NewEdit(spec dlq.EditSpec, got *dlq.Edited, plan *dlq.Plan) Edit {
+func NewEdit(spec deadletter.EditSpec, got *deadletter.Edited, plan *deadletter.RestorePlan) Edit {
 	out := Edit{
 		DryRun: spec.DryRun, Edited: got.Written > 0, Matched: got.Matched, Changed: got.Changed, Written: got.Written,
 		Diffs: orEmpty(got.Diffs), Refusals: []Refusal{}, FailureJobsLeft: got.FailureJobsLeft,
@@ -46,7 +47,7 @@ func NewEdit(spec dlq.EditSpec, got *dlq.Edited, plan *dlq.Plan) Edit {
 		return out
 	default:
 		if plan == nil {
-			plan = &dlq.Plan{}
+			plan = &deadletter.RestorePlan{}
 		}
 		out.Retry, out.Retried = new(NewRetry(plan, nil, false)), got.Retried.Jobs
 		out.Retry.SetResult(got.Retried)
@@ -57,8 +58,8 @@ func NewEdit(spec dlq.EditSpec, got *dlq.Edited, plan *dlq.Plan) Edit {
 
 // NewJobEdit returns the result of an edit of live jobs.
 func NewJobEdit(spec store.JobEditSpec, got store.JobsEdited) Edit {
-	out := NewEdit(dlq.EditSpec{Edits: spec.Edits, DryRun: spec.DryRun},
-		&dlq.Edited{Matched: got.Matched, Changed: got.Changed, Written: got.Written, Diffs: got.Diffs}, nil)
+	out := NewEdit(deadletter.EditSpec{Edits: spec.Edits, DryRun: spec.DryRun},
+		&deadletter.Edited{Matched: got.Matched, Changed: got.Changed, Written: got.Written, Diffs: got.Diffs}, nil)
 	out.Running, out.DedupKeys = got.Running, got.DedupKeys
 	return out
 }

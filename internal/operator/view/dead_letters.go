@@ -4,6 +4,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -71,7 +74,7 @@ type DeadGroup struct {
 }
 
 // NewDeadLetters returns a page of dead letters. next is the cursor of the following page, or empty.
-func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
+func NewDeadLetters(entries []deadletter.DeadRow, next string) DeadLetters {
 	out := DeadLetters{Letters: []DeadLetter{}, Next: next}
 	for _, e := range entries {
 		out.Letters = append(out.Letters, DeadLetter{
@@ -79,7 +82,7 @@ func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
 			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
 			Worker: e.WorkerID, Version: e.Version, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters),
 			Tags: append([]string{}, e.Tags...), Kept: e.Kept, Orphan: e.Orphan, PurgeAt: encodable(e.PurgeAt),
-			Subject: e.Subject, Origin: e.Origin, Impact: e.Impact, Headline: dlq.Headline(e.Error),
+			Subject: e.Subject, Origin: e.Origin, Impact: e.Impact, Headline: headline.Of(e.Error),
 		})
 	}
 	return out
@@ -93,12 +96,12 @@ func NewDeadLetter(l *dlq.Letter, failures int) Job {
 }
 
 // NewDeadGroups returns the view of groups. more reports whether smaller groups were left out.
-func NewDeadGroups(groups []dlq.Group, more bool) DeadGroups {
+func NewDeadGroups(groups []dlqtype.Group, more bool) DeadGroups {
 	out := DeadGroups{Groups: []DeadGroup{}, More: more}
 	for _, g := range groups {
 		out.Groups = append(out.Groups, DeadGroup{
 			Queue: g.Queue, Kind: g.Kind, Reason: g.Reason, Fingerprint: g.Fingerprint, Count: g.Count, First: g.First, Last: g.Last,
-			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error), Headline: dlq.Headline(g.Error),
+			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error), Headline: headline.Of(g.Error),
 		})
 	}
 	return out

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -17,11 +16,11 @@ type OrphanAdvice struct {
 }
 
 // AdviceOn returns the advice on the orphans of an ancestor. If they were not examined, it follows from the reason for their refusal.
-func (r *Retry) AdviceOn(ancestor tree.ID, because dlq.RefusedBecause) (a OrphanAdvice) {
+func (r *Retry) AdviceOn(ancestor tree.ID, because deadletter.RefusedBecause) (a OrphanAdvice) {
 	if i := slices.IndexFunc(r.orphanAdvice, func(a OrphanAdvice) bool { return a.ParentID == ancestor }); i >= 0 {
 		return r.orphanAdvice[i]
 	}
-	a.Reopen = because == dlq.RefusedOrphan
+	a.Reopen = because == deadletter.RefusedOrphan
 	a.Detach = true
 	return a
 }
@@ -30,7 +29,7 @@ func (r *Retry) AdviceOn(ancestor tree.ID, because dlq.RefusedBecause) (a Orphan
 func (r *Retry) orphanOptions() (options []string) {
 	var reopen, detach bool
 	if len(r.orphanAdvice) == 0 {
-		reopen = r.Refused[dlq.RefusedOrphan] > 0
+		reopen = r.Refused[deadletter.RefusedOrphan] > 0
 		detach = true
 	}
 	for _, a := range r.orphanAdvice {
@@ -59,12 +58,12 @@ func (r *Retry) rerunWarnings() (out []Warning) {
 func (r *Retry) correctRefusals(refusals []Refusal) {
 	for i, refusal := range refusals {
 		lacksRows := slices.ContainsFunc(r.orphanAdvice, func(a OrphanAdvice) bool { return a.Successor == refusal.Ancestor })
-		if refusal.Because == dlq.RefusedRerun && lacksRows {
+		if refusal.Because == deadletter.RefusedRerun && lacksRows {
 			refusals[i].Sentence = fmt.Sprintf("dead letter %d is superseded by tree %d, which may not have done its work", refusal.ID, refusal.Ancestor)
 		}
 		var remedy string
 		switch a := r.AdviceOn(refusal.Ancestor, refusal.Because); {
-		case !deadletter.IsOrphaned(refusal.Because), a.Detach && a.Reopen == (refusal.Because == dlq.RefusedOrphan):
+		case !deadletter.IsOrphaned(refusal.Because), a.Detach && a.Reopen == (refusal.Because == deadletter.RefusedOrphan):
 			continue
 		case a.Reopen:
 			remedy = "reopen its ancestors"

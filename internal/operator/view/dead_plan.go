@@ -3,7 +3,8 @@ package view
 import (
 	"slices"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/causes"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -31,10 +32,10 @@ const (
 
 // Warning is one line of a retry's plan: something that the user may not want, and the options that change it.
 type Warning struct {
-	Type    string             `json:"type"`
-	Because dlq.RefusedBecause `json:"because,omitempty"` // for the type refused
-	Count   int                `json:"count"`
-	Text    string             `json:"text"`
+	Type    string                    `json:"type"`
+	Because deadletter.RefusedBecause `json:"because,omitempty"` // for the type refused
+	Count   int                       `json:"count"`
+	Text    string                    `json:"text"`
 	// Options are alternatives among only, reopen, detach, skip_superseded, release, again, allow_undone and "allow CODE".
 	// It is empty if none applies.
 	Options []string `json:"options"`
@@ -57,7 +58,7 @@ type CanaryPlan struct {
 
 // RetryAdvice is what package ops has looked up for the warnings of a plan.
 type RetryAdvice struct {
-	UnselectedCauses []dlq.CauseShare
+	UnselectedCauses []causes.Share
 	LocalRuns        []string       // the commands that must be repeated for the restored jobs of "coppice run" to run
 	Orphans          []OrphanAdvice // it limits the suggestions to those that work
 }
@@ -66,7 +67,9 @@ type RetryAdvice struct {
 func (r *Retry) SetAdvice(a RetryAdvice) {
 	if p := &r.plan; p.Unselected > 0 {
 		r.Unselected = &Unselected{
-			Count: p.Unselected, Causes: List(a.UnselectedCauses, func(c dlq.CauseShare) CauseShare { return CauseShare(c) }),
+			Count: p.Unselected, Causes: List(a.UnselectedCauses, func(c causes.Share) CauseShare {
+				return CauseShare{c.ID, c.Headline, c.Variant, c.Count, c.Estimated}
+			}),
 			Kept: p.Kept, KeptIDs: orEmpty(p.KeptIDs), Rejected: p.Rejected, RejectedIDs: orEmpty(p.RejectedIDs),
 		}
 	}
@@ -86,7 +89,7 @@ func (e *Edit) SetAdvice(a RetryAdvice) {
 }
 
 // SetCanary adds the plan of the retry's canary, which was requested with the given size.
-func (r *Retry) SetCanary(plan *dlq.CanaryPlan, size int) {
+func (r *Retry) SetCanary(plan *bulk.CanaryPlan, size int) {
 	r.Canary = &CanaryPlan{
 		Causes: plan.Causes, Missed: List(plan.Missed, NewDeadCause), MissedKinds: orEmpty(plan.MissedKinds),
 		Size: size, Jobs: plan.Jobs, JobsWithOnly: plan.JobsWithOnly,

@@ -2,8 +2,8 @@ package view
 
 import (
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,11 +48,11 @@ type DownstreamStep struct {
 
 // DownstreamRefusal is a run that cannot be repeated.
 type DownstreamRefusal struct {
-	Schedule string               `json:"schedule" doc:"Empty if the tree is no run of a period."`
-	Period   string               `json:"period"`
-	Tree     tree.ID              `json:"tree,omitempty"`
-	Because  store.RefusedBecause `json:"because"`
-	Detail   string               `json:"detail" doc:"For people."`
+	Schedule string                    `json:"schedule" doc:"Empty if the tree is no run of a period."`
+	Period   string                    `json:"period"`
+	Tree     tree.ID                   `json:"tree,omitempty"`
+	Because  deadletter.RefusedBecause `json:"because"`
+	Detail   string                    `json:"detail" doc:"For people."`
 }
 
 // NewDownstream converts a plan. name is the schedule of a backfill, or empty.
@@ -79,7 +79,7 @@ func newDownstreamRun(r downstream.Run) DownstreamRun {
 }
 
 // SetBulk records the operation that was started.
-func (d *Downstream) SetBulk(b store.Bulk) {
+func (d *Downstream) SetBulk(b bulk.Bulk) {
 	d.Bulk = new(NewBulk(b))
 	d.Shortfall = d.Bulk.Shortfall
 }

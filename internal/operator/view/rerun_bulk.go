@@ -4,7 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,10 +30,10 @@ type Reruns struct {
 
 	Outdates int64 `json:"outdates,omitempty" doc:"The steps of other runs that needed this work. Omitted for credentials that are limited to queues."`
 
-	Refused   int64                          `json:"refused" doc:"The trees that have a matching job, and are not rerun."`
-	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
-	Refusals  []store.Refusal                `json:"refusals" doc:"The first few of each reason."`
-	Warnings  []string                       `json:"warnings" doc:"For people. Their wording may change."`
+	Refused   int64                               `json:"refused" doc:"The trees that have a matching job, and are not rerun."`
+	RefusedBy map[deadletter.RefusedBecause]int64 `json:"refused_by"`
+	Refusals  []deadletter.Refusal                `json:"refusals" doc:"The first few of each reason."`
+	Warnings  []string                            `json:"warnings" doc:"For people. Their wording may change."`
 
 	Shortfall string `json:"shortfall,omitempty" doc:"The selected work that it leaves undone. If set, it has failed."`
 
@@ -42,7 +43,7 @@ type Reruns struct {
 }
 
 // SetBulk records the operation that was started.
-func (r *Reruns) SetBulk(b store.Bulk) {
+func (r *Reruns) SetBulk(b bulk.Bulk) {
 	r.Bulk = new(NewBulk(b))
 	r.Shortfall = r.Bulk.Shortfall
 }

@@ -3,7 +3,6 @@ package view
 import (
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -65,7 +64,7 @@ type StatusExplained struct {
 	Shared map[string]int64 `json:"shared,omitempty"` // for each cause that has others too, by its id, how many the problems describe
 }
 
-func newStatusExplained(s *dlq.Status) StatusExplained {
+func newStatusExplained(s *summary.Status) StatusExplained {
 	e := summary.ExplainedOf(s)
 	out := StatusExplained{DeadLetters: e.DeadLetters, StalledTrees: e.StalledTrees, WaitingSteps: e.WaitingSteps}
 	shared := map[string]int64{}
@@ -139,7 +138,7 @@ type StatusProblem struct {
 }
 
 // NewStatusProblem returns the view of a problem.
-func NewStatusProblem(p dlq.StatusProblem) StatusProblem {
+func NewStatusProblem(p summary.Problem) StatusProblem {
 	out := StatusProblem{
 		Type: p.Type, NeedsAttention: p.NeedsAttention, Text: p.Text, Command: p.Command,
 		Queue: p.Queue, Kind: p.Kind, Limit: p.Limit, Schedule: p.Schedule, Job: p.Job, Tree: p.Tree,
@@ -179,7 +178,7 @@ type StatusWorkers struct {
 }
 
 // NewStatus returns the view of a status.
-func NewStatus(s *dlq.Status) Status {
+func NewStatus(s *summary.Status) Status {
 	groups, incomplete := summary.GroupProblems(s)
 	problems := List(s.Problems, NewStatusProblem)
 	for i, p := range s.Problems {

@@ -61,7 +61,7 @@ func (u *Unselected) add(o Unselected) {
 }
 
 func (s *RefusalSummary) addRefusals(o RefusalSummary) {
-	refused := map[store.RefusedBecause]int{}
+	refused := map[deadletter.RefusedBecause]int{}
 	maps.Copy(refused, s.Refused)
 	for because, n := range o.Refused {
 		refused[because] += n

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -57,7 +59,7 @@ func TestReasonsAreDescribedAsSentences(t *testing.T) {
 
 func TestSentencesSuggestNoCommands(t *testing.T) {
 	t.Parallel()
-	keep := NewKeep(store.DeletePlan{}, []store.Refusal{{ID: 7, Because: store.RefusedNotDead, State: tree.Ready}}, false)
+	keep := NewKeep(dlqtype.DeletePlan{}, []deadletter.Refusal{{ID: 7, Because: deadletter.RefusedNotDead, State: tree.Ready}}, false)
 	require.NotContains(t, keep.Refusals[0].Sentence, "coppice")
 	for _, because := range []store.Because{store.BecauseUnsealed, store.BecauseLocked, store.BecauseDead} {
 		require.NotContains(t, describeObstacle(store.Obstacle{Because: because}), "coppice")
@@ -67,7 +69,7 @@ func TestSentencesSuggestNoCommands(t *testing.T) {
 func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	t.Parallel()
 	for _, v := range []any{
-		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(store.DeletePlan{}, nil, false),
+		NewRetry(&dlq.Plan{}, nil, true), NewDelete(dlqtype.DeletePlan{}, nil, true), NewKeep(dlqtype.DeletePlan{}, nil, false),
 		NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
 		NewDiagnosis(Database{}, storetype.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
@@ -67,7 +68,7 @@ type site struct {
 	began     time.Time
 	journal   *journal
 	producers []*producer
-	bulk      dlq.BulkID
+	bulk      dlqtype.BulkID
 	doubtful  [][2]int // the ranges of the journal that were written during a failover
 
 	// The test's own connections, which lead only to the primary.

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -137,7 +138,7 @@ func makeDeadLetters(t *testing.T, client *engine.Client) {
 }
 
 // retryDeadLetters starts a bulk retry of the jobs of makeDeadLetters, which the reapers execute.
-func retryDeadLetters(t *testing.T, client *engine.Client, pace float64) dlq.BulkID {
+func retryDeadLetters(t *testing.T, client *engine.Client, pace float64) dlqtype.BulkID {
 	t.Helper()
 	bulk, err := dlq.New(client.Store()).Start(t.Context(), dlq.By{Actor: "test"},
 		dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Kinds: []string{"leaf"}}, Pace: pace})

@@ -76,7 +76,7 @@ func TestStepInterruptedByACrashIsNotRepeatedAutomatically(t *testing.T) {
 	workers.fill(2)
 	require.True(t, waitFor(time.Minute, func() bool { return liveJobs(t, db.Pool) == 0 }), "jobs are left")
 
-	dead, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(client.Store()), store.DeadFilter{Reason: tree.ReasonEffectInFlight},
+	dead, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(client.Store()), deadletter.DeadFilter{Reason: tree.ReasonEffectInFlight},
 		deadletter.DeadPage{Limit: store.MaxPage})
 	require.NoError(t, err)
 	require.NotEmpty(t, dead, "workers died in the middle of steps")
@@ -84,9 +84,9 @@ func TestStepInterruptedByACrashIsNotRepeatedAutomatically(t *testing.T) {
 	times, by := done(), store.By{Actor: "test"}
 	for _, d := range dead {
 		if times[strconv.FormatInt(int64(d.ID), 10)] > 0 {
-			_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(client.Store()), d.ID, store.DeadEdit{StepDone: "charge"}, store.RestoreOptions{}, by)
+			_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(client.Store()), d.ID, deadletter.Edit{StepDone: "charge"}, deadletter.RestoreOptions{}, by)
 		} else {
-			_, err = deadletter.Restore(t.Context(), pgdb.Of(client.Store()), []tree.ID{d.ID}, store.RestoreOptions{}, by)
+			_, err = deadletter.Restore(t.Context(), pgdb.Of(client.Store()), []tree.ID{d.ID}, deadletter.RestoreOptions{}, by)
 		}
 		require.NoError(t, err)
 	}

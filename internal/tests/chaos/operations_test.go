@@ -36,7 +36,7 @@ type operation struct {
 
 func operations() []operation {
 	by := store.By{Actor: "test"}
-	restore := func(o store.RestoreOptions, dead func(*fixture) []tree.ID) func(*fixture) storeCall {
+	restore := func(o deadletter.RestoreOptions, dead func(*fixture) []tree.ID) func(*fixture) storeCall {
 		return func(s *fixture) storeCall {
 			ids := dead(s)[:1]
 			return func(st *store.Store) error {
@@ -68,9 +68,9 @@ func operations() []operation {
 		}},
 		{name: "fan-out with dedup keys", long: true, prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Dedup("d")))},
 		{name: "fan-out by COPY", long: true, prepare: fanOutTo(leaves(450)...)},
-		{name: "restore", prepare: restore(store.RestoreOptions{}, (*fixture).stalled)},
-		{name: "restore that reopens", long: true, prepare: restore(store.RestoreOptions{Reopen: true}, (*fixture).orphaned)},
-		{name: "restore that detaches", long: true, prepare: restore(store.RestoreOptions{Detach: true}, (*fixture).orphaned)},
+		{name: "restore", prepare: restore(deadletter.RestoreOptions{}, (*fixture).stalled)},
+		{name: "restore that reopens", long: true, prepare: restore(deadletter.RestoreOptions{Reopen: true}, (*fixture).orphaned)},
+		{name: "restore that detaches", long: true, prepare: restore(deadletter.RestoreOptions{Detach: true}, (*fixture).orphaned)},
 		{name: "purge", prepare: func(s *fixture) storeCall {
 			s.stalled()
 			s.exec(`UPDATE coppice.queues SET dead_retention = '1 hour';

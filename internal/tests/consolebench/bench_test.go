@@ -18,9 +18,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/tests/consolebench"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -129,8 +131,8 @@ func (b *bench) serve(t *testing.T) {
 func (b *bench) findNames(t *testing.T) {
 	t.Helper()
 	if b.queryInt(t, `SELECT count(*) FROM coppice.bulks`) == 0 {
-		filter := store.DeadFilter{Queue: "billing", Text: "index out of range"}
-		operation, err := bulk.Start(t.Context(), pgdb.Of(b.store), store.BulkSpec{Kind: store.BulkRetry, Filter: filter}, store.By{Actor: "bench"})
+		filter := deadletter.DeadFilter{Queue: "billing", Text: "index out of range"}
+		operation, err := bulk.Start(t.Context(), pgdb.Of(b.store), bulk.Spec{Kind: dlq.BulkRetry, Filter: filter}, store.By{Actor: "bench"})
 		require.NoError(t, err)
 		for b.queryInt(t, `SELECT count(*) FROM coppice.bulks WHERE finished_at IS NULL`) > 0 {
 			_, err := bulk.Step(t.Context(), pgdb.Of(b.store), operation.ID)

@@ -8,10 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -120,7 +122,7 @@ func BenchmarkBulkRestore(b *testing.B) {
 			for i := 0; size > 1 && i < len(nodes); i++ {
 				nodes[i] = tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(size - 1)...)
 			}
-			spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+			spec := bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}}
 			b.ReportAllocs()
 			for b.Loop() {
 				b.StopTimer()

@@ -129,11 +129,11 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			return err
 		},
 		"list": func() error {
-			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), store.DeadFilter{RootID: dead}, deadletter.DeadPage{})
+			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), deadletter.DeadFilter{RootID: dead}, deadletter.DeadPage{})
 			return err
 		},
 		"plan a retry": func() error {
-			_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), store.DeadFilter{RootID: dead}, store.RestoreOptions{})
+			_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), deadletter.DeadFilter{RootID: dead}, deadletter.RestoreOptions{})
 			return err
 		},
 		"keep open":    func() error { return enqueue.KeepOpen(ctx, pgdb.Of(s), parent, time.Hour) },
@@ -161,14 +161,14 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
 		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
 		"edit": func() error {
-			return deadletter.EditDead(ctx, pgdb.Of(s), dead, store.DeadEdit{Priority: new(3)}, storetest.Actor())
+			return deadletter.EditDead(ctx, pgdb.Of(s), dead, deadletter.Edit{Priority: new(3)}, storetest.Actor())
 		},
 		"keep": func() error {
 			_, err := deadletter.KeepDead(ctx, pgdb.Of(s), []tree.ID{dead}, true, storetest.Actor())
 			return err
 		},
 		"plan a delete": func() error {
-			_, err := deadletter.PlanDelete(ctx, pgdb.Of(s), store.DeadFilter{IDs: []tree.ID{dead}})
+			_, err := deadletter.PlanDelete(ctx, pgdb.Of(s), deadletter.DeadFilter{IDs: []tree.ID{dead}})
 			return err
 		},
 		"delete": func() error {
@@ -176,12 +176,12 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			return err
 		},
 		"plan a restore": func() error {
-			_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), []tree.ID{dead}, store.RestoreOptions{})
+			_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), []tree.ID{dead}, deadletter.RestoreOptions{})
 			return err
 		},
 		"due": func() error { _, err := s.DueDead(ctx); return err },
 		"still refused": func() error {
-			_, err := deadletter.RecheckRefusals(ctx, pgdb.Of(s), store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: dead, Because: store.RefusedOften}})
+			_, err := deadletter.RecheckRefusals(ctx, pgdb.Of(s), deadletter.DeadFilter{Queue: "x"}, []deadletter.Refusal{{ID: dead, Because: deadletter.RefusedOften}})
 			return err
 		},
 	}
@@ -206,7 +206,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			return err
 		},
 		"restore": func() error {
-			_, err := deadletter.Restore(ctx, pgdb.Of(s), k.InsertDead(w, 1), store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(ctx, pgdb.Of(s), k.InsertDead(w, 1), deadletter.RestoreOptions{}, storetest.Actor())
 			k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 			return err
 		},

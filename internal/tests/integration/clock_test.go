@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
@@ -68,7 +69,7 @@ func TestBulkKeepsItsPaceAfterClockGoesBack(t *testing.T) {
 	spec := storetest.RetryAll()
 	spec.Pace = 100
 	b := k.MustStartBulk(spec)
-	require.Equal(t, store.BulkRunning, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkRunning, k.MustStepBulk(b.ID).State)
 	clockBack(k)
-	require.Eventually(t, func() bool { return k.MustStepBulk(b.ID).State == store.BulkDone }, storetest.Timeout, time.Millisecond)
+	require.Eventually(t, func() bool { return k.MustStepBulk(b.ID).State == dlq.BulkDone }, storetest.Timeout, time.Millisecond)
 }

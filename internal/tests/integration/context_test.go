@@ -46,13 +46,13 @@ func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 		func(ctx context.Context, id tree.ID) { _, _ = k.Hold(ctx, id, store.ScopeBranch, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.Release(ctx, id, store.ScopeBranch, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) {
-			_, _ = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+			_, _ = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{id}, deadletter.RestoreOptions{}, storetest.Actor())
 		},
 		func(ctx context.Context, id tree.ID) {
 			_, _ = deadletter.DeleteDead(ctx, pgdb.Of(k), []tree.ID{id}, storetest.Actor())
 		},
 		func(ctx context.Context, id tree.ID) {
-			_ = deadletter.EditDead(ctx, pgdb.Of(k), id, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
+			_ = deadletter.EditDead(ctx, pgdb.Of(k), id, deadletter.Edit{Args: []byte("1")}, storetest.Actor())
 		},
 		func(ctx context.Context, _ tree.ID) { _, _ = k.PauseQueue(ctx, "q", storetest.Actor()) },
 		func(ctx context.Context, _ tree.ID) { _, _ = lease.Rescue(ctx, pgdb.Of(k), 10) },

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/util/export"
 	"github.com/coppicehq/coppice/store"
@@ -46,14 +47,14 @@ func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
 	const shown, hidden = `"outcome":"completed","value":{"z":1e309,"a":2}}]`, `"value":"(hidden)"`
 	exported := func(db *pgdb.DB, include func(string) bool) string {
 		var out bytes.Buffer
-		_, err := archive.Export(t.Context(), db, &out, store.DeadFilter{All: true}, archive.Options{Format: export.JSONLines, Include: include})
+		_, err := archive.Export(t.Context(), db, &out, deadletter.DeadFilter{All: true}, archive.Options{Format: export.JSONLines, Include: include})
 		require.NoError(t, err)
 		return out.String()
 	}
 	require.Equal(t, 2, strings.Count(exported(db.Redacted(), nil), shown))
 	require.Equal(t, 2, strings.Count(exported(db, func(queue string) bool { return queue == "load" }), hidden))
 	k.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('a', true) ON CONFLICT (name) DO UPDATE SET hidden = true`)
-	_, refused := archive.Export(t.Context(), db.Redacted(), &bytes.Buffer{}, store.DeadFilter{All: true}, archive.Options{Format: export.JSONLines})
+	_, refused := archive.Export(t.Context(), db.Redacted(), &bytes.Buffer{}, deadletter.DeadFilter{All: true}, archive.Options{Format: export.JSONLines})
 	require.ErrorContains(t, refused, `queue "a" is hidden`)
 
 	k.MustSetDeadRetention("load", time.Hour)

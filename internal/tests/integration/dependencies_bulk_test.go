@@ -6,9 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -18,10 +21,10 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	retryOf := func(queue string) store.BulkSpec {
-		return store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: queue}}
+	retryOf := func(queue string) bulk.Spec {
+		return bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: queue}}
 	}
-	count := func(id store.BulkID) store.BulkOutcomes {
+	count := func(id dlqtype.BulkID) bulk.Outcomes {
 		b, err := bulk.CountOutcomes(t.Context(), pgdb.Of(k.Store), id)
 		require.NoError(t, err)
 		b.Outcomes.CountedAt = time.Time{}
@@ -34,15 +37,15 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		}
 		k.Kill(w, "fetch", 3)
 		spec := retryOf("fetch")
-		spec.Pace, spec.Stop = 0.001, &store.BulkStop{Share: 0.5, After: 1}
+		spec.Pace, spec.Stop = 0.001, &bulk.Stop{Share: 0.5, After: 1}
 		id := k.MustStartBulk(spec).ID
 		require.EqualValues(t, 1, k.MustStepBulk(id).Jobs)
 		k.CompleteNext(w, "fetch", 1)
-		require.Equal(t, store.BulkOutcomes{Completed: 1, Live: 2}, count(id))
+		require.Equal(t, bulk.Outcomes{Completed: 1, Live: 2}, count(id))
 		k.CompleteNext(w, "clean", 1)
 		k.Kill(w, "load", 1)
-		require.Equal(t, store.BulkStopped, k.MustStepBulk(id).State)
-		require.Equal(t, store.BulkOutcomes{Completed: 2, Died: 1, Final: true}, count(id))
+		require.Equal(t, dlq.BulkStopped, k.MustStepBulk(id).State)
+		require.Equal(t, bulk.Outcomes{Completed: 2, Died: 1, Final: true}, count(id))
 	})
 
 	t.Run("it stops if a finalizer dies, and counts none that completes", func(t *testing.T) {
@@ -51,25 +54,25 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		}
 		k.Kill(w, "part", 3)
 		spec := retryOf("part")
-		spec.Pace, spec.Stop = 0.001, &store.BulkStop{Share: 0.5, After: 1}
+		spec.Pace, spec.Stop = 0.001, &bulk.Stop{Share: 0.5, After: 1}
 		id := k.MustStartBulk(spec).ID
 		require.EqualValues(t, 1, k.MustStepBulk(id).Jobs)
-		require.Equal(t, store.BulkOutcomes{Live: 1}, count(id))
+		require.Equal(t, bulk.Outcomes{Live: 1}, count(id))
 		k.CompleteNext(w, "part", 1)
-		require.Equal(t, store.BulkOutcomes{Completed: 1}, count(id), "no worker serves the finalizer")
+		require.Equal(t, bulk.Outcomes{Completed: 1}, count(id), "no worker serves the finalizer")
 		k.Exec(`UPDATE coppice.workers SET queues = '{sum,report}', finalizes = ARRAY(SELECT DISTINCT kind FROM coppice.jobs)`)
 		k.CompleteNext(w, "sum", 1)
-		require.Equal(t, store.BulkOutcomes{Completed: 1, Live: 1}, count(id))
+		require.Equal(t, bulk.Outcomes{Completed: 1, Live: 1}, count(id))
 		k.Kill(w, "report", 1)
-		require.Equal(t, store.BulkStopped, k.MustStepBulk(id).State)
-		require.Equal(t, store.BulkOutcomes{Completed: 1, Died: 1, Final: true}, count(id))
+		require.Equal(t, dlq.BulkStopped, k.MustStepBulk(id).State)
+		require.Equal(t, bulk.Outcomes{Completed: 1, Died: 1, Final: true}, count(id))
 
 		id = k.RunBulk(k.MustStartBulk(retryOf("part")).ID).ID
 		for _, queue := range []string{"part", "sum", "report"} {
 			require.False(t, count(id).Final, queue)
 			k.CompleteNext(w, queue, 2)
 		}
-		require.Equal(t, store.BulkOutcomes{Completed: 2, Final: true}, count(id))
+		require.Equal(t, bulk.Outcomes{Completed: 2, Final: true}, count(id))
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulk_finalizers`))
 	})
 
@@ -91,15 +94,15 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		k.Kill(w, "a", 1)
 		first := k.RunBulk(k.MustStartBulk(retryOf("a")).ID).ID
 		k.Kill(w, "a", 1)
-		require.Equal(t, store.BulkOutcomes{Died: 1, Live: 1, Stalled: 1}, count(first))
+		require.Equal(t, bulk.Outcomes{Died: 1, Live: 1, Stalled: 1}, count(first))
 		second := k.RunBulk(k.MustStartBulk(retryOf("a")).ID).ID
-		require.Equal(t, store.BulkOutcomes{Died: 1, Final: true}, count(first))
+		require.Equal(t, bulk.Outcomes{Died: 1, Final: true}, count(first))
 		require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Actor())))
-		require.Equal(t, store.BulkOutcomes{Live: 2, Held: 2}, count(second))
+		require.Equal(t, bulk.Outcomes{Live: 2, Held: 2}, count(second))
 		k.MustCancel(ids[1], store.ScopeJob)
 		k.RequireState(tree.Cancelled, ids[2])
-		require.Equal(t, store.BulkOutcomes{Cancelled: 2}, count(second), "the root may yet add a round")
+		require.Equal(t, bulk.Outcomes{Cancelled: 2}, count(second), "the root may yet add a round")
 		k.MustCancel(ids[0], store.ScopeTree)
-		require.Equal(t, store.BulkOutcomes{Cancelled: 2, Final: true}, count(second))
+		require.Equal(t, bulk.Outcomes{Cancelled: 2, Final: true}, count(second))
 	})
 }

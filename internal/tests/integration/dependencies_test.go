@@ -60,7 +60,7 @@ func TestADependentStartsWithItsLastDependency(t *testing.T) {
 	_, err = k.Pool().Exec(t.Context(), `UPDATE coppice.jobs SET sealed = true WHERE id = $1`, ids[1]) // as older releases do
 	require.ErrorContains(t, err, "waits for its dependencies")
 
-	k.MustRestore(store.RestoreOptions{}, ids[3])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[3])
 	skipped := storetest.Completed(&k.MustClaim(w, "b", 1)[0])
 	skipped.Error, skipped.Result = "not needed", nil
 	k.MustSettle(w, skipped)
@@ -109,7 +109,7 @@ func TestPreviewsCountDependents(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(keyed("g", tree.OnMissing(tree.MissingCancel)).Add(keyed("a")), keyed("b g"), keyed("c b"), keyed("d")))
 	deadLetterJob(t, k, ids[2])
-	plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k.Store), store.DeadFilter{All: true})
+	plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k.Store), deadletter.DeadFilter{All: true})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, plan.Cancelled)
 	require.Equal(t, 3, k.MustDeleteDead(ids[2]).Cancelled)
@@ -128,7 +128,7 @@ func TestRestoredDependentsCatchUp(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&a[0]))
 	cascade()
 	k.MustDeleteDead(ids[6])
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	requireReady(k, "b x")
 	k.RequireState(tree.Cancelled, ids[7])
 }
@@ -140,22 +140,22 @@ func TestAReopenedDependencyIsAwaitedAgainUnlessItWasUsed(t *testing.T) {
 	ids := k.MustInsert(storetest.Tree(keyed("g", tree.OnDead(tree.Proceed)).Add(keyed("x")), keyed("b"), keyed("d b g")))
 	k.Kill(w, "x", 1)
 	k.CompleteNext(w, "g", 1)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Reopen: true}, ids[2]).Reopened)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[2]).Reopened)
 	k.CompleteNext(w, "b", 1)
 	requireReady(k, "x")
 	k.Kill(w, "x", 1)
 	k.CompleteNext(w, "g", 1)
-	refusal := func(o store.RestoreOptions, id tree.ID) store.RefusedBecause {
+	refusal := func(o deadletter.RestoreOptions, id tree.ID) deadletter.RefusedBecause {
 		got, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store), []tree.ID{id}, o, storetest.Actor())
 		require.NoError(t, err)
 		require.Len(t, got.Refused, 1)
 		return got.Refused[0].Because
 	}
-	require.Equal(t, store.RefusedResultUsed, refusal(store.RestoreOptions{Reopen: true}, ids[2]))
+	require.Equal(t, deadletter.RefusedResultUsed, refusal(deadletter.RestoreOptions{Reopen: true}, ids[2]))
 
 	k.Kill(w, "d", 1)
 	k.MustCancel(ids[0], store.ScopeTree)
-	require.Equal(t, store.RefusedInputsGone, refusal(store.RestoreOptions{Detach: true}, ids[4]))
+	require.Equal(t, deadletter.RefusedInputsGone, refusal(deadletter.RestoreOptions{Detach: true}, ids[4]))
 }
 
 func TestASignalStepAmongDependencies(t *testing.T) {

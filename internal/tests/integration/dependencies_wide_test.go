@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -74,7 +75,7 @@ func workOfHourglass(t *testing.T, n int) map[string]float64 {
 		k.Kill(w, "first", 1)
 		require.NoError(t, control.CascadeWaiting(ctx, pgdb.Of(k.Store), ids[0]))
 	})
-	measure("retry", func(_ context.Context, k *storetest.Fixture) { k.MustRestore(store.RestoreOptions{}, ids[0]) })
+	measure("retry", func(_ context.Context, k *storetest.Fixture) { k.MustRestore(deadletter.RestoreOptions{}, ids[0]) })
 
 	outcomes := pgdb.Column(pgdb.Pointers(k.MustClaim(w, "first", n)), storetest.Completed)
 	slices.Reverse(outcomes) // the worst order for a step that always watches its last key
@@ -150,7 +151,7 @@ func TestUnblockingDoesNotReadTheListOfDependenciesForEachOfThem(t *testing.T) {
 	k.Kill(w, "first", 1)
 	require.NoError(t, control.CascadeWaiting(ctx, pgdb.Of(k.Store), ids[0]))
 	k.Exec(`ANALYZE coppice.dead_jobs`)
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	k.CompleteNext(w, "first", n-1)
 	outcome := storetest.Completed(&k.MustClaim(w, "first", 1)[0])
 	require.NoError(t, pgx.BeginFunc(ctx, k.Pool(), func(tx pgx.Tx) error {
@@ -174,7 +175,7 @@ func TestUnblockingAfterARetryDoesNotSearchTheDeadLetters(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Tree(keyed("a"), keyed("b a")))
 	k.Kill(w, "a", 1)
-	k.MustRestore(store.RestoreOptions{}, ids[1])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 	outcome := storetest.Completed(&k.MustClaim(w, "a", 1)[0])
 	require.NoError(t, pgx.BeginFunc(ctx, k.Pool(), func(tx pgx.Tx) error {
 		searches := func() (n int) {

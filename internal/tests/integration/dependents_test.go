@@ -9,9 +9,9 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -39,7 +39,7 @@ func TestTheInputOfADependentWithoutHistoryIsNotReopened(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.history WHERE id = $1`, ids[3]) // the fixture keeps what a worker would not
 	got, err := dlq.New(k.Store).Retry(t.Context(), storetest.Actor(), dlq.Options{Reopen: true}, ids[2])
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
 }
 
 func TestARestoreCancelsAndCountsDependentsThatCannotRun(t *testing.T) {
@@ -84,7 +84,7 @@ func TestRestoredDependentsOfASignalStepAwaitIt(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(tree.WaitFor("approve", 0, tree.Key("s")), keyed("b s")))
 	deadLetterJob(t, k, ids[2])
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}})
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}})
 	k.RunBulk(b.ID)
 	b, err := bulk.CountOutcomes(t.Context(), pgdb.Of(k.Store), b.ID)
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestACanaryFailsWithADependent(t *testing.T) {
 		k.MustInsert(storetest.Tree(keyed("a"), keyed("b a")))
 		k.Kill(w, "a", 1)
 	}
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Canary: &store.Canary{Trees: 1}})
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}, Canary: &bulk.Canary{Trees: 1}})
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, "a", 1)
 	k.Kill(w, "b", 1)

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,7 +56,7 @@ func TestRetentionFloorOfCenturiesIsReported(t *testing.T) {
 	k.Worker()
 	k.Exec(`UPDATE coppice.queues SET dead_floor = '500 years'`)
 	_, err := deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, new(24*time.Hour), storetest.Actor())
-	require.ErrorAs(t, err, new(*store.FloorError))
+	require.ErrorAs(t, err, new(*dlqtype.FloorError))
 }
 
 func TestMaxSpreadDoesNotOverflowOnLargeTree(t *testing.T) {
@@ -69,6 +69,6 @@ func TestMaxSpreadDoesNotOverflowOnLargeTree(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args)
 		SELECT i + 1, 1, 1, 'dead', 'fatal', 'task', 'default', '{}' FROM generate_series(1, $1::bigint) i`, n)
 	k.Exec(`SELECT setval('coppice.job_ids', 100000)`)
-	k.MustRestore(store.RestoreOptions{Spread: tree.MaxDuration}, 2)
+	k.MustRestore(deadletter.RestoreOptions{Spread: tree.MaxDuration}, 2)
 	require.InEpsilon(t, tree.MaxDuration, k.MustJob(n+1).DueIn, 0.001)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -137,7 +138,7 @@ func (e *endings) retryAll(o dlq.Options, n int, because dlq.RefusedBecause) {
 	require.NoError(e.T, err)
 	id := e.MustStartBulk(spec).ID
 	e.RunBulk(id)
-	done, err := e.Bulk(e.T.Context(), id)
+	done, err := bulk.Get(e.T.Context(), pgdb.Of(e), id)
 	require.NoError(e.T, err)
 	require.Equal(e.T, []int{n, n, plan.Jobs, 0}, []int{plan.RefusedBy[because], int(done.RefusedBy[because]), int(done.Jobs), int(done.Failed)})
 }

@@ -49,7 +49,7 @@ func TestManyDeathsInsertOneFailureJobUntilTheRetry(t *testing.T) {
 		k.Kill(w, "a", 50)
 	}
 	k.Kill(w, "b", 1)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Only: true}, ids[2]).Jobs, "the live notification delays nothing")
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Only: true}, ids[2]).Jobs, "the live notification delays nothing")
 	requireFailures(k, w, stalledBy(ids[0], ids[2]))
 	k.Kill(w, "a", 1)
 	requireFailures(k, w, stalledBy(ids[0], ids[2]))
@@ -126,7 +126,7 @@ func TestAStallDuringARetryInsertsAnotherFailureJob(t *testing.T) {
 	requireFailures(k, w, stalledBy(ids[0], ids[2]))
 	commit, done := k.Lock(`SELECT FROM coppice.dead_jobs FOR UPDATE`), make(chan error, 1)
 	go func() {
-		done <- storetest.ErrorOf(deadletter.Restore(t.Context(), pgdb.Of(k.Store), ids[2:3], store.RestoreOptions{}, storetest.Actor()))
+		done <- storetest.ErrorOf(deadletter.Restore(t.Context(), pgdb.Of(k.Store), ids[2:3], deadletter.RestoreOptions{}, storetest.Actor()))
 	}()
 	k.WaitBlocked(1)
 	k.Kill(w, "b", 1)
@@ -153,18 +153,18 @@ func TestAnUndoJobWaitsForTheTreeAndGuardsItsRetry(t *testing.T) {
 	settleAndCascade(storetest.Completed(running))
 	requireReady(k, "failure")
 
-	allow := store.RestoreOptions{AllowUndone: true}
-	refusals := func(o store.RestoreOptions, ids ...tree.ID) []store.Refusal {
+	allow := deadletter.RestoreOptions{AllowUndone: true}
+	refusals := func(o deadletter.RestoreOptions, ids ...tree.ID) []deadletter.Refusal {
 		restored, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store), ids, o, storetest.Actor())
 		require.NoError(t, err)
 		return restored.Refused
 	}
-	require.Equal(t, store.RefusedUndoing, refusals(allow, ids[2])[0].Because)
+	require.Equal(t, deadletter.RefusedUndoing, refusals(allow, ids[2])[0].Because)
 	undo := k.KillWithError(w, "failure", "down")
-	require.Equal(t, store.RefusedUndoing, refusals(allow, ids[2], undo)[0].Because)
+	require.Equal(t, deadletter.RefusedUndoing, refusals(allow, ids[2], undo)[0].Because)
 	requireFailures(k, w, tree.Failure{Tree: ids[0], Reason: tree.FailureDead, Job: ids[2]})
-	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedUndone, Ancestor: undo}},
-		refusals(store.RestoreOptions{}, ids[2]))
+	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedUndone, Ancestor: undo}},
+		refusals(deadletter.RestoreOptions{}, ids[2]))
 	for _, olderRelease := range []string{
 		`WITH d AS (DELETE FROM coppice.dead_jobs RETURNING *)
 			INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT id, root_id, 'ready', queue, kind, args FROM d`,

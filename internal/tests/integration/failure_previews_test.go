@@ -15,6 +15,8 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -41,9 +43,9 @@ func randomBranch(r *rand.Rand, depth int) *tree.Node {
 // applyPlanned plans an action on a job and applies it. It returns the failure jobs that the plan named.
 func applyPlanned(k *storetest.Fixture, action string, id tree.ID) (named *tree.FailurePreview) {
 	ctx, s := k.T.Context(), &ops.Session{Store: k.Store, By: storetest.Actor()}
-	sel := ops.DeadSelection{Filter: dlq.Filter{IDs: []tree.ID{id}}, ByID: true}
+	sel := ops.DeadSelection{Filter: deadletter.DeadFilter{IDs: []tree.ID{id}}, ByID: true}
 	decider := map[string]ops.Decider{
-		"dismiss": (*dlq.Letters).Dismiss, "undismiss": (*dlq.Letters).Undismiss, "complete": ops.Completing([]byte("1")),
+		"dismiss": decision.Dismiss, "undismiss": decision.Undismiss, "complete": ops.Completing([]byte("1")),
 	}[action]
 	var apply func(context.Context) error
 	switch {

@@ -56,7 +56,7 @@ func FuzzSchema(f *testing.F) {
 		for _, c := range k.MustClaim(w, tree.DefaultQueue, 2) {
 			k.MustSettle(w, storetest.Dead(&c))
 		}
-		back, err := deadletter.Restore(ctx, pgdb.Of(s), ids[1:], store.RestoreOptions{}, storetest.Actor())
+		back, err := deadletter.Restore(ctx, pgdb.Of(s), ids[1:], deadletter.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 2, back.Jobs)
 		require.NoError(t, s.Notify(ctx, []string{"q"}))

@@ -9,8 +9,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -131,10 +133,10 @@ func FuzzLookups(f *testing.F) {
 			"explain a tree": func() error { _, err := in.ExplainTree(ctx, id, int(n)); return err },
 			"children":       func() error { _, _, err := in.Children(ctx, id, id, id, int(n)); return err },
 			"errors":         func() error { _, err := in.Errors(ctx, id, int(n)); return err },
-			"bulks":          func() error { _, err := in.Bulks(ctx, store.BulkID(n), int(n)); return err },
-			"a bulk":         func() error { _, err := in.Bulk(ctx, store.BulkID(n)); return err },
+			"bulks":          func() error { _, err := in.Bulks(ctx, dlqtype.BulkID(n), int(n)); return err },
+			"a bulk":         func() error { _, err := bulk.Get(ctx, pgdb.Of(in), dlqtype.BulkID(n)); return err },
 			"restore": func() error {
-				_, err := deadletter.Restore(ctx, pgdb.Of(in), []tree.ID{id}, store.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Actor())
+				_, err := deadletter.Restore(ctx, pgdb.Of(in), []tree.ID{id}, deadletter.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Actor())
 				return err
 			},
 			"delete": func() error {
@@ -150,7 +152,7 @@ func FuzzLookups(f *testing.F) {
 				return err
 			},
 			"edit": func() error {
-				return deadletter.EditDead(ctx, pgdb.Of(in), id, store.DeadEdit{StepDone: text, StepResult: []byte(text)}, storetest.Actor())
+				return deadletter.EditDead(ctx, pgdb.Of(in), id, deadletter.Edit{StepDone: text, StepResult: []byte(text)}, storetest.Actor())
 			},
 		} {
 			var pg *pgconn.PgError

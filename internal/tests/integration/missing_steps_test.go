@@ -91,9 +91,9 @@ func TestAnApprovalWithoutHistoryPreventsAReopening(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	approve(t, k, ids[0], nil)
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[3:4], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[3:4], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[3], Because: store.RefusedResultUsed, Ancestor: ids[1]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[3], Because: deadletter.RefusedResultUsed, Ancestor: ids[1]}}, got.Refused)
 }
 
 func TestAJobIsNotReopenedWithoutARequiredChild(t *testing.T) {
@@ -104,9 +104,9 @@ func TestAJobIsNotReopenedWithoutARequiredChild(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.MustDeleteDead(ids[1])
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedResultsGone, Ancestor: ids[0]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedResultsGone, Ancestor: ids[0]}}, got.Refused)
 }
 
 func TestARequiredChildIsReplacedOnlyByItsOwnKind(t *testing.T) {

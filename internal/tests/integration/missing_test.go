@@ -8,10 +8,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -55,7 +58,7 @@ func departures() map[string]func(*testing.T, *storetest.Fixture, tree.ID) {
 		"deleted in bulk": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
 			t.Helper()
 			deadLetterJob(t, k, id)
-			k.RunBulk(k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, IDs: []tree.ID{id}}).ID)
+			k.RunBulk(k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, IDs: []tree.ID{id}}).ID)
 		},
 		"purged": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
 			t.Helper()
@@ -68,7 +71,7 @@ func departures() map[string]func(*testing.T, *storetest.Fixture, tree.ID) {
 			t.Helper()
 			deadLetterJob(t, k, id)
 			successor := k.MustInsert(storetest.Deduped("key"))[0]
-			require.Equal(t, 1, k.MustRestore(store.RestoreOptions{SkipSuperseded: true}, id).Skipped)
+			require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: true}, id).Skipped)
 			k.MustCancel(successor, store.ScopeJob)
 		},
 	}
@@ -143,10 +146,10 @@ func TestADeadParentThatLostARequiredChildIsCancelledWhenRetried(t *testing.T) {
 		deadLetterJob(t, k, ids[1])
 		k.MustDeleteDead(ids[1])
 		k.RequireState(tree.Dead, ids[0])
-		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k.Store), ids[:1], store.RestoreOptions{})
+		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k.Store), ids[:1], deadletter.RestoreOptions{})
 		require.NoError(t, err)
 		assert.Equal(t, 1, plan.Cancelled)
-		assert.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, ids[0]).Cancelled)
+		assert.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{}, ids[0]).Cancelled)
 		k.RequireState(tree.Cancelled, append(ids[2:], ids[0])...)
 		assert.Contains(t, k.MustJob(ids[0]).Error, fmt.Sprintf("without job %d", ids[1]))
 	}
@@ -158,9 +161,9 @@ func TestADeleteTellsFinalizersThatRunFromThoseThatAreCancelled(t *testing.T) {
 	ids := k.MustInsert(storetest.Tree(tree.WaitFor("approve", time.Hour)), storetest.Tree(storetest.Tasks(1)...))
 	deadLetterJob(t, k, ids[1])
 	deadLetterJob(t, k, ids[3])
-	plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k.Store), store.DeadFilter{All: true})
+	plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k.Store), deadletter.DeadFilter{All: true})
 	require.NoError(t, err)
-	assert.Equal(t, store.DeletePlan{Matched: 2, Finalizers: 1, Cancelled: 1}, plan)
+	assert.Equal(t, dlqtype.DeletePlan{Matched: 2, Finalizers: 1, Cancelled: 1}, plan)
 	got := k.MustDeleteDead(ids[1], ids[3])
 	assert.Equal(t, []int{1, 1}, []int{got.Resumed, got.Cancelled})
 }

@@ -340,14 +340,14 @@ func (c *deadModel) remove(t *rapid.T) {
 	got, err := deadletter.DeleteDead(c.T.Context(), pgdb.Of(c), ids, storetest.Actor())
 	require.NoError(t, err)
 	gone := map[tree.ID]bool{}
-	var refused []store.Refusal
+	var refused []deadletter.Refusal
 	for i, id := range ids {
 		switch s := c.jobs[id]; {
 		case slices.Contains(ids[:i], id):
 		case s.State != tree.Dead:
-			refused = append(refused, store.Refusal{ID: id, Because: store.RefusedNotDead, State: s.State})
+			refused = append(refused, deadletter.Refusal{ID: id, Because: deadletter.RefusedNotDead, State: s.State})
 		case s.Pending > 0:
-			refused = append(refused, store.Refusal{ID: id, Because: store.RefusedLiveChildren})
+			refused = append(refused, deadletter.Refusal{ID: id, Because: deadletter.RefusedLiveChildren})
 		default:
 			gone[id] = true
 		}
@@ -401,7 +401,7 @@ func (c *deadModel) editOrKeep(t *rapid.T) {
 	ids := c.drawDead(t)
 	if rapid.Bool().Draw(t, "edit") {
 		priority := rapid.IntRange(-1, 1).Draw(t, "priority")
-		err := deadletter.EditDead(c.T.Context(), pgdb.Of(c), ids[0], store.DeadEdit{Priority: &priority}, storetest.Actor())
+		err := deadletter.EditDead(c.T.Context(), pgdb.Of(c), ids[0], deadletter.Edit{Priority: &priority}, storetest.Actor())
 		if s := c.jobs[ids[0]]; s.State == tree.Dead {
 			require.NoError(t, err)
 			s.Priority = priority

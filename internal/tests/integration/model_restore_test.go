@@ -9,7 +9,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,16 +24,16 @@ func (c *deadModel) terminating(s *deadModelJob) bool {
 
 // restorePath is the predicted effect of restoring one entry.
 type restorePath struct {
-	refused  *store.Refusal
+	refused  *deadletter.Refusal
 	detached *deadModelJob // the orphan that becomes a root
 	reopened []*deadModelJob
 	path     []*deadModelJob // the entry and its ancestors that are dead
 }
 
-func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restorePath) {
+func (c *deadModel) predictPath(id tree.ID, o deadletter.RestoreOptions) (out restorePath) {
 	s := c.jobs[id]
 	if s.State != tree.Dead {
-		out.refused = &store.Refusal{ID: id, Because: store.RefusedNotDead, State: s.State}
+		out.refused = &deadletter.Refusal{ID: id, Because: deadletter.RefusedNotDead, State: s.State}
 		return out
 	}
 	var orphan *deadModelJob
@@ -47,23 +46,23 @@ func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restore
 		if p == nil {
 			return out
 		}
-		because := store.RefusedBecause("")
+		because := deadletter.RefusedBecause("")
 		switch {
 		case p.State == tree.Dead:
 		case p.State.Live():
 			if c.terminating(p) {
-				out.refused = &store.Refusal{ID: id, Because: store.RefusedClosing, Ancestor: p.ID}
+				out.refused = &deadletter.Refusal{ID: id, Because: deadletter.RefusedClosing, Ancestor: p.ID}
 			}
 			return out
 		case p.State == tree.Cancelled:
-			because = store.RefusedCancelled
+			because = deadletter.RefusedCancelled
 		case p.State != tree.Completed:
-			because = store.RefusedGone
+			because = deadletter.RefusedGone
 		case !o.Reopen:
-			because = store.RefusedOrphan
+			because = deadletter.RefusedOrphan
 		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed, p.missing,
 			p.requires && len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Dead })) < p.Dead:
-			because = store.RefusedResultsGone
+			because = deadletter.RefusedResultsGone
 		default:
 			out.reopened = append(out.reopened, p)
 		}
@@ -72,7 +71,7 @@ func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restore
 		}
 		if because != "" {
 			if !o.Detach {
-				out.refused = &store.Refusal{ID: id, Because: because, Ancestor: p.ID}
+				out.refused = &deadletter.Refusal{ID: id, Because: because, Ancestor: p.ID}
 				return out
 			}
 			return restorePath{detached: orphan, path: upToOrphan}
@@ -82,7 +81,7 @@ func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restore
 }
 
 // suspend makes a live finalizer wait again.
-func (s *deadModelJob) suspend(want *store.Restored) {
+func (s *deadModelJob) suspend(want *deadletter.Restored) {
 	switch s.State {
 	case tree.Running:
 		want.Stopped++
@@ -95,11 +94,11 @@ func (s *deadModelJob) suspend(want *store.Restored) {
 
 func (c *deadModel) restoreSome(t *rapid.T) {
 	ids := c.drawDead(t)
-	o := store.RestoreOptions{
+	o := deadletter.RestoreOptions{
 		Again: true, // a walk restores some jobs many times
 		Only:  rapid.Bool().Draw(t, "only"), Detach: rapid.IntRange(0, 3).Draw(t, "detach") == 0, Reopen: rapid.IntRange(0, 2).Draw(t, "reopen") == 0,
 	}
-	var plan *store.RestorePlan
+	var plan *deadletter.RestorePlan
 	var err error
 	if rapid.IntRange(0, 3).Draw(t, "plan") == 0 {
 		plan, err = deadletter.PlanRestore(c.T.Context(), pgdb.Of(c), ids, o)
@@ -120,8 +119,8 @@ func (c *deadModel) restoreSome(t *rapid.T) {
 }
 
 // restore applies a restore to the model and returns the expected result.
-func (c *deadModel) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
-	want := &store.Restored{}
+func (c *deadModel) restore(ids []tree.ID, o deadletter.RestoreOptions) *deadletter.Restored {
+	want := &deadletter.Restored{}
 	var paths []restorePath
 	for i, id := range ids {
 		if slices.Contains(ids[:i], id) {

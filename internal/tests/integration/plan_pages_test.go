@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -33,7 +34,7 @@ type query struct {
 // largeTables returns tables of over a thousand pages, with the rows of interest at the end. analysed says when ANALYZE ran.
 func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	t.Helper()
-	const jobs = store.MaxRestoreEntries + 200 // more than a restore plan examines
+	const jobs = deadletter.MaxRestoreEntries + 200 // more than a restore plan examines
 	k := storetest.NewSparse(t)
 	busy, dead := k.Worker(), k.Worker()
 	if analysed == "when empty" {
@@ -120,7 +121,7 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 				}},
 				"past retention": {do: func(s *store.Store) error { _, err := s.DueDead(ctx); return err }},
 			}
-			for name, f := range map[string]store.DeadFilter{
+			for name, f := range map[string]deadletter.DeadFilter{
 				"all": {All: true}, "tree": {RootID: 3000000}, "parent": {ParentID: 3000000}, "queue": {Queue: "crowd"}, "fingerprint": {Fingerprint: "card"}, "text": {Text: "x", Kind: "task"},
 			} {
 				queries["delete by "+name] = query{do: func(s *store.Store) error {
@@ -128,7 +129,7 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 					return err
 				}}
 			}
-			for name, f := range map[string]store.DeadFilter{
+			for name, f := range map[string]deadletter.DeadFilter{
 				"tree": {RootID: 3000000}, "queue": {Queue: "few"}, "fingerprint": {Fingerprint: "card"}, "fingerprint in a queue": {Fingerprint: "card", Queue: "crowd", Kind: "task"}, "ids": {IDs: ids},
 			} {
 				queries["list by "+name] = query{do: func(s *store.Store) error {
@@ -141,19 +142,19 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 					return err
 				}}
 				queries["plan of a retry by "+name] = query{do: func(s *store.Store) error {
-					_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), f, store.RestoreOptions{})
+					_, _, err := deadletter.PlanMatching(ctx, pgdb.Of(s), f, deadletter.RestoreOptions{})
 					return err
 				}}
 				queries["past retention by "+name] = query{counts: true, do: func(s *store.Store) error { _, err := deadletter.PlanUnkeep(ctx, pgdb.Of(s), f); return err }}
 				queries["groups by "+name] = query{counts: true, do: func(s *store.Store) error { _, _, err := deadletter.DeadGroups(ctx, pgdb.Of(s), f); return err }}
 				queries["start of a bulk by "+name] = query{counts: true, do: func(s *store.Store) error {
-					spec := store.BulkSpec{Kind: store.BulkDelete, Filter: f}
+					spec := bulk.Spec{Kind: dlq.BulkDelete, Filter: f}
 					if f.IDs != nil {
-						spec = store.BulkSpec{Kind: store.BulkDelete, IDs: f.IDs}
+						spec = bulk.Spec{Kind: dlq.BulkDelete, IDs: f.IDs}
 					}
 					b, err := bulk.Start(ctx, pgdb.Of(s), spec, storetest.Actor())
 					require.NoError(t, err)
-					_, err = s.CancelBulk(ctx, b.ID, storetest.Actor())
+					_, err = bulk.Cancel(ctx, pgdb.Of(s), b.ID, storetest.Actor())
 					return err
 				}}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -29,7 +30,7 @@ func TestARerunStartsADeadlineThatARetryCleared(t *testing.T) {
 		if name == "reopened" {
 			k.CompleteNext(w, tree.DefaultQueue, 1)
 		}
-		k.MustRestore(store.RestoreOptions{Reopen: true}, ids[len(ids)-1])
+		k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[len(ids)-1])
 		require.Nil(t, k.MustJob(ids[0]).DeadlineAt, name)
 		k.MustCancel(ids[0], store.ScopeTree)
 

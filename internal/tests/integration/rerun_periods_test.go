@@ -8,10 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -38,11 +42,11 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.rerun_bulks WHERE needs_schema > 77 AND pace <= 1e6 AND tokens + withheld_tokens < -1e9`),
 		"release 0.4.0 would run the step")
 	require.Zero(t, started.Pace)
-	ended, err := e.Store.RunBulk(t.Context(), started.ID, nil)
+	ended, err := bulk.Run(t.Context(), pgdb.Of(e.Store), started.ID, nil)
 	require.NoError(t, err)
-	require.Equal(t, bulk.RerunOutcomes{Live: 5}, ended.Rerun.Outcomes)
-	outcomes := func() bulk.RerunOutcomes {
-		b, err := e.Bulk(t.Context(), started.ID)
+	require.Equal(t, dlqtype.RerunOutcomes{Live: 5}, ended.Rerun.Outcomes)
+	outcomes := func() dlqtype.RerunOutcomes {
+		b, err := bulk.Get(t.Context(), pgdb.Of(e), started.ID)
 		require.NoError(t, err)
 		return b.Rerun.Outcomes
 	}
@@ -52,11 +56,11 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	stalled := e.run("!charge") - 1
 	cancelled := e.run("charge") - 1
 	e.MustCancel(cancelled, store.ScopeTree)
-	want := bulk.RerunOutcomes{Completed: 1, Failed: 2, Cancelled: 1, Live: 1}
+	want := dlqtype.RerunOutcomes{Completed: 1, Failed: 2, Cancelled: 1, Live: 1}
 	require.Equal(t, want, outcomes())
 	plan := e.planReruns(spec)
 	require.Equal(t, []tree.ID{dead}, plan.Trees, "the cancelled rerun has charged")
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedRerunBefore: 2, store.RefusedCutShort: 1, store.RefusedNotEnded: 1}, plan.RefusedBy)
+	require.Equal(t, map[deadletter.RefusedBecause]int64{deadletter.RefusedRerunBefore: 2, rerun.RefusedCutShort: 1, deadletter.RefusedNotEnded: 1}, plan.RefusedBy)
 	spec.Replace = true
 	require.Equal(t, []tree.ID{dead, stalled}, e.planReruns(spec).Trees)
 

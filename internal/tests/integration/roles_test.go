@@ -37,12 +37,15 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 		"explain": func() error { _, err := reader.Explain(ctx, live); return err },
 		"a tree":  func() error { _, err := reader.ExplainTree(ctx, ids[0], 10); return err },
 		"dead letters": func() error {
-			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(reader), store.DeadFilter{}, deadletter.DeadPage{})
+			_, _, err := deadletter.DeadLetters(ctx, pgdb.Of(reader), deadletter.DeadFilter{}, deadletter.DeadPage{})
 			return err
 		},
-		"groups": func() error { _, _, err := deadletter.DeadGroups(ctx, pgdb.Of(reader), store.DeadFilter{}); return err },
+		"groups": func() error {
+			_, _, err := deadletter.DeadGroups(ctx, pgdb.Of(reader), deadletter.DeadFilter{})
+			return err
+		},
 		"a plan": func() error {
-			_, err := deadletter.PlanRestore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, store.RestoreOptions{})
+			_, err := deadletter.PlanRestore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, deadletter.RestoreOptions{})
 			return err
 		},
 		"reach":      func() error { _, err := reader.Reach(ctx, ids[0], store.ScopeTree); return err },
@@ -63,7 +66,7 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 		"cancel": func() error { _, err := reader.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor()); return err },
 		"hold":   func() error { _, err := reader.Hold(ctx, live, store.ScopeJob, storetest.Actor()); return err },
 		"restore": func() error {
-			_, err := deadletter.Restore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(ctx, pgdb.Of(reader), []tree.ID{c.ID}, deadletter.RestoreOptions{}, storetest.Actor())
 			return err
 		},
 		"delete": func() error {
@@ -71,7 +74,7 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 			return err
 		},
 		"edit": func() error {
-			return deadletter.EditDead(ctx, pgdb.Of(reader), c.ID, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
+			return deadletter.EditDead(ctx, pgdb.Of(reader), c.ID, deadletter.Edit{Args: []byte("1")}, storetest.Actor())
 		},
 		"pause":  func() error { _, err := reader.PauseQueue(ctx, tree.DefaultQueue, storetest.Actor()); return err },
 		"repair": func() error { _, err := reader.Repair(ctx, storetest.Actor()); return err },

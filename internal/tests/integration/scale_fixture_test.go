@@ -97,7 +97,7 @@ func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*c
 
 // deadIDs lists as many dead letters as one call may name, or with leaves only those without children.
 func (f *scaleTree) deadIDs(leaves bool) []tree.ID {
-	ids, err := f.QueryIDs(`SELECT id FROM coppice.dead_jobs WHERE round = 0 OR NOT $1 ORDER BY id LIMIT $2`, leaves, store.MaxRestoreEntries)
+	ids, err := f.QueryIDs(`SELECT id FROM coppice.dead_jobs WHERE round = 0 OR NOT $1 ORDER BY id LIMIT $2`, leaves, deadletter.MaxRestoreEntries)
 	require.NoError(f.T, err)
 	return ids
 }
@@ -204,7 +204,7 @@ func terminatingOperations() []treeOperation {
 	}
 }
 
-func (f *scaleTree) restoring(ids []tree.ID, o store.RestoreOptions) storetest.ScaleRun {
+func (f *scaleTree) restoring(ids []tree.ID, o deadletter.RestoreOptions) storetest.ScaleRun {
 	return func(ctx context.Context, s *store.Store) error {
 		got, err := deadletter.Restore(ctx, pgdb.Of(s), ids, o, storetest.Actor())
 		require.NoError(f.T, err)
@@ -213,7 +213,7 @@ func (f *scaleTree) restoring(ids []tree.ID, o store.RestoreOptions) storetest.S
 	}
 }
 
-func planning(ids []tree.ID, o store.RestoreOptions) storetest.ScaleRun {
+func planning(ids []tree.ID, o deadletter.RestoreOptions) storetest.ScaleRun {
 	return func(ctx context.Context, s *store.Store) error {
 		return storetest.ErrorOf(deadletter.PlanRestore(ctx, pgdb.Of(s), ids, o))
 	}
@@ -223,29 +223,29 @@ func deadTreeOperations() []treeOperation {
 	return []treeOperation{
 		{"restore", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
-			return f.restoring(f.jobs[:1], store.RestoreOptions{})
+			return f.restoring(f.jobs[:1], deadletter.RestoreOptions{})
 		}},
 		{"restore-only-leaf", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
-			return f.restoring(f.deadIDs(true)[:1], store.RestoreOptions{Only: true})
+			return f.restoring(f.deadIDs(true)[:1], deadletter.RestoreOptions{Only: true})
 		}},
 		{"restore-reopen", func(f *scaleTree) storetest.ScaleRun {
 			f.orphans()
-			return f.restoring(f.deadIDs(true)[:1], store.RestoreOptions{Reopen: true})
+			return f.restoring(f.deadIDs(true)[:1], deadletter.RestoreOptions{Reopen: true})
 		}},
 		{"restore-detach", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
 			f.Exec(`DELETE FROM coppice.dead_jobs WHERE id = root_id`)
-			return f.restoring(f.deadIDs(true), store.RestoreOptions{Detach: true})
+			return f.restoring(f.deadIDs(true), deadletter.RestoreOptions{Detach: true})
 		}},
 		{"plan", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
-			return planning(f.deadIDs(false), store.RestoreOptions{})
+			return planning(f.deadIDs(false), deadletter.RestoreOptions{})
 		}},
 		{"delete", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
 			return func(ctx context.Context, s *store.Store) error {
-				for ids := range slices.Chunk(f.jobs, store.MaxDeleteEntries) {
+				for ids := range slices.Chunk(f.jobs, deadletter.MaxDeleteEntries) {
 					require.NoError(f.T, storetest.ErrorOf(deadletter.DeleteDead(ctx, pgdb.Of(s), ids, storetest.Actor())))
 				}
 				return nil
@@ -273,23 +273,23 @@ func restoreVariants() []treeOperation {
 	return []treeOperation{
 		{"restore-only-all", func(f *scaleTree) storetest.ScaleRun {
 			f.deadLetters()
-			return f.restoring(f.deadIDs(false)[1:], store.RestoreOptions{Only: true})
+			return f.restoring(f.deadIDs(false)[1:], deadletter.RestoreOptions{Only: true})
 		}},
 		{"restore-beside-closing", func(f *scaleTree) storetest.ScaleRun {
 			f.stalled()
 			f.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = (SELECT max(id) FROM coppice.jobs)`)
 			ids := f.deadIDs(true)
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(deadletter.Restore(ctx, pgdb.Of(s), ids, store.RestoreOptions{}, storetest.Actor()))
+				return storetest.ErrorOf(deadletter.Restore(ctx, pgdb.Of(s), ids, deadletter.RestoreOptions{}, storetest.Actor()))
 			}
 		}},
 		{"restore-reopen-all", func(f *scaleTree) storetest.ScaleRun {
 			f.orphans()
-			return f.restoring(f.deadIDs(true), store.RestoreOptions{Reopen: true, Only: true})
+			return f.restoring(f.deadIDs(true), deadletter.RestoreOptions{Reopen: true, Only: true})
 		}},
 		{"plan-reopen", func(f *scaleTree) storetest.ScaleRun {
 			f.orphans()
-			return planning(f.deadIDs(true), store.RestoreOptions{Reopen: true, Only: true})
+			return planning(f.deadIDs(true), deadletter.RestoreOptions{Reopen: true, Only: true})
 		}},
 	}
 }

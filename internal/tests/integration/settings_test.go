@@ -47,9 +47,9 @@ func TestPlansIgnoreDatabasePlannerSettings(t *testing.T) {
 	}
 	recorded.MustSettle(w, outcomes...)
 	recorded.MustJob(id)
-	_, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(s), store.DeadFilter{}, deadletter.DeadPage{})
+	_, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(s), deadletter.DeadFilter{}, deadletter.DeadPage{})
 	require.NoError(t, err)
-	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{claims[0].ID}, store.RestoreOptions{}, store.By{Actor: "ann"})
+	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{claims[0].ID}, deadletter.RestoreOptions{}, store.By{Actor: "ann"})
 	require.NoError(t, err)
 
 	plans := func() (all []*storetest.Node) {
@@ -111,7 +111,7 @@ func TestCallersSettingsAreUnchanged(t *testing.T) {
 		_, err := tx.Exec(t.Context(), `SET LOCAL timezone = 'America/Lima'; SET LOCAL extra_float_digits = -3`)
 		require.NoError(t, err)
 		before := settings(tx.QueryRow)
-		restored, err := deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), []tree.ID{id}, store.RestoreOptions{}, store.By{Actor: "ann"})
+		restored, err := deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), []tree.ID{id}, deadletter.RestoreOptions{}, store.By{Actor: "ann"})
 		require.NoError(t, err)
 		require.Equal(t, 1, restored.Jobs)
 		require.Equal(t, before, settings(tx.QueryRow))

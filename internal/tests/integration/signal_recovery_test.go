@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -47,14 +49,14 @@ func TestAResultThatWasUsedIsNotReopened(t *testing.T) {
 				_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, k.MustFanOut(storetest.Tree()))
 				require.NoError(t, err)
 			}
-			got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:3], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:3], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 			require.NoError(t, err)
 			if use == "signal before" {
 				require.Equal(t, 1, got.Reopened)
 				return
 			}
-			require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
-			require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Reopen: true, Detach: true}, ids[2]).Detached)
+			require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
+			require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Reopen: true, Detach: true}, ids[2]).Detached)
 		})
 	}
 }
@@ -101,7 +103,7 @@ func TestAnEarlySignalIsHiddenAndEndsWithItsJob(t *testing.T) {
 }
 
 // awaitAfterRetry retries a dead letter in bulk, which then adds a step that waits. It returns the text that names the step.
-func awaitAfterRetry(t *testing.T, k *storetest.Fixture, spec store.BulkSpec) (id store.BulkID, step string) {
+func awaitAfterRetry(t *testing.T, k *storetest.Fixture, spec bulk.Spec) (id dlqtype.BulkID, step string) {
 	t.Helper()
 	w := k.Worker()
 	k.InsertDead(w, 2)
@@ -122,7 +124,7 @@ func TestWaitingForARetryEndsAtSignalsAndNamesThem(t *testing.T) {
 	defer cancel()
 	_, err := dlq.New(k.Store).Wait(ctx, id, nil)
 	require.NoError(t, err)
-	stored, err := k.Bulk(ctx, id)
+	stored, err := bulk.Get(ctx, pgdb.Of(k), id)
 	require.NoError(t, err)
 	require.EqualValues(t, 6, stored.Outcomes.Awaiting, "two restored jobs, each with a new child and its step")
 	require.Contains(t, fmt.Sprint(stored.Outcomes), step)
@@ -132,7 +134,7 @@ func TestACanaryNamesTheSignalsThatItWaitsFor(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	spec := storetest.RetryAll()
-	spec.Canary = &store.Canary{Trees: 1, Share: 1, Within: time.Hour}
+	spec.Canary = &bulk.Canary{Trees: 1, Share: 1, Within: time.Hour}
 	id, step := awaitAfterRetry(t, k, spec)
 	k.Exec(`UPDATE coppice.bulks SET canary_at = canary_at - interval '2 hours'`)
 	require.Contains(t, k.RunBulk(id).Why, step)

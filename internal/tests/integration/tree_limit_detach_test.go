@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -20,7 +21,7 @@ func TestDetachedBranchTakesTheTreesCurrentLimit(t *testing.T) {
 		_, err := k.DeadLetter(t.Context(), root+1, store.ScopeBranch, storetest.Actor(), nil)
 		require.NoError(t, err)
 		k.complete(k.claim(1)...)
-		require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, root+1).Detached)
+		require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Detach: true}, root+1).Detached)
 		k.claim(limit.running)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -95,7 +96,7 @@ func TestTreeLimitCoversAllChildrenAndLeavesNoRows(t *testing.T) {
 	require.Equal(t, root+1, deeper[0].ParentID, "the deepest job starts first")
 	k.MustSettle(k.w, storetest.Dead(&deeper[0]))
 	running[0] = k.claim(1)[0]
-	k.MustRestore(store.RestoreOptions{}, deeper[0].ID)
+	k.MustRestore(deadletter.RestoreOptions{}, deeper[0].ID)
 	k.claim(0)
 	k.complete(running[0])
 	running[0] = k.claim(1)[0]
@@ -108,7 +109,7 @@ func TestTreeLimitCoversAllChildrenAndLeavesNoRows(t *testing.T) {
 	k.cascade(root)
 	k.RequireState(tree.Dead, root)
 	k.limit(root, 3)
-	k.MustRestore(store.RestoreOptions{}, root)
+	k.MustRestore(deadletter.RestoreOptions{}, root)
 	running = k.claim(3)
 
 	k.MustCancel(root, store.ScopeTree)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -62,7 +63,7 @@ func TestReopenedFinalizersObeyALimitSetAfterTheyCompleted(t *testing.T) {
 	k.CompleteNext(w, "parents", 2)
 	_, err := k.LimitTree(t.Context(), ids[0], 1, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true}, ids[2], ids[4]).Reopened)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[2], ids[4]).Reopened)
 	requireOneAtATime(t, k, w, tree.DefaultQueue, 2)
 	k.Exec(`UPDATE coppice.workers SET queues = '{default,parents}'`) // only now, so that both are ready together
 	requireOneAtATime(t, k, w, "parents", 2)

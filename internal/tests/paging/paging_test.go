@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -55,7 +56,7 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 
 	// retry leaves a bulk retry to the service's reapers, which are killed too, and compares its outcomes with the ledger.
 	letters := dlq.New(client.Store())
-	retry := func(accepts func(row int) bool, state dlq.BulkState, want dlq.BulkOutcomes) *dlq.Bulk {
+	retry := func(accepts func(row int) bool, state dlqtype.BulkState, want dlq.BulkOutcomes) *dlq.Bulk {
 		t.Helper()
 		p.begin(accepts)
 		bulk, err := letters.Start(ctx, dlq.By{Actor: "test"}, dlq.BulkSpec{

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -13,7 +13,7 @@ import (
 // it allows its undecided matches.
 func (s features) Bulks() feature {
 	var retries []*bulkRetry
-	var started []dlq.BulkID
+	var started []dlqtype.BulkID
 	retry := func(j *job) bool {
 		r := s.retryMatching(j)
 		retries, started = append(retries, r), append(started, r.id)
@@ -42,7 +42,7 @@ func (s features) Bulks() feature {
 
 // bulkRetry is a bulk operation whose outcome has yet to be checked.
 type bulkRetry struct {
-	id       dlq.BulkID
+	id       dlqtype.BulkID
 	restored []*job
 	waiting  []*job // the steps that waited for nothing but those
 }
@@ -136,7 +136,7 @@ func (s *scenario) checkOutcomes(r *bulkRetry) bool {
 	}
 	bulk, err := s.letters.CountOutcomes(s.ctx(), r.id)
 	s.check(nil, err)
-	if o := bulk.Outcomes; o != nil && o.Completed > 0 && *o == (store.BulkOutcomes{Completed: o.Completed, Final: true, CountedAt: o.CountedAt}) {
+	if o := bulk.Outcomes; o != nil && o.Completed > 0 && *o == (dlq.BulkOutcomes{Completed: o.Completed, Final: true, CountedAt: o.CountedAt}) {
 		s.count("bulk retry succeeded")
 		if died != nil {
 			s.breachf(announcedOnce, "the bulk retry of %v reports a success, and %v has died", r.restored, died)

@@ -54,7 +54,7 @@ func (s features) Cancellations() feature {
 		stopping("cancel", reached)
 		bulk, err := s.store.StartJobBulk(s.ctx(), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, IDs: idsOf(roots)}, operator())
 		s.check(nil, err)
-		s.check(s.store.RunBulk(s.ctx(), bulk.ID, nil))
+		s.check(s.letters.Run(s.ctx(), bulk.ID, nil))
 		return check("a bulk cancel", d, reached)
 	}
 	return feature{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -89,7 +90,7 @@ func (s *scenario) planRetry(o dlq.Options, j *job) dryRun {
 func (s *scenario) acceptPlan(planned *dlq.Plan) {
 	if planned.Cancelled > 0 {
 		s.mayRemove = s.where(func(j *job) bool {
-			return slices.Contains(planned.Roots, j.root().id) && !slices.ContainsFunc(planned.Superseded, func(k dlq.HeldKey) bool { return k.ID == j.id })
+			return slices.Contains(planned.Roots, j.root().id) && !slices.ContainsFunc(planned.Superseded, func(k dlqtype.HeldKey) bool { return k.ID == j.id })
 		})
 	}
 }

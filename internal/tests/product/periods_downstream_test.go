@@ -81,7 +81,7 @@ func (s *season) repeatDownstream(spec store.DownstreamSpec) store.DownstreamPla
 	}
 	b, err := s.store.StartDownstream(s.ctx(), plan, operator())
 	s.check(nil, err)
-	b, err = s.store.RunBulk(s.ctx(), b.ID, nil)
+	b, err = s.letters.Run(s.ctx(), b.ID, nil)
 	s.check(nil, err)
 	s.downstream = q
 	known := len(s.runs)

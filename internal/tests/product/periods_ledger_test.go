@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +34,7 @@ type scheduleLedger struct {
 	backfill *backfillRequest
 
 	mayCancel bool // the policy is OverlapCancel, or a run may still be queued under it
-	bulk      store.BulkID
+	bulk      dlqtype.BulkID
 	bulkRuns  []*ledgerRun // the trees of that bulk rerun
 }
 

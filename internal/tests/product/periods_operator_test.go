@@ -264,7 +264,7 @@ func (l *scheduleLedger) rerunMany() bool {
 		Allow: tree.Allow{tree.FindingAbsentInput},
 	}, operator())
 	l.check(nil, err)
-	l.check(l.store.RunBulk(l.ctx(), b.ID, nil))
+	l.check(l.letters.Run(l.ctx(), b.ID, nil))
 	started := l.lookAfterRerun(q)
 	l.bulk = b.ID
 	l.bulkRuns = q.started

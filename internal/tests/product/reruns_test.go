@@ -105,7 +105,7 @@ func (s *scenario) rerunInBulk(from *job, spec store.RerunBulkSpec) (tree.ID, re
 	}
 	bulk, err := s.store.StartRerunBulk(s.ctx(), spec, operator())
 	s.check(nil, err)
-	bulk, err = s.store.RunBulk(s.ctx(), bulk.ID, nil)
+	bulk, err = s.letters.Run(s.ctx(), bulk.ID, nil)
 	s.check(nil, err)
 	if bulk.Trees != 1 {
 		s.check(nil, fmt.Errorf("the bulk rerun planned one tree, and ended as %+v", bulk))

@@ -17,6 +17,7 @@ const layers = `
 internal/reserved  internal/offset  internal/startgate  internal/reload
 tree
 store/storetype
+dlq/dlqtype
 internal/util/...
 internal/input/...  internal/store/base/payload  admin/console
 internal/params

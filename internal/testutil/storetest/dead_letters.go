@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -35,7 +37,7 @@ func (k *Fixture) AgeDead(d string) {
 }
 
 // MustRestore restores dead letters and requires that none is refused.
-func (k *Fixture) MustRestore(o store.RestoreOptions, ids ...tree.ID) *store.Restored {
+func (k *Fixture) MustRestore(o deadletter.RestoreOptions, ids ...tree.ID) *deadletter.Restored {
 	k.T.Helper()
 	got, err := deadletter.Restore(k.T.Context(), pgdb.Of(k), ids, o, Actor())
 	require.NoError(k.T, err)
@@ -44,7 +46,7 @@ func (k *Fixture) MustRestore(o store.RestoreOptions, ids ...tree.ID) *store.Res
 }
 
 // MustDeleteDead deletes dead letters.
-func (k *Fixture) MustDeleteDead(ids ...tree.ID) *store.Deleted {
+func (k *Fixture) MustDeleteDead(ids ...tree.ID) *deadletter.Deleted {
 	k.T.Helper()
 	got, err := deadletter.DeleteDead(k.T.Context(), pgdb.Of(k), ids, Actor())
 	require.NoError(k.T, err)
@@ -67,12 +69,12 @@ func (k *Fixture) MustPurgeDead(queue string) int {
 }
 
 // RetryAll returns the spec of a bulk retry of all dead letters.
-func RetryAll() store.BulkSpec {
-	return store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}}
+func RetryAll() bulk.Spec {
+	return bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{All: true}}
 }
 
 // MustStartBulk starts a bulk operation.
-func (k *Fixture) MustStartBulk(spec store.BulkSpec) *store.Bulk {
+func (k *Fixture) MustStartBulk(spec bulk.Spec) *bulk.Bulk {
 	k.T.Helper()
 	b, err := bulk.Start(k.T.Context(), pgdb.Of(k), spec, store.By{Actor: "ann", Reason: "the disk is back"})
 	require.NoError(k.T, err)
@@ -80,7 +82,7 @@ func (k *Fixture) MustStartBulk(spec store.BulkSpec) *store.Bulk {
 }
 
 // MustStepBulk runs one step of a bulk operation.
-func (k *Fixture) MustStepBulk(id store.BulkID) *bulk.StepResult {
+func (k *Fixture) MustStepBulk(id dlqtype.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	got, err := bulk.Step(k.T.Context(), pgdb.Of(k), id)
 	require.NoError(k.T, err)
@@ -88,7 +90,7 @@ func (k *Fixture) MustStepBulk(id store.BulkID) *bulk.StepResult {
 }
 
 // RunBulk steps a bulk operation until it ends or has to wait.
-func (k *Fixture) RunBulk(id store.BulkID) *bulk.StepResult {
+func (k *Fixture) RunBulk(id dlqtype.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for {
 		if got := k.MustStepBulk(id); got.State.Ended() || got.Wait > 0 && !got.Busy && !got.Locked {
@@ -98,7 +100,7 @@ func (k *Fixture) RunBulk(id store.BulkID) *bulk.StepResult {
 }
 
 // CountListed returns the number of dead letters on one page of a listing.
-func (f *Tables) CountListed(filter store.DeadFilter, page deadletter.DeadPage) int {
+func (f *Tables) CountListed(filter deadletter.DeadFilter, page deadletter.DeadPage) int {
 	f.t.Helper()
 	got, _, err := deadletter.DeadLetters(f.t.Context(), pgdb.Of(f), filter, page)
 	require.NoError(f.t, err)

@@ -1,15 +1,15 @@
 package storetest
 
 import (
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // ExhaustRestores restores and kills dead letters until they reach the restore limit.
 func (k *Fixture) ExhaustRestores(ids ...tree.ID) {
 	k.T.Helper()
-	for range store.MaxRestores {
-		k.MustRestore(store.RestoreOptions{}, ids...)
+	for range deadletter.MaxRestores {
+		k.MustRestore(deadletter.RestoreOptions{}, ids...)
 		k.Kill(k.Worker(), tree.DefaultQueue, len(ids))
 	}
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -51,13 +52,13 @@ func (c *actionCluster) count(rows string) []int {
 	return view.List(c.nodes, func(k *storetest.Fixture) int { return k.QueryInt(`SELECT count(*) FROM coppice.` + rows) })
 }
 
-func (c *actionCluster) startRetry(flags ...string) (store.BulkID, string) {
+func (c *actionCluster) startRetry(flags ...string) (dlqtype.BulkID, string) {
 	id := readJSON[view.Retry](c.run(append([]string{"dlq", "retry", "--all", "--yes", "--no-wait", "--json"}, flags...)...)).Bulk.ID
 	return id, fmt.Sprint(id)
 }
 
 // stepUntil does what a node's reaper does, until its part has the state.
-func (c *actionCluster) stepUntil(number int, id store.BulkID, state store.BulkState) (step *bulk.StepResult) {
+func (c *actionCluster) stepUntil(number int, id dlqtype.BulkID, state dlqtype.BulkState) (step *bulk.StepResult) {
 	c.t.Helper()
 	node, err := cluster.ByNumber(c.t.Context(), c.servers.DB, number)
 	require.NoError(c.t, err)
@@ -92,11 +93,11 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	c.run("dlq", "keep", ids[7].String()).ok()
 	c.run("dlq", "list", "--tree", ids[7].String()).ok()
 	c.run("dlq", "export", ids[7].String()).ok()
-	c.stepUntil(2, id, store.BulkDone)
+	c.stepUntil(2, id, dlq.BulkDone)
 	shown := c.run("bulk", "show", name, "--json")
 	require.Equal(t, exitDatabase, shown.code)
 	b := parseJSON[view.Bulk](t, shown.out)
-	require.Equal(t, store.BulkRunning, b.State)
+	require.Equal(t, dlq.BulkRunning, b.State)
 	require.EqualValues(t, 6, b.Left)
 	require.Contains(t, b.Why, "node 1")
 	watched := make(chan result, 1)
@@ -110,11 +111,11 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	// A node learns of a cancellation from a part that has ended.
 	c.reset(1, 2)
 	id, name = c.startRetry()
-	c.stepUntil(1, id, store.BulkDone)
+	c.stepUntil(1, id, dlq.BulkDone)
 	c.servers.Nodes[1].Kill()
 	require.Equal(t, exitDatabase, c.run("bulk", "cancel", name, "--yes").code)
 	c.servers.Nodes[1].Start()
-	require.Zero(t, c.stepUntil(2, id, store.BulkCancelled).Jobs)
+	require.Zero(t, c.stepUntil(2, id, dlq.BulkCancelled).Jobs)
 
 	// A paused part gets no steps, but a reaper's list finds the resumption that it missed.
 	c.reset(1, 2)
@@ -151,11 +152,11 @@ func TestClusterCanaryAndStopConditionCoverAllNodes(t *testing.T) {
 		c.reset(8, 4)
 		id, name := c.startRetry("--canary", "3")
 		require.Zero(t, one.MustStepBulk(id).Jobs, "with its own URL, a node cannot see the others")
-		c.stepUntil(1, id, store.BulkCanary)
-		c.stepUntil(2, id, store.BulkCanary)
+		c.stepUntil(1, id, dlq.BulkCanary)
+		c.stepUntil(2, id, dlq.BulkCanary)
 		require.Equal(t, []int{2, 1}, c.count("jobs"))
 		one.CompleteNext(one.Worker(), tree.DefaultQueue, 2)
-		require.Contains(t, c.stepUntil(1, id, store.BulkRunning).Why, "node 2")
+		require.Contains(t, c.stepUntil(1, id, dlq.BulkRunning).Why, "node 2")
 		if passes {
 			two.CompleteNext(two.Worker(), tree.DefaultQueue, 1)
 			require.Contains(t, c.run("bulk", "watch", name).ok(), "12 dead")
@@ -169,7 +170,7 @@ func TestClusterCanaryAndStopConditionCoverAllNodes(t *testing.T) {
 	c.reset(3, 3)
 	id, name := c.startRetry("--rate", "1/h", "--stop", "0.5", "--stop-after", "2")
 	for i, k := range c.nodes {
-		c.stepUntil(i+1, id, store.BulkRunning)
+		c.stepUntil(i+1, id, dlq.BulkRunning)
 		k.Kill(k.Worker(), tree.DefaultQueue, 1)
 	}
 	require.Contains(t, c.run("bulk", "watch", name).out, "2 of 2 finished jobs died again")

@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
@@ -17,7 +19,7 @@ func TestSearchTermsOfBulksInHiddenQueuesAreRedacted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1, "error": "refused " + secret})
-	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q", Text: secret}}
+	spec := bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: "q", Text: secret}}
 	_, err := bulk.Start(t.Context(), pgdb.Of(f.store), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	f.run("queue", "hide", "other").ok()

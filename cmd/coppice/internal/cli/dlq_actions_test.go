@@ -12,9 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -42,7 +44,7 @@ func TestRetryShowsItsPlanAndThenRestores(t *testing.T) {
 	require.True(t, dry.DryRun)
 	require.EqualValues(t, 6, *dry.Matched)
 	require.Equal(t, [...]int{2, 2, 6, 2, 4, 1}, [...]int{dry.Entries, dry.Trees, dry.Jobs, dry.Waiting, dry.Keys, dry.KeysHeld})
-	require.Equal(t, []store.HeldKey{{ID: 12, Key: "key-12", By: 99}}, dry.HeldKeys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: 12, Key: "key-12", By: 99}}, dry.HeldKeys)
 	text := f.run("dlq", "retry", "--queue", "mail", "--dry-run").ok()
 	require.Contains(t, text, "6 jobs in 2 trees would be restored, 2 wait for other jobs, 4 dedup keys dropped")
 	require.Contains(t, text, "dedup key key-12 of job 12 is held by live job 99")
@@ -111,8 +113,8 @@ func TestRetryByFilterStartsABulkOperation(t *testing.T) {
 	require.Contains(t, f.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
 	got := readJSON[view.Retry](f.run("dlq", "retry", "--all", "--yes", "--json"))
 	require.Equal(t, [...]int{1, 1, 3}, [...]int{got.Entries, got.Trees, got.Jobs})
-	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
-	require.Equal(t, store.BulkDone, got.Bulk.State)
+	require.Equal(t, map[deadletter.RefusedBecause]int{deadletter.RefusedGone: 1}, got.Refused)
+	require.Equal(t, dlq.BulkDone, got.Bulk.State)
 	f.run("dlq", "retry", "31", "--rate", "-1").fails(exitUsage, "a pace of -1 is outside")
 	f.run("dlq", "retry", "--all", "--rate", "0", "--yes").fails(exitUsage, "--rate 0 is ambiguous")
 	f.run("dlq", "delete", "--all", "--rate", "0.0", "--yes").fails(exitUsage, "--rate 0 is ambiguous")
@@ -183,9 +185,9 @@ func TestDeleteCountsBeforeItDeletes(t *testing.T) {
 	f.run("dlq", "delete", "999", "--yes").fails(exitFailed, "")
 	require.Equal(t, exitFailed, f.run("dlq", "delete", "999", "--yes", "--json").code)
 	got := readJSON[view.Delete](f.run("dlq", "delete", "--text", "IS FULL", "--yes", "--json"))
-	require.Equal(t, store.BulkDone, got.Bulk.State, "no lock blocks it")
+	require.Equal(t, dlq.BulkDone, got.Bulk.State, "no lock blocks it")
 	got.Bulk = nil
-	none := view.RefusalSummary{Refused: map[store.RefusedBecause]int{}, Refusals: []view.Refusal{}}
+	none := view.RefusalSummary{Refused: map[deadletter.RefusedBecause]int{}, Refusals: []view.Refusal{}}
 	require.Equal(t, view.Delete{Matched: 4, Deleted: 4, RefusalSummary: none}, got)
 	require.Equal(t, "1 dead letter exempted from retention\n", f.run("dlq", "keep", "10").ok())
 	require.Equal(t, 1, readJSON[view.Keep](f.run("dlq", "unkeep", "--all", "--json")).Changed)

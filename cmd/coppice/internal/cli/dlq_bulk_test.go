@@ -8,15 +8,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // startBulk adds n dead letters and starts a bulk operation on all of them.
-func (f *fixture) startBulk(n int, spec store.BulkSpec) store.BulkID {
+func (f *fixture) startBulk(n int, spec bulk.Spec) dlqtype.BulkID {
 	f.t.Helper()
 	f.exec(fmt.Sprintf(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, %d) i`, n))
@@ -32,9 +35,9 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	f := newFixture(t)
 	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
 	require.Equal(t, "[]\n", f.run("dlq", "bulk", "list", "--json").ok())
-	f.startBulk(1500, store.BulkSpec{
-		Kind: store.BulkRetry, Pace: 0.01, Canary: &store.Canary{Trees: 5, Share: 0.5}, Stop: &store.BulkStop{Share: 0.2},
-		Options: store.RestoreOptions{Only: true, Again: true, Priority: new(3)},
+	f.startBulk(1500, bulk.Spec{
+		Kind: dlq.BulkRetry, Pace: 0.01, Canary: &bulk.Canary{Trees: 5, Share: 0.5}, Stop: &bulk.Stop{Share: 0.2},
+		Options: deadletter.RestoreOptions{Only: true, Again: true, Priority: new(3)},
 	})
 	got := lines(f.run("dlq", "bulk", "list").ok())
 	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +DURATION +ACTOR$`, got[0])
@@ -55,7 +58,7 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 		require.Contains(t, shown, words)
 	}
 	b := readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json"))
-	require.Equal(t, store.BulkCanary, b.State)
+	require.Equal(t, dlq.BulkCanary, b.State)
 	require.EqualValues(t, 1, b.Jobs)
 	require.Len(t, b.Canary.Restored, 1)
 	require.Equal(t, "q", b.Filter.Queue)
@@ -65,7 +68,7 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 		Bulk    view.Bulk `json:"bulk"`
 	}](f.run("dlq", "bulk", "cancel", "1", "--yes", "--json"))
 	require.True(t, ended.Changed)
-	require.Equal(t, store.BulkCancelled, ended.Bulk.State)
+	require.Equal(t, dlq.BulkCancelled, ended.Bulk.State)
 	got = lines(f.run("dlq", "bulk", "watch", "1").out)
 	require.Equal(t, []string{
 		"bulk 1 cancelled: 1 dead letter restored in 1 tree", "outcomes: 0 completed, 0 died again, 0 cancelled, 1 still live (provisional)",
@@ -83,7 +86,7 @@ func TestBulkWatchRunsTheOperationToCompletion(t *testing.T) {
 	f := newFixture(t)
 	f.insert("jobs", row{"id": 9000, "state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"})
 	f.exec(`INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args) VALUES (9001, 9000, 9000, 'dead', 'k', 'q', 'fatal', '1')`)
-	f.startBulk(2499, store.BulkSpec{Kind: store.BulkDelete})
+	f.startBulk(2499, bulk.Spec{Kind: dlq.BulkDelete})
 	var done []int64
 	out := f.run("dlq", "bulk", "watch", "1", "--json").ok()
 	for _, line := range lines(out) {
@@ -102,7 +105,7 @@ func TestDeleteCanBeABulkOperation(t *testing.T) {
 	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", f.run("dlq", "bulk", "watch", "1").out)
 	got := readJSON[view.Delete](f.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
 	require.Equal(t, 3, got.Deleted)
-	require.Equal(t, store.BulkDelete, got.Bulk.Kind)
+	require.Equal(t, dlq.BulkDelete, got.Bulk.Kind)
 	f.run("dlq", "delete", "--all", "--rate", "-1").fails(exitUsage, "a pace of -1")
 }
 
@@ -138,7 +141,7 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	id := f.startBulk(4, store.BulkSpec{Kind: store.BulkRetry})
+	id := f.startBulk(4, bulk.Spec{Kind: dlq.BulkRetry})
 	lock, err := f.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	_, err = lock.Exec(t.Context(), `SELECT FROM `+f.Schema+`.dead_jobs WHERE id IN (2, 3) FOR UPDATE`)
@@ -146,7 +149,7 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 	done := make(chan result, 1)
 	go func() { done <- f.run("dlq", "bulk", "watch", "1", "--json") }()
 	require.Eventually(t, func() bool {
-		b, err := f.store.Bulk(t.Context(), id)
+		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Why != ""
 	}, 2*time.Minute, 5*time.Millisecond)
 	require.NoError(t, lock.Rollback(t.Context()))
@@ -162,11 +165,11 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	id := f.startBulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
+	id := f.startBulk(1000, bulk.Spec{Kind: dlq.BulkRetry, Pace: 10})
 	done := make(chan result)
 	go func() { done <- f.run("dlq", "bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
-		b, err := f.store.Bulk(t.Context(), id)
+		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Done >= 2
 	}, 2*time.Minute, 5*time.Millisecond)
 	var got result
@@ -184,14 +187,14 @@ func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {
 func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	id := f.startBulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
+	id := f.startBulk(1000, bulk.Spec{Kind: dlq.BulkRetry, Pace: 10})
 	f.terminal, f.columns = true, 100
 	f.env["NO_COLOR"] = "1"
 	ctx, interrupt := context.WithCancel(t.Context())
 	done := make(chan result)
 	go func() { done <- f.runUntil(ctx, "dlq", "bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
-		b, err := f.store.Bulk(t.Context(), id)
+		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Done >= 2
 	}, 2*time.Minute, 5*time.Millisecond)
 	interrupt()
@@ -204,7 +207,7 @@ func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	require.Contains(t, got.err, "coppice bulk pause 1")
 	require.Contains(t, got.err, "coppice bulk cancel 1")
 	require.NotContains(t, got.err, "context canceled")
-	b, err := f.store.Bulk(t.Context(), id)
+	b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkRunning, b.State)
+	require.Equal(t, dlq.BulkRunning, b.State)
 }

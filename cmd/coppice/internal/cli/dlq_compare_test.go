@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -45,7 +46,7 @@ func TestCompareShowsOnlyWhatDiffers(t *testing.T) {
   args.items[].a.b is 9007199254740993: 30% of dead, 0% of completed
     --args '{"items":[{"a.b":9007199254740993}]}'
 `, f.run("dlq", "compare").ok())
-	narrowed := readJSON[dlq.Comparison](f.run("dlq", "compare", "--json", "--args", `{"items":[{"a.b":9007199254740993}]}`))
+	narrowed := readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json", "--args", `{"items":[{"a.b":9007199254740993}]}`))
 	require.Equal(t, 30, narrowed.Kinds[0].Dead)
 	require.False(t, narrowed.Sampled)
 	edit := f.run("dlq", "edit", "--where", "args.target=test", "--where", "tags=v2", "--set", "target=eu", "--dry-run")
@@ -67,7 +68,7 @@ func TestCompareIsSilentAboutHiddenAndEncryptedData(t *testing.T) {
 	f.exec(`UPDATE {s}.dead_jobs SET args = '["coppice.encrypted",1,"k1","AAAA"]'`)
 	require.Contains(t, f.run("dlq", "compare").ok(), "the args of 100 are encrypted\n  nothing stands out")
 	f.run("queue", "hide", "q").ok()
-	require.Equal(t, dlq.Comparison{Kinds: []dlq.KindComparison{}, Hidden: 100}, readJSON[dlq.Comparison](f.run("dlq", "compare", "--json")))
+	require.Equal(t, dlqtype.Comparison{Kinds: []dlqtype.KindComparison{}, Hidden: 100}, readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json")))
 }
 
 func TestCompareFindsABaselineInALongHistory(t *testing.T) {
@@ -78,7 +79,7 @@ func TestCompareFindsABaselineInALongHistory(t *testing.T) {
 	f.addCompared(`json_build_object('dry', dead), NULL, NULL`)
 	f.exec(`INSERT INTO {s}.history (id, root_id, state, queue, kind, args)
 		SELECT n, n, 'completed', 'q', 'other', '{}' FROM generate_series(1000, 50000) n`)
-	var got dlq.Comparison
+	var got dlqtype.Comparison
 	compare := func(ctx context.Context, s *store.Store) (err error) {
 		got, err = dlq.New(s).Compare(ctx, dlq.Filter{}, nil)
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -68,7 +69,7 @@ func TestADecidedJobSupersedesNoLaterOneWithItsDedupKey(t *testing.T) {
 		w := k.Worker()
 		older, newer := k.InsertDead(w, 1, tree.Dedup("key"))[0], k.InsertDead(w, 1, tree.Dedup("key"))[0]
 		decide(older)
-		require.Equal(t, 1, k.MustRestore(store.RestoreOptions{SkipSuperseded: true}, newer).Jobs)
+		require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: true}, newer).Jobs)
 	})
 }
 
@@ -79,7 +80,7 @@ func TestAMovedAndCompletedJobSupersedesAnEarlierOne(t *testing.T) {
 	older, newer := k.InsertDead(w, 1, tree.Dedup("key"))[0], k.InsertDead(w, 1, tree.Dedup("key"))[0]
 	run("dlq move %d --to-queue other", newer).ok()
 	run("dlq complete %d --result 1 --yes", newer).ok()
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{SkipSuperseded: true}, older).Skipped)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: true}, older).Skipped)
 }
 
 func TestAGroupGoesOnWhenItsMovedFirstJobIsCancelled(t *testing.T) {

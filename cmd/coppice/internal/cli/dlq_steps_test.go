@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +28,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 	require.Contains(t, f.run("dlq", "retry", "11", "--dry-run").ok(), "1 dead letter remains in these trees")
 	plan := readJSON[view.Retry](f.run("dlq", "retry", "11", "12", "--dry-run", "--json"))
 	require.Equal(t, 1, plan.InFlight)
-	require.Equal(t, []store.HalfDone{{ID: 12, Step: "charge card"}}, plan.HalfDone)
+	require.Equal(t, []dlqtype.InterruptedStep{{ID: 12, Step: "charge card"}}, plan.HalfDone)
 	require.Contains(t, f.run("dlq", "retry", "12", "--dry-run").ok(),
 		`if the step completed, run: coppice dlq edit 12 --step-done 'charge card'`)
 	refused := f.run("dlq", "retry", "12")

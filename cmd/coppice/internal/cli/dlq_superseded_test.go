@@ -13,9 +13,10 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -119,7 +120,7 @@ func TestOnlyWorkThatWasDoneAndStandsSupersedes(t *testing.T) {
 	s.CompleteNext(s.worker, "undo", 1)
 	requireRetried(old)
 	requireRetried(resumed)
-	s.MustRestore(store.RestoreOptions{AllowUndone: true}, order[0])
+	s.MustRestore(deadletter.RestoreOptions{AllowUndone: true}, order[0])
 	s.CompleteNext(s.worker, "resumed", 1)
 	requireRetried(old)
 	require.Equal(t, 1, s.plan(resumed).Skipped, "that job ran after the undo")
@@ -204,8 +205,8 @@ func TestTheStepsOfABulkRetryAgreeOnRequiredJobs(t *testing.T) {
 		}
 		s.completed("a")
 		s.completed("c")
-		b := s.MustStartBulk(store.BulkSpec{
-			Kind: store.BulkRetry, Filter: dlq.Filter{RootID: ids[0]}, Pace: 0.001, Options: dlq.Options{SupersededBy: "args.sku", Only: only},
+		b := s.MustStartBulk(bulk.Spec{
+			Kind: dlq.BulkRetry, Filter: dlq.Filter{RootID: ids[0]}, Pace: 0.001, Options: dlq.Options{SupersededBy: "args.sku", Only: only},
 		})
 		for !b.State.Ended() {
 			b = &s.MustStepBulk(b.ID).Bulk

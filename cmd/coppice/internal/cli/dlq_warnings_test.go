@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 )
 
@@ -18,7 +18,7 @@ func TestARetryPlanWarnsOfAMinorityUnlikeTheCompletedJobs(t *testing.T) {
 		SELECT n, n, 'dead', 'fatal', 'q', 'deploy', ` + args + ` FROM generate_series(1, 200) n;
 		INSERT INTO {s}.history (id, root_id, state, queue, kind, args)
 		SELECT n, n, 'completed', 'q', 'deploy', ` + args + ` FROM generate_series(301, 900) n`)
-	require.Len(t, readJSON[dlq.Comparison](f.run("dlq", "compare", "--json")).Kinds[0].Traits, 1)
+	require.Len(t, readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json")).Kinds[0].Traits, 1)
 	const warning = `4% of deploy: args.target is "test"`
 	require.Contains(t, f.run("dlq", "retry", "--all", "--dry-run").err, warning)
 	require.Contains(t, f.run("dlq", "retry", "--all").err, warning)
@@ -30,7 +30,7 @@ func TestCompareCoversManyKinds(t *testing.T) {
 	f := newFixture(t)
 	f.addCompared(`json_build_object('dry', dead), NULL, NULL`)
 	f.exec(`UPDATE {s}.dead_jobs SET kind = 'k' || id / 2 % 12; UPDATE {s}.history SET kind = 'k' || id / 2 % 12`)
-	kinds := readJSON[dlq.Comparison](f.run("dlq", "compare", "--json")).Kinds
+	kinds := readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json")).Kinds
 	require.Len(t, kinds, 12)
 	for _, k := range kinds {
 		require.Equal(t, k.Dead, k.Completed)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -88,7 +89,7 @@ func TestEveryJobActionIsComplete(t *testing.T) {
 		}
 		audit := strings.ReplaceAll(a.Name, "-", "_")
 		assert.Contains(t, store.AuditActions(), audit)
-		spec := store.JobBulkSpec{Kind: store.BulkKind(audit), Scope: store.ScopeJob, IDs: []tree.ID{1}}
+		spec := store.JobBulkSpec{Kind: dlqtype.BulkKind(audit), Scope: store.ScopeJob, IDs: []tree.ID{1}}
 		if a.Bulk == store.BulkMove {
 			spec.To.Queue = "mail"
 		}

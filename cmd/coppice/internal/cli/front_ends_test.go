@@ -13,8 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 )
 
 // frontEndCase is one request in the words of both front ends, on the jobs of newFrontEndFixture.
@@ -201,8 +203,8 @@ func (c frontEndCase) run(t *testing.T, command, server *fixture) {
 	printed, want := readJSON[map[string]any](ran), parseJSON[map[string]any](t, c.want)
 	assert.Subset(t, printed, want, c.command)
 	assert.Subset(t, response, want, c.command)
-	if bulk, started := response["bulk"].(map[string]any); started { // the API does not wait for its end
-		_, err := server.store.RunBulk(t.Context(), store.BulkID(bulk["id"].(float64)), nil)
+	if b, started := response["bulk"].(map[string]any); started { // the API does not wait for its end
+		_, err := bulk.Run(t.Context(), pgdb.Of(server.store), dlqtype.BulkID(b["id"].(float64)), nil)
 		require.NoError(t, err)
 		return
 	}

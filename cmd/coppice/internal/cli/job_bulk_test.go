@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 )
 
 func TestActionsOnManyJobsAndTrees(t *testing.T) {
@@ -79,5 +79,5 @@ func TestBulkRetrySaysWhetherItsOutcomesAreFinal(t *testing.T) {
 	f.exec(`DELETE FROM coppice.jobs`) // as if it had completed without a history
 	require.Contains(t, f.run("bulk", "watch", "1").ok(), "outcomes: 1 completed, 1 died again, 1 cancelled (final)\n")
 	got := readJSON[view.Bulk](f.run("bulk", "show", "1", "--json")).Outcomes
-	require.Equal(t, store.BulkOutcomes{Completed: 1, Died: 1, Cancelled: 1, Final: true, CountedAt: got.CountedAt}, *got)
+	require.Equal(t, bulk.Outcomes{Completed: 1, Died: 1, Cancelled: 1, Final: true, CountedAt: got.CountedAt}, *got)
 }

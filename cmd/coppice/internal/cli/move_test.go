@@ -136,7 +136,7 @@ func TestMoveEncryptsAgainForTheNewKind(t *testing.T) {
 	require.NoError(t, err)
 	_, err = bulk.Step(t.Context(), pgdb.Of(k), b.ID)
 	require.ErrorIs(t, err, payload.ErrDecrypt, "a reaper without the keys leaves the work to others")
-	_, err = k.WithCodec(keys).RunBulk(t.Context(), b.ID, nil)
+	_, err = bulk.Run(t.Context(), pgdb.Of(k.WithCodec(keys)), b.ID, nil)
 	require.NoError(t, err)
 	for column, field := range map[string]payload.Field{
 		"args": payload.Args("third"), "steps -> 'pay'": payload.Step("third", "pay"),

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -87,7 +88,7 @@ func TestCancelledJobWithoutHistoryFailsItsCanaryAndCountsAsCancelled(t *testing
 		f.insertDocument(`{"kind": "a", "max_attempts": 1}`)
 	}
 	f.workUntilIdle(dieScript, "--kind", "a")
-	spec := store.BulkSpec{Kind: store.BulkRetry, Canary: &store.Canary{Trees: 1, Share: 1}}
+	spec := bulk.Spec{Kind: dlq.BulkRetry, Canary: &bulk.Canary{Trees: 1, Share: 1}}
 	spec.Filter.Queue = tree.DefaultQueue
 	_, err := bulk.Start(f.t.Context(), pgdb.Of(f.store), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)

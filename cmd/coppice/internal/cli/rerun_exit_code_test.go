@@ -12,6 +12,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -48,7 +50,7 @@ func TestABulkRerunFailsIfItLeavesATreeHalfDone(t *testing.T) {
 	plan, err := d.store.PlanRerunBulk(t.Context(), store.RerunBulkSpec{Where: []string{"schedule=p"}})
 	require.NoError(t, err)
 	require.ErrorContains(t, plan.Err(), "cut_short")
-	b, err := d.store.Bulk(t.Context(), 2)
+	b, err := bulk.Get(t.Context(), pgdb.Of(d.store), 2)
 	require.NoError(t, err)
 	require.ErrorContains(t, b.Err(), "cut_short")
 

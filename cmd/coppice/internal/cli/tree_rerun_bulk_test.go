@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -78,10 +78,10 @@ func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {
 	c.run("bulk", "pause", fmt.Sprint(id)).ok()
 	require.Equal(t, []int{1, 1}, c.count(`rerun_bulks WHERE state = 'paused'`))
 	c.run("bulk", "resume", fmt.Sprint(id)).ok()
-	c.stepUntil(1, id, store.BulkCanary)
-	c.stepUntil(2, id, store.BulkCanary)
+	c.stepUntil(1, id, dlq.BulkCanary)
+	c.stepUntil(2, id, dlq.BulkCanary)
 	one.FinishAll(one.Worker(), tree.DefaultQueue)
-	require.Contains(t, c.stepUntil(1, id, store.BulkRunning).Why, "has yet to pass its canary")
+	require.Contains(t, c.stepUntil(1, id, dlq.BulkRunning).Why, "has yet to pass its canary")
 	two.Kill(two.Worker(), tree.DefaultQueue, 1)
 	require.Contains(t, c.run("bulk", "watch", fmt.Sprint(id)).out, "stopped: 1 of 4 trees rerun (6 jobs), 1 failed")
 

@@ -10,9 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -111,7 +113,7 @@ func TestBrokenPipeInterruptsTheCommand(t *testing.T) {
 
 	// A failed write must also end a command that would otherwise keep running.
 	_, err := bulk.Start(t.Context(), pgdb.Of(f.store),
-		store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
+		bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))
 	require.Contains(t, output.String(), "bulk 1 continues in the background if a reaper is running")

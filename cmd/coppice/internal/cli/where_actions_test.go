@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -142,7 +143,7 @@ func TestWhereAppliesToSummariesAndExports(t *testing.T) {
 	assert.Equal(t, []int64{2, 2}, []int64{causes.Total, causes.Unevaluated})
 	groups := readJSON[view.DeadGroups](run("dlq groups --queue q --json"))
 	assert.Equal(t, []int64{2, 1}, []int64{groups.Groups[0].Count, groups.Unevaluated})
-	assert.Equal(t, 2, readJSON[dlq.Comparison](run("dlq compare --json")).Kinds[0].Dead)
+	assert.Equal(t, 2, readJSON[dlqtype.Comparison](run("dlq compare --json")).Kinds[0].Dead)
 	exported := run("dlq export")
 	assert.Equal(t, 2, strings.Count(exported.ok(), "\n"))
 	assert.Contains(t, exported.err, "left out 2 dead letters")

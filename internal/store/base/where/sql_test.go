@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -247,7 +248,7 @@ func TestListOfTreesSelectsADismissedRootByItsDeath(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree().Add()) // a finalizer without children
 	k.KillWithError(k.Worker(), "default", "disk full")
-	_, err := decision.Dismiss(t.Context(), pgdb.Of(k.Store), decision.Request{Filter: store.DeadFilter{IDs: ids}}, storetest.Actor())
+	_, err := decision.Dismiss(t.Context(), pgdb.Of(k.Store), decision.Request{Filter: deadletter.DeadFilter{IDs: ids}}, storetest.Actor())
 	require.NoError(t, err)
 	for c, want := range map[string]int{"error~disk full": 1, "error!~disk full": 0, "state=dismissed": 1} {
 		rows, _, err := k.Trees(t.Context(), store.TreeFilter{Finished: true, OneOf: &store.TreeLists{Where: []string{c}}})

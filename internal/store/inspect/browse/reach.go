@@ -6,13 +6,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // BulkEntries returns the live jobs that a bulk operation has yet to handle. It uses job_bulk_entries_pkey and takes no locks.
-func BulkEntries(ctx context.Context, db *pgdb.DB, id deadletter.BulkID) ([]tree.ID, error) {
+func BulkEntries(ctx context.Context, db *pgdb.DB, id dlqtype.BulkID) ([]tree.ID, error) {
 	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[tree.ID],
 		`SELECT unnest(ids) FROM {s}.job_bulk_entries WHERE bulk_id = $1::bigint`, int64(id))
 	if err != nil {

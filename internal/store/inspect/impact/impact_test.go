@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -55,7 +56,7 @@ func TestASubjectIsAffectedUntilItsJobsHaveEnded(t *testing.T) {
 		{Origin: "", Impact: tree.ImpactDegraded, Live: 1, JobID: unmapped},
 		{Origin: "analytics", Impact: tree.ImpactNone, Live: 1, JobID: counted},
 	}}, impact())
-	k.MustRestore(store.RestoreOptions{}, paid)
+	k.MustRestore(deadletter.RestoreOptions{}, paid)
 	claim := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	assert.Equal(t, storetype.OriginImpact{Origin: "checkout", Impact: tree.ImpactBlocking, Live: 1, JobID: paid}, impact().Origins[0])
 	k.MustSettle(w, storetest.Completed(&claim))

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -73,7 +74,7 @@ func TestStatusCountsWhatNeedsAttention(t *testing.T) { //nolint:tparallel // th
 		}
 		f.Exec(`UPDATE {s}.bulks SET state = (ARRAY['running', 'paused', 'stopped', 'stopped', 'done'])[id],
 			finished_at = (ARRAY[NULL, NULL, now(), now() - interval '25 hours', now()])[id]`)
-		assert.Equal(t, []dlq.BulkID{2, 1, 3}, pgdb.Column(read(t, f.Store, summary.MaxRows).Bulks, func(b dlq.Bulk) dlq.BulkID { return b.ID }))
+		assert.Equal(t, []dlqtype.BulkID{2, 1, 3}, pgdb.Column(read(t, f.Store, summary.MaxRows).Bulks, func(b dlq.Bulk) dlqtype.BulkID { return b.ID }))
 		assert.Empty(t, read(t, f.Store, summary.MaxRows, "q").Bulks)
 	})
 }

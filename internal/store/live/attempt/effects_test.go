@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
@@ -189,26 +190,26 @@ func TestPlanListsInterruptedStepsAndEditCompletesThem(t *testing.T) {
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(c))
 
-	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, deadletter.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []store.HalfDone{{ID: id, Step: "a, b"}}, plan.HalfDone)
+	require.Equal(t, []dlqtype.InterruptedStep{{ID: id, Step: "a, b"}}, plan.HalfDone)
 	require.Equal(t, 1, plan.InFlight)
 
-	edit := func(e store.DeadEdit) error {
+	edit := func(e deadletter.Edit) error {
 		return deadletter.EditDead(context.Background(), pgdb.Of(k), id, e, storetest.Actor())
 	}
-	require.ErrorIs(t, edit(store.DeadEdit{StepDone: "c"}), store.ErrNotInStep)
-	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a, b"}), "one step at a time")
-	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "needs the name of its step")
-	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
-	require.NoError(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
+	require.ErrorIs(t, edit(deadletter.Edit{StepDone: "c"}), deadletter.ErrNotInStep)
+	require.ErrorContains(t, edit(deadletter.Edit{StepDone: "a, b"}), "one step at a time")
+	require.ErrorContains(t, edit(deadletter.Edit{StepResult: []byte("1")}), "needs the name of its step")
+	require.ErrorContains(t, edit(deadletter.Edit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
+	require.NoError(t, edit(deadletter.Edit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
 	require.Equal(t, "b", k.MustJob(id).Effect)
-	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Actor())
-	require.ErrorIs(t, err, store.ErrNotInStep)
-	plan, err = deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{})
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, deadletter.Edit{StepDone: "a"}, deadletter.RestoreOptions{}, storetest.Actor())
+	require.ErrorIs(t, err, deadletter.ErrNotInStep)
+	plan, err = deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, deadletter.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []store.HalfDone{{ID: id, Step: "b"}}, plan.HalfDone)
-	back, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Actor())
+	require.Equal(t, []dlqtype.InterruptedStep{{ID: id, Step: "b"}}, plan.HalfDone)
+	back, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, deadletter.Edit{StepDone: "b"}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, back.Jobs)
 	require.Equal(t, `a: "ch_1", b: null`, k.QueryText(`SELECT string_agg((detail->>'step_done') || ': ' || (detail->'step_result')::text, ', ' ORDER BY id)
@@ -236,7 +237,7 @@ func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		}
 		k.MustSettle(w, storetest.Dead(&claims[i]))
 	}
-	restore := func(o store.RestoreOptions, of ...tree.ID) *store.Restored {
+	restore := func(o deadletter.RestoreOptions, of ...tree.ID) *deadletter.Restored {
 		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), of, o)
 		require.NoError(t, err)
 		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), of, o, storetest.Actor())
@@ -245,11 +246,11 @@ func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		require.Equal(t, plan.Jobs, got.Jobs)
 		return got
 	}
-	got := restore(store.RestoreOptions{}, ids[1], plain, ids[3])
+	got := restore(deadletter.RestoreOptions{}, ids[1], plain, ids[3])
 	require.Empty(t, got.Refused)
 	require.Equal(t, [2]int{3, 1}, [2]int{got.Jobs, got.Left}, "the rest of its tree returns")
 	k.RequireState(tree.Dead, ids[2])
-	got = restore(store.RestoreOptions{}, ids[2])
+	got = restore(deadletter.RestoreOptions{}, ids[2])
 	require.Empty(t, got.Refused)
 	require.Equal(t, 1, got.Jobs)
 }
@@ -257,7 +258,7 @@ func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 // With Only or Detach, the rest of its subtree returns too.
 func TestInterruptedStepStaysBelowARestoredParent(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]store.RestoreOptions{"only": {Only: true}, "detached": {Detach: true}} {
+	for name, o := range map[string]deadletter.RestoreOptions{"only": {Only: true}, "detached": {Detach: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
@@ -301,20 +302,20 @@ func TestRestoreIsRefusedWhileFinalizerIsInStep(t *testing.T) {
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	require.Equal(t, ids[0], c.ID)
 	k.MustBeginStep(w, c, "pay")
-	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
+	for _, o := range []deadletter.RestoreOptions{{}, {Only: true}} {
 		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 		require.NoError(t, err)
 		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], o, storetest.Actor())
 		require.NoError(t, err)
-		for _, refused := range [][]store.Refusal{plan.Refused, got.Refused} {
-			require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedBusy, Ancestor: ids[0]}}, refused)
+		for _, refused := range [][]deadletter.Refusal{plan.Refused, got.Refused} {
+			require.Equal(t, []deadletter.Refusal{{ID: ids[1], Because: deadletter.RefusedBusy, Ancestor: ids[0]}}, refused)
 			require.Contains(t, refused[0].String(), "try again")
 		}
 		require.Zero(t, got.Jobs)
 	}
 	_, err := attempt.EndStep(t.Context(), pgdb.Of(k), w, c.Fence, "pay", "", true, nil)
 	require.NoError(t, err)
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:], deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Stopped)
 }
@@ -329,10 +330,10 @@ func TestRestoreSkipsStepThatEditCompleted(t *testing.T) {
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(&c))
 	require.Equal(t, tree.ReasonEffectInFlight, k.MustJob(id).Reason)
-	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Actor())
-	require.ErrorIs(t, err, store.ErrNotInStep)
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, deadletter.Edit{StepDone: "mail"}, deadletter.RestoreOptions{}, storetest.Actor())
+	require.ErrorIs(t, err, deadletter.ErrNotInStep)
 	require.Equal(t, tree.Dead, k.MustJob(id).State, "nothing was written")
-	out, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Actor())
+	out, err := deadletter.EditAndRestore(t.Context(), pgdb.Of(k), id, deadletter.Edit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, out.Jobs)
 	again := k.MustClaim(w, tree.DefaultQueue, 1)[0]
@@ -357,15 +358,15 @@ func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 		}
 		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Dead(&claims[1]))
 		k.CompleteNext(w, tree.DefaultQueue, 1)
-		o := store.RestoreOptions{Reopen: true}
+		o := deadletter.RestoreOptions{Reopen: true}
 		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:2], o)
 		require.NoError(t, err)
 		require.Equal(t, 1, plan.Jobs)
-		var got *store.Restored
+		var got *deadletter.Restored
 		if step == "" {
 			got, err = deadletter.Restore(t.Context(), pgdb.Of(k), ids[1:2], o, storetest.Actor())
 		} else {
-			got, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Actor())
+			got, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(k), ids[1], deadletter.Edit{StepDone: step}, o, storetest.Actor())
 		}
 		require.NoError(t, err)
 		require.Empty(t, got.Refused)
@@ -391,7 +392,7 @@ func TestInterruptedStepBlocksNoReopen(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "inner", 1)
 	k.CompleteNext(w, "outer", 1)
-	o := store.RestoreOptions{Reopen: true}
+	o := deadletter.RestoreOptions{Reopen: true}
 	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{deep, beside}, o)
 	require.NoError(t, err)
 	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{deep, beside}, o, storetest.Actor())
@@ -413,8 +414,8 @@ func TestFinalizerCompletedMidStepIsNotReopened(t *testing.T) {
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	k.MustBeginStep(w, &c, "pay")
 	k.MustSettle(w, storetest.Completed(&c))
-	o := store.RestoreOptions{Reopen: true}
-	refused := []store.Refusal{{ID: ids[1], Because: store.RefusedHalfDone, Ancestor: ids[0]}}
+	o := deadletter.RestoreOptions{Reopen: true}
+	refused := []deadletter.Refusal{{ID: ids[1], Because: deadletter.RefusedHalfDone, Ancestor: ids[0]}}
 	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 	require.NoError(t, err)
 	require.Equal(t, refused, plan.Refused)

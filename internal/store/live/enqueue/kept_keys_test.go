@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testroles"
 	"github.com/coppicehq/coppice/store"
@@ -90,7 +91,7 @@ func TestOnlyACompletionKeepsAKey(t *testing.T) {
 				in.Kill(w, key, 1)
 			case "retried":
 				in.Kill(w, key, 1)
-				in.MustRestore(store.RestoreOptions{}, id)
+				in.MustRestore(deadletter.RestoreOptions{}, id)
 				in.CompleteNext(w, key, 1)
 			default:
 				outcome := storetest.Outcome(&in.MustClaim(w, key, 1)[0], end)

@@ -228,7 +228,7 @@ func TestDurationsCountFromRestoreNotTransactionStart(t *testing.T) {
 		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
-		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, deadletter.RestoreOptions{Delay: time.Minute}, storetest.Actor())
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END,
 			age_from + interval '1 minute', seal_by))

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -115,7 +116,7 @@ func TestAttemptThatEndsWithoutACrashClearsASuspect(t *testing.T) {
 	dead := failure.OutcomeOf(&jobs[3], settle.Dead)
 	dead.Reason, dead.Outcome = tree.ReasonLost, tree.OutcomeLost
 	k.MustSettle(w, dead)
-	k.MustRestore(store.RestoreOptions{}, ids[3])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[3])
 	jobs = claimUnstarted(k, w, 4)
 	require.Len(t, jobs, 4)
 	suspects := slices.DeleteFunc(jobs, func(c claim.Claim) bool { return !c.MustBegin })

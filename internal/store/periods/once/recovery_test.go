@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -115,7 +115,7 @@ func TestOnlyARetryByIDRestoresAnUndecidedJob(t *testing.T) {
 			require.Equal(t, undecided, dead(isUndecided))
 			require.Empty(t, dead(isOtherLeaf), "the rest of each tree goes ahead")
 
-			k.MustRestore(store.RestoreOptions{}, undecided...)
+			k.MustRestore(deadletter.RestoreOptions{}, undecided...)
 			require.Empty(t, dead("true"))
 			outage(k) // in which each payment is allowed to start
 		})
@@ -131,7 +131,7 @@ func TestADecisionCoversOnlyWhatHadHappenedByThen(t *testing.T) {
 	k.ExpireLease(first.worker)
 	k.MustRescue(10)
 	k.MustSettle(second.worker, failure.OfOnce(second.claim, second.startOn(k.Store)))
-	k.MustRestore(store.RestoreOptions{}, first.claim.ID, second.claim.ID)
+	k.MustRestore(deadletter.RestoreOptions{}, first.claim.ID, second.claim.ID)
 
 	first = claimPayer(k)
 	require.Equal(t, once.Run, first.start())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -21,7 +22,7 @@ func TestBulksOnBranches(t *testing.T) { //nolint:tparallel // the subtests shar
 		}
 		return tree.New(storetest.Task{}).Add(children...)
 	}
-	branches := func(kind store.BulkKind, ids ...tree.ID) store.JobBulkSpec {
+	branches := func(kind dlqtype.BulkKind, ids ...tree.ID) store.JobBulkSpec {
 		return store.JobBulkSpec{Kind: kind, Scope: store.ScopeBranch, IDs: ids}
 	}
 
@@ -50,7 +51,7 @@ func TestBulksOnBranches(t *testing.T) { //nolint:tparallel // the subtests shar
 
 	t.Run("updates reach the branches and nothing else", func(t *testing.T) {
 		for i, pace := range []float64{0, 0.001} { // the second changes one job per step
-			run := func(kind store.BulkKind, priority int) {
+			run := func(kind dlqtype.BulkKind, priority int) {
 				spec := branches(kind, named...)
 				spec.Priority, spec.Pace = priority, pace
 				require.Equal(t, []int64{3, 2, 2, 7}, totals(finishJobBulk(k, startJobBulk(k, spec))), kind)

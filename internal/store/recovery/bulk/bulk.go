@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -17,10 +18,10 @@ import (
 var ErrNoBulk = errors.New("no such bulk operation")
 
 // ID names a bulk operation; ids start at 1 and ascend.
-type ID = deadletter.BulkID
+type ID = dlqtype.BulkID
 
 // Kind is what a bulk operation does. The values are stable.
-type Kind string
+type Kind = dlqtype.BulkKind
 
 // The kinds of bulk operation on dead letters.
 const (
@@ -29,7 +30,7 @@ const (
 )
 
 // State is the state of a bulk operation. The values are stable.
-type State string
+type State = dlqtype.BulkState
 
 // The states.
 const (
@@ -40,9 +41,6 @@ const (
 	StateCancelled State = "cancelled" // cancelled on request
 	StateDone      State = "done"
 )
-
-// Ended reports whether the state is final.
-func (s State) Ended() bool { return s == StateStopped || s == StateCancelled || s == StateDone }
 
 // Bounds of a bulk operation.
 const (
@@ -220,18 +218,18 @@ type Bulk struct {
 	Refused int64 // entries that could not be restored or deleted
 	Failed  int64 // entries whose trees the database rejected
 	Died    int64 // jobs of a retry that died; may lag by seconds; a read adds at most 100,000
-	Sums    Sums
+	Sums    dlqtype.BulkSums
 	// RefusedBy counts refusals by reason. Refusals and Failures list only the first few.
 	RefusedBy map[deadletter.RefusedBecause]int64
 	Refusals  []deadletter.Refusal
-	Failures  []Failure
+	Failures  []dlqtype.BulkFailure
 	// CanaryTrees are the trees of the canary so far, in the order of their restore.
 	CanaryTrees  []tree.ID
 	CanaryPassed bool
 
 	// Live is set for an operation on live jobs or trees. Its entries are those jobs or trees, Entries counts the ones that
 	// it changed, and Jobs the jobs that it updated or, without their descendants, cancelled.
-	Live *JobBulk
+	Live *dlqtype.JobBulk
 	// Outcomes is the latest count for a retry. It is nil before the first, and if release 0.1.0 started the retry.
 	Outcomes *Outcomes
 	// Rerun is set for a bulk rerun. Its entries are the old trees, and CanaryTrees are new ones.
@@ -240,25 +238,7 @@ type Bulk struct {
 	waited bool // WaitOutcomes has returned it
 }
 
-// Sums are additional totals of a retry. Except for Along, the fields have the same meaning as in [deadletter.Restored].
-type Sums struct {
-	Waiting  int64 `json:"waiting"`
-	Again    int64 `json:"again"`
-	Stopped  int64 `json:"stopped"`
-	Reopened int64 `json:"reopened"` // not included in Jobs
-	Detached int64 `json:"detached"`
-	Keys     int64 `json:"keys"`
-	Held     int64 `json:"held"`
-	Released int64 `json:"released"`
-	Skipped  int64 `json:"skipped"`
-	Along    int64 `json:"along"` // entries restored or changed along with another entry of their tree
-
-	Cancelled int64 `json:"cancelled"` // jobs that a retry or a delete cancelled, for want of a child or dependency
-
-	Handled int64 `json:"handled,omitempty"` // entries that someone else retried, completed, dismissed or changed before their turn
-}
-
-func (b *Sums) add(r *deadletter.Restored) {
+func addSums(b *dlqtype.BulkSums, r *deadletter.Restored) {
 	b.Waiting += int64(r.Waiting)
 	b.Again += int64(r.Again)
 	b.Stopped += int64(r.Stopped)
@@ -269,12 +249,6 @@ func (b *Sums) add(r *deadletter.Restored) {
 	b.Released += int64(r.Released)
 	b.Skipped += int64(r.Skipped)
 	b.Cancelled += int64(r.Cancelled)
-}
-
-// Failure is an entry whose tree the database rejected.
-type Failure struct {
-	ID    tree.ID `json:"id"`
-	Error string  `json:"error"`
 }
 
 // Tried returns how many of the canary's trees, or with Only its dead letters, have been restored.

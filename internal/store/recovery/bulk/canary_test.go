@@ -5,6 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -14,29 +17,29 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 	t.Parallel()
 	f := newRerunFixture(t, 1)
 	for _, size := range []int{1, 5} {
-		canary := &store.Canary{Trees: size}
-		retry := func() store.BulkID {
+		canary := &bulk.Canary{Trees: size}
+		retry := func() dlqtype.BulkID {
 			spec := storetest.RetryAll()
 			spec.Canary = canary
 			spec.Pace = 0.001 // the end does not wait for it
 			return f.MustStartBulk(spec).ID
 		}
-		rerun := func() store.BulkID { return f.start(store.RerunBulkSpec{Canary: canary, Again: true}) }
-		try := func(id store.BulkID, want store.BulkState) {
+		rerun := func() dlqtype.BulkID { return f.start(store.RerunBulkSpec{Canary: canary, Again: true}) }
+		try := func(id dlqtype.BulkID, want dlqtype.BulkState) {
 			t.Helper()
 			require.Equal(t, 1, f.MustStepBulk(id).Taken)
-			require.Equal(t, store.BulkCanary, f.MustStepBulk(id).State)
-			if want == store.BulkDone {
+			require.Equal(t, dlq.BulkCanary, f.MustStepBulk(id).State)
+			if want == dlq.BulkDone {
 				f.CompleteNext(f.worker, tree.DefaultQueue, 1)
 			} else {
 				f.Kill(f.worker, tree.DefaultQueue, 1)
 			}
 			require.Equal(t, want, f.RunBulk(id).State)
 		}
-		try(rerun(), store.BulkStopped)
-		try(retry(), store.BulkStopped)
-		try(retry(), store.BulkDone)
-		try(rerun(), store.BulkDone)
+		try(rerun(), dlq.BulkStopped)
+		try(retry(), dlq.BulkStopped)
+		try(retry(), dlq.BulkDone)
+		try(rerun(), dlq.BulkDone)
 	}
 	require.Equal(t, 4, f.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_canary_passed'`))
 }
@@ -44,36 +47,36 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 func TestASkippedTreeDoesNotPassACanary(t *testing.T) {
 	t.Parallel()
 	f := newRerunFixture(t, 4)
-	retry := func(canary *store.Canary, only bool) store.BulkID {
+	retry := func(canary *bulk.Canary, only bool) dlqtype.BulkID {
 		f.InsertDead(f.worker, 4)
 		spec := storetest.RetryAll()
 		spec.Canary = canary
 		spec.Options.Only = only
 		return f.MustStartBulk(spec).ID
 	}
-	skipThenFail := func(id store.BulkID) {
+	skipThenFail := func(id dlqtype.BulkID) {
 		t.Helper()
 		f.MustStepBulk(id)
 		f.CompleteNext(f.worker, tree.DefaultQueue, 1)
 		f.Exec(`UPDATE coppice.history SET skipped = true WHERE finished_at = (SELECT max(finished_at) FROM coppice.history)`)
 		for range 2 {
-			require.Equal(t, store.BulkCanary, f.MustStepBulk(id).State)
+			require.Equal(t, dlq.BulkCanary, f.MustStepBulk(id).State)
 		}
 		require.Equal(t, 1, f.liveJobs())
 		f.Kill(f.worker, tree.DefaultQueue, 1)
-		require.Equal(t, store.BulkStopped, f.RunBulk(id).State)
+		require.Equal(t, dlq.BulkStopped, f.RunBulk(id).State)
 	}
-	skipThenFail(f.start(store.RerunBulkSpec{Canary: &store.Canary{Trees: 1}}))
-	skipThenFail(retry(&store.Canary{Trees: 1}, false))
-	skipThenFail(retry(&store.Canary{Trees: 1}, true))
-	skipThenFail(retry(&store.Canary{Trees: 2, Share: 0.5}, false))
+	skipThenFail(f.start(store.RerunBulkSpec{Canary: &bulk.Canary{Trees: 1}}))
+	skipThenFail(retry(&bulk.Canary{Trees: 1}, false))
+	skipThenFail(retry(&bulk.Canary{Trees: 1}, true))
+	skipThenFail(retry(&bulk.Canary{Trees: 2, Share: 0.5}, false))
 }
 
 func TestFailureJobsWaitForTheCanaryOfARetry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	start := func(others int, byID bool) store.BulkID {
+	start := func(others int, byID bool) dlqtype.BulkID {
 		k.MustDeleteDead(k.InsertDead(w, 2, tree.OnFailure(tree.New(storetest.Task{}, tree.Queue("alerts"))))...)
 		k.Kill(w, "alerts", 2)
 		if others > 0 {
@@ -84,10 +87,10 @@ func TestFailureJobsWaitForTheCanaryOfARetry(t *testing.T) {
 			spec.Filter.All = false
 			require.NoError(t, k.Pool().QueryRow(t.Context(), `SELECT array_agg(id) FROM coppice.dead_jobs`).Scan(&spec.IDs))
 		}
-		spec.Canary = &store.Canary{Trees: 1}
+		spec.Canary = &bulk.Canary{Trees: 1}
 		id := k.MustStartBulk(spec).ID
 		for range 3 {
-			require.Equal(t, store.BulkCanary, k.MustStepBulk(id).State)
+			require.Equal(t, dlq.BulkCanary, k.MustStepBulk(id).State)
 		}
 		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 		return id

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
@@ -37,7 +39,7 @@ func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
 	w := k.Worker()
 	k.InsertDead(w, 2)
 	spec := storetest.RetryAll()
-	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
+	spec.Pace, spec.Stop = 0.0001, &bulk.Stop{Share: 0.5, After: 2}
 	b := k.MustStartBulk(spec)
 	evaluate := func() *bulk.StepResult {
 		advanceClock(k, b.ID, time.Second)
@@ -47,11 +49,11 @@ func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
 	fanOutNext(k, w, tree.DefaultQueue, 5, "children")
 	k.CompleteNext(w, "children", 2)
 	k.Kill(w, "children", 2)
-	require.Equal(t, store.BulkRunning, evaluate().State, "two of four are not above a half")
+	require.Equal(t, dlq.BulkRunning, evaluate().State, "two of four are not above a half")
 	fanOutNext(k, w, "children", 3, "grandchildren")
 	k.Kill(w, "grandchildren", 1)
 	got := evaluate()
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	require.Contains(t, got.Why, "3 of 5 finished jobs")
 
 	fanOutNext(k, w, "grandchildren", 1, "late")
@@ -67,7 +69,7 @@ func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
 	require.NoError(t, err)
 	k.InsertDead(w, 1)
 	spec := storetest.RetryAll()
-	spec.Canary = &store.Canary{Trees: 1}
+	spec.Canary = &bulk.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
 	_, err = enqueue.AddChildren(t.Context(), pgdb.Of(k), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
@@ -76,7 +78,7 @@ func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
 	require.NoError(t, err)
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "top", 1)
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
 func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
@@ -84,23 +86,23 @@ func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for end, want := range map[settle.Kind]store.BulkState{
-		settle.Completed: store.BulkDone, settle.Dead: store.BulkStopped, settle.Cancelled: store.BulkStopped,
+	for end, want := range map[settle.Kind]dlqtype.BulkState{
+		settle.Completed: dlq.BulkDone, settle.Dead: dlq.BulkStopped, settle.Cancelled: dlq.BulkStopped,
 	} {
 		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
 		k.Kill(w, tree.DefaultQueue, 1)
-		b := k.MustStartBulk(store.BulkSpec{
-			Kind: store.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &store.Canary{Trees: 1},
+		b := k.MustStartBulk(bulk.Spec{
+			Kind: dlq.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &bulk.Canary{Trees: 1},
 		})
 		k.RunBulk(b.ID)
 		for _, queue := range []string{tree.DefaultQueue, "mid"} {
 			k.CompleteNext(w, queue, 1)
-			require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready")
+			require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready")
 		}
 		retry := storetest.Failed(&k.MustClaim(w, "top", 1)[0])
 		retry.Delay = time.Hour
 		k.MustSettle(w, retry)
-		require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "the root will be tried again")
+		require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "the root will be tried again")
 		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
 		root := &k.MustClaim(w, "top", 1)[0]
 		last := storetest.Outcome(root, end)

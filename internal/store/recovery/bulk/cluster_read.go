@@ -223,7 +223,7 @@ func (b *Bulk) add(p *Bulk) {
 	if b.Rerun != nil && p.Rerun != nil {
 		b.Rerun = new(*b.Rerun)
 		b.Rerun.Unevaluated += p.Rerun.Unevaluated
-		b.Rerun.Outcomes.add(p.Rerun.Outcomes)
+		addRerunOutcomes(&b.Rerun.Outcomes, p.Rerun.Outcomes)
 	}
 	if b.Filter != nil && p.Filter != nil && len(p.Filter.IDs) > 0 {
 		b.Filter = new(*b.Filter)

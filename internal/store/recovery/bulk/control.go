@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -174,7 +175,7 @@ func Resume(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, err
 // already ended. Errors and locks: as Pause.
 func Cancel(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, error) {
 	// The sums column also holds the stepState, which may be large. Only the keys of Sums and the number of children are kept.
-	keep, err := json.Marshal(Sums{})
+	keep, err := json.Marshal(dlqtype.BulkSums{})
 	if err != nil {
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}

@@ -5,8 +5,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 )
 
 func TestCancelBulkClearsProgressStateAndKeepsTotals(t *testing.T) {
@@ -17,9 +19,9 @@ func TestCancelBulkClearsProgressStateAndKeepsTotals(t *testing.T) {
 		`{}`: `{}`,
 		`{"waiting": 2, "along": 3, "children": 4, "later": [{"root": 1}], "turn": {}}`: `{"waiting": 2, "along": 3, "children": 4}`,
 	} {
-		id := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID
+		id := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, IDs: ids}).ID
 		k.Exec(`UPDATE coppice.bulks SET sums = $2::text::json WHERE id = $1`, int64(id), before)
-		_, err := k.CancelBulk(t.Context(), id, storetest.Actor())
+		_, err := bulk.Cancel(t.Context(), pgdb.Of(k), id, storetest.Actor())
 		require.NoError(t, err)
 		require.JSONEq(t, after, k.QueryText(`SELECT sums::text FROM coppice.bulks WHERE id = $1`, int64(id)))
 	}

@@ -11,10 +11,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,11 +25,11 @@ import (
 func TestBulkDefersLockedEntries(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, spec := range map[string]func(ids []tree.ID) store.BulkSpec{
-		"filter": func([]tree.ID) store.BulkSpec { return storetest.RetryAll() },
-		"named":  func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{Kind: store.BulkRetry, IDs: ids} },
-		"delete": func([]tree.ID) store.BulkSpec {
-			return store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+	for name, spec := range map[string]func(ids []tree.ID) bulk.Spec{
+		"filter": func([]tree.ID) bulk.Spec { return storetest.RetryAll() },
+		"named":  func(ids []tree.ID) bulk.Spec { return bulk.Spec{Kind: dlq.BulkRetry, IDs: ids} },
+		"delete": func([]tree.ID) bulk.Spec {
+			return bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +53,7 @@ func TestBulkDefersLockedEntries(t *testing.T) {
 			k.RequireState(tree.Dead, ids[1:]...)
 			commit()
 			got = k.RunBulk(b.ID)
-			require.Equal(t, store.BulkDone, got.State)
+			require.Equal(t, dlq.BulkDone, got.State)
 			require.Equal(t, [3]int64{4, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
 			require.Empty(t, got.Why)
 			require.Zero(t, got.Left())
@@ -83,11 +86,11 @@ func TestBulkBacksOffOnlyWhenAllRemainingEntriesAreLocked(t *testing.T) {
 	}
 	releaseShort()
 	require.EqualValues(t, 1, untilLocked().Jobs)
-	before, err := k.Bulk(t.Context(), b.ID)
+	before, err := bulk.Get(t.Context(), pgdb.Of(k), b.ID)
 	require.NoError(t, err)
 	require.Contains(t, before.Why, "rows of tree "+ids[0].String())
 	untilLocked()
-	after, err := k.Bulk(t.Context(), b.ID)
+	after, err := bulk.Get(t.Context(), pgdb.Of(k), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, before.SteppedAt, after.SteppedAt, "it did nothing")
 	releaseLong()
@@ -101,9 +104,9 @@ func TestBulkDeleteRemovesSiblingsOfLockedEntry(t *testing.T) {
 	for _, named := range []bool{false, true} {
 		k := storetest.New(t)
 		ids := k.InsertDeadTree(k.Worker(), 4)[1:]
-		spec := store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+		spec := bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}}
 		if named {
-			spec = store.BulkSpec{Kind: store.BulkDelete, IDs: ids}
+			spec = bulk.Spec{Kind: dlq.BulkDelete, IDs: ids}
 		}
 		b := k.MustStartBulk(spec)
 		commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
@@ -114,7 +117,7 @@ func TestBulkDeleteRemovesSiblingsOfLockedEntry(t *testing.T) {
 		require.EqualValues(t, 3, got.Jobs)
 		commit()
 		got = k.RunBulk(b.ID)
-		require.Equal(t, store.BulkDone, got.State)
+		require.Equal(t, dlq.BulkDone, got.State)
 		require.Equal(t, [3]int64{4, 4, 0}, [3]int64{got.Done, got.Jobs, got.Refused})
 	}
 }
@@ -136,7 +139,7 @@ func TestEntryRefusedBeforeItsTreeIsDeferredIsNotRetried(t *testing.T) {
 	}
 	k.CompleteNext(w, "middle", 1)
 	// two entries per step
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20})
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20})
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(other[0]))
 	for k.MustStepBulk(b.ID).Refused == 0 {
 		advanceClock(k, b.ID, time.Second)
@@ -159,12 +162,12 @@ func TestEntryRefusedInDeferredTreeIsNotRetriedWithNextTree(t *testing.T) {
 		SELECT i, 1, CASE i WHEN 2 THEN 1 ELSE 2 END, 'dead', 'task', 'default', 'fatal', '1', (i = 2)::int,
 		CASE i WHEN 2 THEN 2 ELSE 0 END,
 			CASE i WHEN 4 THEN $1::integer ELSE 0 END, now() - interval '1 minute' - (i = 3)::int * interval '1 minute'
-			FROM generate_series(2, 4) i`, store.MaxRestores)
+			FROM generate_series(2, 4) i`, deadletter.MaxRestores)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		VALUES (10, 10, 'dead', 'task', 'default', 'fatal', '1', now() - interval '90 seconds')`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
 	spec := storetest.RetryAll()
-	spec.Pace, spec.Options = 5, store.RestoreOptions{Only: true, Detach: true}
+	spec.Pace, spec.Options = 5, deadletter.RestoreOptions{Only: true, Detach: true}
 	b := k.MustStartBulk(spec)
 	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id IN (2, 10) FOR UPDATE`)
 	for range 2 {
@@ -180,10 +183,10 @@ func TestEntryRefusedInDeferredTreeIsNotRetriedWithNextTree(t *testing.T) {
 func TestStepSkipsAllLockedTrees(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
+	for _, kind := range []dlqtype.BulkKind{dlq.BulkRetry, dlq.BulkDelete} {
 		k := storetest.New(t)
 		ids := k.InsertDead(k.Worker(), 60)
-		b := k.MustStartBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+		b := k.MustStartBulk(bulk.Spec{Kind: kind, Filter: deadletter.DeadFilter{All: true}})
 		const locked = `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) AND id % 2 = $2 FOR UPDATE`
 		odd, even := k.Lock(locked, ids[:40], 1), k.Lock(locked, ids[:40], 0)
 		require.Equal(t, 20, k.MustStepBulk(b.ID).Taken)
@@ -196,7 +199,7 @@ func TestStepSkipsAllLockedTrees(t *testing.T) {
 		require.True(t, k.MustStepBulk(b.ID).Locked)
 		odd()
 		got = k.MustStepBulk(b.ID)
-		require.Equal(t, store.BulkDone, got.State)
+		require.Equal(t, dlq.BulkDone, got.State)
 		require.Equal(t, [3]int64{60, 60, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
 	}
 }
@@ -220,7 +223,7 @@ func TestBulkDefersBoundedNumberOfLockedTrees(t *testing.T) {
 	require.Less(t, k.QueryInt(`SELECT json_array_length(sums -> 'later') FROM coppice.bulks`), locked)
 	commit()
 	got = k.RunBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.Equal(t, [3]int64{locked + free, locked + free, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
 }
 
@@ -240,7 +243,7 @@ func TestBulkWaitsForLockedTable(t *testing.T) {
 	require.Contains(t, got.Why, "a table that is locked")
 	require.NoError(t, tx.Rollback(t.Context()))
 	got = k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.EqualValues(t, 3, got.Jobs)
 }
 
@@ -248,7 +251,7 @@ func TestBulkWaitsForLockedTable(t *testing.T) {
 func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
+	for _, kind := range []dlqtype.BulkKind{dlq.BulkRetry, dlq.BulkDelete} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
@@ -257,7 +260,7 @@ func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 				CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM FROM gate
 				WHERE id = old.id FOR UPDATE; RETURN old; END $$;
 				CREATE TRIGGER pass_gate BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION pass_gate()`)
-			b := k.MustStartBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+			b := k.MustStartBulk(bulk.Spec{Kind: kind, Filter: deadletter.DeadFilter{All: true}})
 			commit := k.Lock(`SELECT FROM gate WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 			got := k.MustStepBulk(b.ID)
 			for ; !got.Locked; got = k.MustStepBulk(b.ID) {
@@ -267,7 +270,7 @@ func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 			require.True(t, k.MustStepBulk(b.ID).Locked)
 			commit()
 			got = k.RunBulk(b.ID)
-			require.Equal(t, store.BulkDone, got.State)
+			require.Equal(t, dlq.BulkDone, got.State)
 			require.Equal(t, [3]int64{3, 3, 0}, [3]int64{got.Done, got.Jobs, got.Failed})
 		})
 	}
@@ -277,11 +280,11 @@ func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, spec := range map[string]store.BulkSpec{
-		"retry":  {Kind: store.BulkRetry},
-		"only":   {Kind: store.BulkRetry, Options: store.RestoreOptions{Only: true}},
-		"paced":  {Kind: store.BulkRetry, Pace: 300},
-		"delete": {Kind: store.BulkDelete},
+	for name, spec := range map[string]bulk.Spec{
+		"retry":  {Kind: dlq.BulkRetry},
+		"only":   {Kind: dlq.BulkRetry, Options: deadletter.RestoreOptions{Only: true}},
+		"paced":  {Kind: dlq.BulkRetry, Pace: 300},
+		"delete": {Kind: dlq.BulkDelete},
 	} {
 		for _, named := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, " named ", named), func(t *testing.T) {
@@ -296,11 +299,11 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 				k.InsertDead(w, 40)
 				countRestores(k)
 				spec := spec
-				spec.Filter = store.DeadFilter{All: true}
+				spec.Filter = deadletter.DeadFilter{All: true}
 				if named {
 					ids, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs`)
 					require.NoError(t, err)
-					spec.Filter, spec.IDs = store.DeadFilter{}, ids
+					spec.Filter, spec.IDs = deadletter.DeadFilter{}, ids
 				}
 				b := k.MustStartBulk(spec)
 				seed := rand.Uint64()
@@ -332,7 +335,7 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 				for len(locks) > 0 {
 					release()
 				}
-				require.Equal(t, store.BulkDone, got.State)
+				require.Equal(t, dlq.BulkDone, got.State)
 				require.Equal(t, [3]int64{100, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
 				requireRestoredOnce(k, 100)
 			})

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -23,10 +26,10 @@ func TestFirstReleaseCannotContinueBulkWithTextItWouldMisread(t *testing.T) {
 		require.NoError(t, err)
 		k := &storetest.Fixture{Store: s, T: t, DB: db}
 		for _, text := range []string{"ñ", "n"} {
-			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: text}})
+			b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Text: text}})
 			require.Equal(t, text, b.Filter.Text)
 			err := json.Unmarshal([]byte(k.QueryText(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))),
-				new(store.DeadFilter))
+				new(deadletter.DeadFilter))
 			require.Equal(t, encoding == "LATIN1" && text == "ñ", err != nil, "%s in %s: %v", text, encoding, err)
 		}
 		testcheck.AssertInvariants(t, s)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -70,14 +71,6 @@ func (p JobBulkSpec) Check() error {
 		return err
 	}
 	return errors.Join(checkPace(p.Pace), control.CheckPriority(p.Priority), control.CheckFilter(p.Filter))
-}
-
-// JobBulk holds the parameters that only a bulk operation on live jobs or trees has.
-type JobBulk struct {
-	Scope    storetype.Scope      `json:"scope"`
-	Priority int                  `json:"priority,omitempty"`
-	Filter   *storetype.JobFilter `json:"-"` // nil: the entries were named
-	To       storetype.MoveTarget `json:"move,omitzero"`
 }
 
 // CountJobBulk counts what [StartJobBulk] would select now. It takes no locks. Errors: those of [JobBulkSpec.Check].
@@ -173,7 +166,7 @@ func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by storetype.
 }
 
 func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by storetype.By, given ID) (id ID, err error) {
-	options, err := json.Marshal(JobBulk{Scope: p.Scope, Priority: p.Priority, To: p.To})
+	options, err := json.Marshal(dlqtype.JobBulk{Scope: p.Scope, Priority: p.Priority, To: p.To})
 	var filter []byte
 	if err == nil && len(p.IDs) == 0 {
 		filter, err = json.Marshal(p.Filter)

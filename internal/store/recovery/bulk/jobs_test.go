@@ -13,11 +13,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -25,11 +28,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func inQueue(kind store.BulkKind, scope store.Scope, queue string) store.JobBulkSpec {
+func inQueue(kind dlqtype.BulkKind, scope store.Scope, queue string) store.JobBulkSpec {
 	return store.JobBulkSpec{Kind: kind, Scope: scope, Filter: storetype.JobFilter{Queues: []string{queue}}}
 }
 
-func startJobBulk(k *storetest.Fixture, spec store.JobBulkSpec) store.BulkID {
+func startJobBulk(k *storetest.Fixture, spec store.JobBulkSpec) dlqtype.BulkID {
 	k.T.Helper()
 	b, err := k.StartJobBulk(k.T.Context(), spec, storetest.Actor())
 	require.NoError(k.T, err)
@@ -37,12 +40,12 @@ func startJobBulk(k *storetest.Fixture, spec store.JobBulkSpec) store.BulkID {
 }
 
 // finishJobBulk steps an operation until it is done, without waiting for its pace.
-func finishJobBulk(k *storetest.Fixture, id store.BulkID) *bulk.StepResult {
+func finishJobBulk(k *storetest.Fixture, id dlqtype.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for {
 		refillTokens(k)
 		if step := k.MustStepBulk(id); step.State.Ended() {
-			require.Equal(k.T, store.BulkDone, step.State)
+			require.Equal(k.T, dlq.BulkDone, step.State)
 			require.Zero(k.T, k.QueryInt(`SELECT count(*) FROM coppice.job_bulk_entries WHERE bulk_id = $1`, int64(id)))
 			return step
 		}
@@ -100,7 +103,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		require.Len(t, n.NotLive, 2)
 		got := run(spec)
 		require.Equal(t, []int64{1, 1, 1, 3}, totals(got))
-		require.Equal(t, map[store.RefusedBecause]int64{store.RefusedNotLive: 2}, got.RefusedBy)
+		require.Equal(t, map[deadletter.RefusedBecause]int64{deadletter.RefusedNotLive: 2}, got.RefusedBy)
 
 		spec.Kind = store.BulkCancel
 		require.EqualValues(t, 1, run(spec).Trees)
@@ -124,7 +127,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		parent := k.MustInsert(storetest.OpenParent())[0]
 		id := startJobBulk(k, store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: []tree.ID{parent}})
 		k.MustAddChildren(parent, storetest.Tasks(1, tree.Queue("d"))...)
-		require.Equal(t, []store.Refusal{{ID: parent, Because: store.RefusedHasChildren}}, finishJobBulk(k, id).Refusals)
+		require.Equal(t, []deadletter.Refusal{{ID: parent, Because: deadletter.RefusedHasChildren}}, finishJobBulk(k, id).Refusals)
 		k.RequireState(tree.Waiting, parent)
 	})
 
@@ -133,14 +136,14 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		id := startJobBulk(k, store.JobBulkSpec{Kind: store.BulkHold, Scope: store.ScopeTree, IDs: []tree.ID{root}, Pace: 0.001})
 		require.Equal(t, []int64{1, 0, 1, 1}, totals(k.MustStepBulk(id)))
 		require.Greater(t, k.MustStepBulk(id).Wait, time.Minute)
-		step := func(change func(context.Context, store.BulkID, store.By) (bool, error)) int64 {
-			changed, err := change(t.Context(), id, storetest.Actor())
+		step := func(change func(context.Context, *pgdb.DB, dlqtype.BulkID, store.By) (bool, error)) int64 {
+			changed, err := change(t.Context(), pgdb.Of(k), id, storetest.Actor())
 			require.NoError(t, err)
 			require.True(t, changed)
 			refillTokens(k)
 			return k.MustStepBulk(id).Jobs
 		}
-		require.Equal(t, []int64{1, 2, 2}, []int64{step(k.PauseBulk), step(k.ResumeBulk), step(k.CancelBulk)})
+		require.Equal(t, []int64{1, 2, 2}, []int64{step(bulk.Pause), step(bulk.Resume), step(bulk.Cancel)})
 		require.Equal(t, 2, jobsWhere(k, fmt.Sprintf(`held AND root_id = %d`, root)))
 		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'hold' AND root_id = $1`, int64(root)))
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.job_bulk_entries`))
@@ -171,7 +174,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 			"set All":         {Kind: store.BulkHold, Scope: store.ScopeJob},
 			"no entries":      {Kind: store.BulkHold, Scope: store.ScopeJob, IDs: []tree.ID{}},
 			"either a filter": {Kind: store.BulkHold, Scope: store.ScopeJob, IDs: []tree.ID{1}, Filter: all},
-			"invalid kind":    {Kind: store.BulkRetry, Scope: store.ScopeJob, Filter: all},
+			"invalid kind":    {Kind: dlq.BulkRetry, Scope: store.ScopeJob, Filter: all},
 			"invalid scope":   {Kind: store.BulkHold, Filter: all},
 			"priority 99999":  {Kind: store.BulkPriority, Scope: store.ScopeJob, Filter: all, Priority: 99999},
 			"pace of NaN":     {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: all, Pace: math.NaN()},
@@ -190,11 +193,11 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		hold := startJobBulk(k, inQueue(store.BulkHold, store.ScopeJob, "none"))
 		list, err := k.Bulks(t.Context(), 0, 3)
 		require.NoError(t, err)
-		require.Equal(t, []store.BulkID{hold, retry, retry - 1}, []store.BulkID{list[0].ID, list[1].ID, list[2].ID})
+		require.Equal(t, []dlqtype.BulkID{hold, retry, retry - 1}, []dlqtype.BulkID{list[0].ID, list[1].ID, list[2].ID})
 		require.Equal(t, []string{"none"}, list[0].Live.Filter.Queues)
 		open, err := bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
 		require.NoError(t, err)
-		require.Equal(t, []store.BulkID{retry, hold}, open)
+		require.Equal(t, []dlqtype.BulkID{retry, hold}, open)
 		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
 
 		k.RunBulk(retry)
@@ -252,7 +255,7 @@ func TestLockedRowsDoNotStallABulkOnLiveJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	for _, kind := range []store.BulkKind{store.BulkHold, store.BulkCancel} {
+	for _, kind := range []dlqtype.BulkKind{store.BulkHold, store.BulkCancel} {
 		var roots []tree.ID
 		for range 3 {
 			roots = append(roots, k.MustInsert(storetest.ParentOf(2, string(kind)))[0])
@@ -319,7 +322,7 @@ func TestBulkOnALargeTreeContinuesAfterAKillAndALock(t *testing.T) {
 func TestTwoProcessesStepABulkWhileWorkersRun(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, kind := range []store.BulkKind{store.BulkHold, store.BulkCancel} {
+	for _, kind := range []dlqtype.BulkKind{store.BulkHold, store.BulkCancel} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)

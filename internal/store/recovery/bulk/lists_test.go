@@ -5,8 +5,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,10 +26,10 @@ func TestBulkRetryOfSeveralTreesFollowsDetachedJobs(t *testing.T) {
 	k.Kill(w, "parents", 3)
 	k.CompleteNext(w, "roots", 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
-	b := k.MustStartBulk(store.BulkSpec{
+	b := k.MustStartBulk(bulk.Spec{
 		// one entry per step
-		Kind: store.BulkRetry, Filter: store.DeadFilter{RootIDs: roots[:2]},
-		Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10,
+		Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{RootIDs: roots[:2]},
+		Options: deadletter.RestoreOptions{Only: true, Detach: true}, Pace: 10,
 	})
 	got := k.MustStepBulk(b.ID)
 	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -21,9 +23,9 @@ import (
 )
 
 // canary returns a bulk retry of everything that continues if half of three trees succeed within an hour.
-func canary() store.BulkSpec {
+func canary() bulk.Spec {
 	spec := storetest.RetryAll()
-	spec.Canary = &store.Canary{Trees: 3, Share: 0.5, Within: time.Hour}
+	spec.Canary = &bulk.Canary{Trees: 3, Share: 0.5, Within: time.Hour}
 	return spec
 }
 
@@ -36,19 +38,19 @@ func TestBulkContinuesWhenCanarySucceeds(t *testing.T) {
 	}
 	k.InsertDead(w, 5)
 	b := k.MustStartBulk(canary())
-	require.Equal(t, store.BulkCanary, b.State)
+	require.Equal(t, dlq.BulkCanary, b.State)
 	got := k.RunBulk(b.ID)
-	require.Equal(t, store.BulkCanary, got.State)
+	require.Equal(t, dlq.BulkCanary, got.State)
 	require.Len(t, got.CanaryTrees, 3)
 	require.EqualValues(t, 9, got.Jobs)
 	require.NotZero(t, got.Wait)
 	require.Equal(t, 0, k.MustStepBulk(b.ID).Taken, "it waits for its canary")
 
 	k.CompleteNext(w, tree.DefaultQueue, 6)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "their finalizers are still to run")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "their finalizers are still to run")
 	k.CompleteNext(w, "parents", 2)
 	got = k.RunBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.True(t, got.CanaryPassed)
 	require.EqualValues(t, 14, got.Jobs)
 }
@@ -61,16 +63,16 @@ func TestBulkStopsWhenCanaryFails(t *testing.T) {
 	b := k.MustStartBulk(canary())
 	k.RunBulk(b.ID)
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "two can still succeed")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "two can still succeed")
 	k.Kill(w, tree.DefaultQueue, 1)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	require.Equal(t, "canary failed: 0 of 3 trees succeeded (2 required); 2 failed, including tree "+ids[0].String(), got.Why)
 	require.Zero(t, got.Wait)
 	require.EqualValues(t, 3, got.Jobs)
 	require.Equal(t, got.Why, k.QueryText(`SELECT reason FROM coppice.audit WHERE action = 'bulk_stop'`))
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
-	changed, err := k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
+	changed, err := bulk.Resume(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 	require.NoError(t, err)
 	require.False(t, changed, "a stopped bulk cannot be resumed")
 }
@@ -84,10 +86,10 @@ func TestBulkStopsWhenCanaryTimesOut(t *testing.T) {
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	advanceClock(k, b.ID, 30*time.Minute)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State)
 	advanceClock(k, b.ID, 31*time.Minute)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including tree "+ids[1].String(),
 		got.Why)
 }
@@ -101,11 +103,11 @@ func TestCanaryTreeCancelledOrDeletedByOperatorFails(t *testing.T) {
 	k.RunBulk(b.ID)
 	_, err := k.Cancel(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State)
 	k.Kill(w, tree.DefaultQueue, 1)
 	_, err = deadletter.DeleteDead(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
 func TestCanaryTreeCancelledAtDeadlineFails(t *testing.T) {
@@ -127,7 +129,7 @@ func TestCanaryTreeCancelledAtDeadlineFails(t *testing.T) {
 	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids...)
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
 // Such jobs are gone for good, and the rest of the bulk would be too.
@@ -143,9 +145,9 @@ func TestCanaryTreeWithSelfCancelledJobFails(t *testing.T) {
 	require.Len(t, claims, 4)
 	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], settle.Cancelled),
 		storetest.Outcome(&claims[2], settle.Cancelled), storetest.Completed(&claims[3]))
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is still to run")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is still to run")
 	k.CompleteNext(w, "parents", 1)
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 	k.RequireState(tree.Dead, ids[2:]...)
 }
 
@@ -155,7 +157,7 @@ func TestBulkStopsWhenTooMuchDiesAgain(t *testing.T) {
 	w := k.Worker()
 	k.InsertDead(w, 40) // more than the bulk restores on the slowest machine
 	spec := storetest.RetryAll()
-	spec.Pace, spec.Stop = 50, &store.BulkStop{Share: 0.25, After: 6}
+	spec.Pace, spec.Stop = 50, &bulk.Stop{Share: 0.25, After: 6}
 	b := k.MustStartBulk(spec)
 	k.MustStepBulk(b.ID)
 	advanceClock(k, b.ID, 10*time.Second)
@@ -169,10 +171,10 @@ func TestBulkStopsWhenTooMuchDiesAgain(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 3)
 	advanceClock(k, b.ID, time.Second)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkRunning, got.State, "two of eight are not above a quarter")
+	require.Equal(t, dlq.BulkRunning, got.State, "two of eight are not above a quarter")
 	require.EqualValues(t, 2, got.Died)
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkStopped, runToEnd(k, b.ID).State, "three of nine are")
+	require.Equal(t, dlq.BulkStopped, runToEnd(k, b.ID).State, "three of nine are")
 }
 
 func TestStopConditionCountsOnlyFinishedJobs(t *testing.T) {
@@ -181,14 +183,14 @@ func TestStopConditionCountsOnlyFinishedJobs(t *testing.T) {
 	w := k.Worker()
 	k.InsertDead(w, 1500)
 	spec := storetest.RetryAll()
-	spec.Stop = &store.BulkStop{Share: 0.5, After: 10}
+	spec.Stop = &bulk.Stop{Share: 0.5, After: 10}
 	b := k.MustStartBulk(spec)
 	require.Equal(t, 1000, k.MustStepBulk(b.ID).Taken)
 	k.Kill(w, tree.DefaultQueue, 9)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	advanceClock(k, b.ID, time.Second)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	require.Equal(t, "9 of 10 finished jobs died again after the retry; the limit is 50%", got.Why)
 	require.EqualValues(t, 9, got.Died)
 	require.EqualValues(t, 1000, got.Jobs)
@@ -259,15 +261,15 @@ func TestBulkCanBePausedResumedAndCancelled(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	ann := store.By{Actor: "ann", Reason: "too hot"}
-	pause := func() (bool, error) { return k.PauseBulk(t.Context(), b.ID, ann) }
-	resume := func() (bool, error) { return k.ResumeBulk(t.Context(), b.ID, ann) }
-	cancel := func() (bool, error) { return k.CancelBulk(t.Context(), b.ID, ann) }
+	pause := func() (bool, error) { return bulk.Pause(t.Context(), pgdb.Of(k), b.ID, ann) }
+	resume := func() (bool, error) { return bulk.Resume(t.Context(), pgdb.Of(k), b.ID, ann) }
+	cancel := func() (bool, error) { return bulk.Cancel(t.Context(), pgdb.Of(k), b.ID, ann) }
 	k.MustStepBulk(b.ID)
 	act(false, resume)
 	act(true, pause)
 	act(false, pause)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkPaused, got.State)
+	require.Equal(t, dlq.BulkPaused, got.State)
 	require.NotZero(t, got.Wait)
 	require.EqualValues(t, 1000, got.Done)
 	open, err := bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
@@ -276,13 +278,13 @@ func TestBulkCanBePausedResumedAndCancelled(t *testing.T) {
 	act(true, resume)
 	open, err = bulk.ListOpen(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
-	require.Equal(t, []store.BulkID{b.ID}, open)
+	require.Equal(t, []dlqtype.BulkID{b.ID}, open)
 	require.EqualValues(t, 3000, k.MustStepBulk(b.ID).Done)
 	act(true, cancel)
 	act(false, cancel)
 	act(false, pause)
 	got = k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkCancelled, got.State)
+	require.Equal(t, dlq.BulkCancelled, got.State)
 	require.EqualValues(t, 3000, got.Jobs)
 	require.Equal(t, 1000, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	require.Equal(t, "bulk_pause too hot 1000, bulk_resume too hot 1000, bulk_cancel too hot 3000",
@@ -297,13 +299,13 @@ func TestPausedCanaryResumesAsCanary(t *testing.T) {
 	k.InsertDead(w, 5)
 	b := k.MustStartBulk(canary())
 	k.RunBulk(b.ID)
-	_, err := k.PauseBulk(t.Context(), b.ID, storetest.Actor())
+	_, err := bulk.Pause(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 	require.NoError(t, err)
 	k.CompleteNext(w, tree.DefaultQueue, 3)
-	require.Equal(t, store.BulkPaused, k.MustStepBulk(b.ID).State)
-	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
+	require.Equal(t, dlq.BulkPaused, k.MustStepBulk(b.ID).State)
+	_, err = bulk.Resume(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
+	require.Equal(t, dlq.BulkDone, k.RunBulk(b.ID).State)
 	list, err := k.Bulks(t.Context(), 0, 0)
 	require.NoError(t, err)
 	require.Len(t, list, 1)
@@ -324,16 +326,16 @@ func TestPurgeOfOlderDeadLettersDoesNotFailCanary(t *testing.T) {
 	k.AgeDead("2 hours")
 	k.InsertDead(w, 1, tree.Tags("a"))
 	spec := storetest.RetryAll()
-	spec.Filter, spec.Options.Only = store.DeadFilter{Tags: []string{"a"}}, true
-	spec.Canary = &store.Canary{Trees: 1}
+	spec.Filter, spec.Options.Only = deadletter.DeadFilter{Tags: []string{"a"}}, true
+	spec.Canary = &bulk.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
-	require.Equal(t, store.BulkCanary, k.RunBulk(b.ID).State)
+	require.Equal(t, dlq.BulkCanary, k.RunBulk(b.ID).State)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.Exec(`UPDATE coppice.bulks SET stepped_at = now() - interval '8 days'`) // until then, retention spares the tree
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
-	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
+	require.Equal(t, dlq.BulkDone, k.RunBulk(b.ID).State)
 }
 
 func TestCanaryTreeThatDiedAgainAndWasPurgedFails(t *testing.T) {
@@ -342,7 +344,7 @@ func TestCanaryTreeThatDiedAgainAndWasPurgedFails(t *testing.T) {
 	w := k.Worker()
 	k.InsertDead(w, 2)
 	spec := storetest.RetryAll()
-	spec.Canary = &store.Canary{Trees: 1}
+	spec.Canary = &bulk.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
 	k.Kill(w, tree.DefaultQueue, 1)
@@ -350,7 +352,7 @@ func TestCanaryTreeThatDiedAgainAndWasPurgedFails(t *testing.T) {
 	k.AgeDead("10 minutes")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Minute)
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue), "the other still waits for its retry")
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
 // The finalizers above its entries wait for those jobs, or for entries that the bulk has yet to restore.
@@ -367,14 +369,14 @@ func TestCanaryWithOnlyDoesNotWaitForJobsLeftDead(t *testing.T) {
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids...)
 	spec := storetest.RetryAll()
-	spec.Filter, spec.Options.Only = store.DeadFilter{Queue: tree.DefaultQueue}, true
-	spec.Canary = &store.Canary{Trees: 1}
+	spec.Filter, spec.Options.Only = deadletter.DeadFilter{Queue: tree.DefaultQueue}, true
+	spec.Canary = &bulk.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 3, k.RunBulk(b.ID).Jobs)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "its job is still to run")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "its job is still to run")
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	got := k.RunBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.EqualValues(t, 4, got.Jobs)
 }
 
@@ -393,13 +395,13 @@ func TestCanaryWithOnlyCountsManyEntriesOfOneTree(t *testing.T) {
 	spec.Options.Only = true
 	b := k.MustStartBulk(spec)
 	got := k.RunBulk(b.ID)
-	require.Equal(t, store.BulkCanary, got.State)
+	require.Equal(t, dlq.BulkCanary, got.State)
 	require.EqualValues(t, 3, got.Jobs)
 	require.Equal(t, 3, got.Tried())
 	require.Len(t, got.CanaryTrees, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 3)
 	got = k.RunBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.EqualValues(t, 6, got.Jobs)
 }
 
@@ -409,7 +411,7 @@ func TestCanarySkipsRefusedEntries(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	k.InsertDead(w, 50)
-	k.Exec(`UPDATE coppice.dead_jobs SET restores = $1::integer`, store.MaxRestores)
+	k.Exec(`UPDATE coppice.dead_jobs SET restores = $1::integer`, deadletter.MaxRestores)
 	root := tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed))
 	for range 20 {
 		root.Add(tree.New(storetest.Task{}))
@@ -420,7 +422,7 @@ func TestCanarySkipsRefusedEntries(t *testing.T) {
 	k.InsertDead(w, 5)
 	b := k.MustStartBulk(canary())
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 50, store.RefusedOrphan: 20}, got.RefusedBy)
+	require.Equal(t, map[deadletter.RefusedBecause]int64{deadletter.RefusedOften: 50, deadletter.RefusedOrphan: 20}, got.RefusedBy)
 	require.Len(t, got.CanaryTrees, 2, "the orphans' tree might have been restored, so it used a slot")
 	got = k.MustStepBulk(b.ID)
 	require.Len(t, got.CanaryTrees, 3)
@@ -437,8 +439,8 @@ func TestCanaryWithOnlyWaitsForRunnableJobs(t *testing.T) {
 	k.InsertDeadTree(w, 1)
 	k.InsertDead(w, 2)
 	spec := storetest.RetryAll()
-	spec.Filter, spec.Options.Only = store.DeadFilter{Queue: tree.DefaultQueue}, true
-	spec.Canary = &store.Canary{Trees: 2}
+	spec.Filter, spec.Options.Only = deadletter.DeadFilter{Queue: tree.DefaultQueue}, true
+	spec.Canary = &bulk.Canary{Trees: 2}
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
@@ -446,12 +448,12 @@ func TestCanaryWithOnlyWaitsForRunnableJobs(t *testing.T) {
 	require.Len(t, claims, 1)
 	_, err := enqueue.FanOut(t.Context(), pgdb.Of(k), w, claims[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 	require.NoError(t, err)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready, and a job waits for its child")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready, and a job waits for its child")
 	k.CompleteNext(w, "parents", 1)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a job waits for its child")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "a job waits for its child")
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
+	require.Equal(t, dlq.BulkDone, k.RunBulk(b.ID).State)
 }
 
 // The history may be too long to read at every evaluation.
@@ -475,7 +477,7 @@ func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 		r.Sent = nil
 		got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 		require.NoError(t, err)
-		require.Equal(t, store.BulkCanary, got.State)
+		require.Equal(t, dlq.BulkCanary, got.State)
 		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
 			return strings.Contains(strings.ToLower(st.SQL), "savepoint")
 		})) {
@@ -507,7 +509,7 @@ func TestCanaryTimesOutWhenEvaluationIsCancelled(t *testing.T) {
 	require.True(t, store.IsStatementCancelled(err))
 	advanceClock(k, b.ID, canary().Canary.Within)
 	got := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	require.Contains(t, got.Why, "canceling statement due to statement timeout")
 	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)
 }
@@ -532,6 +534,6 @@ func TestCanaryTimesOutWhenEvaluationExceedsTransactionTimeout(t *testing.T) {
 	advanceClock(k, b.ID, canary().Canary.Within)
 	got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, dlq.BulkStopped, got.State)
 	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +37,7 @@ func TestACanaryRestoresAsManyJobsAsItsPlanSays(t *testing.T) {
 		spec := storetest.RetryAll()
 		spec.Options.Only = c.only
 		spec.Pace = 0.01
-		spec.Canary = &store.Canary{Trees: 2, Within: 24 * time.Hour}
+		spec.Canary = &bulk.Canary{Trees: 2, Within: 24 * time.Hour}
 		plan, err := bulk.PlanCanary(t.Context(), pgdb.Of(k.Store), spec)
 		require.NoError(t, err)
 		require.Equal(t, []int{c.jobs, c.withOnly}, []int{plan.Jobs, plan.JobsWithOnly}, name)

@@ -8,13 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -45,15 +47,15 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 				k.Exec(`ANALYZE`)
 			}
 			first := k.InsertDead(w, 40, tree.Priority(-9))
-			spec := store.BulkSpec{
-				Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Pace: 100,
-				Canary: &store.Canary{Trees: 10, Share: 0.5}, Stop: &store.BulkStop{Share: 0.9, After: 1},
+			spec := bulk.Spec{
+				Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}, Pace: 100,
+				Canary: &bulk.Canary{Trees: 10, Share: 0.5}, Stop: &bulk.Stop{Share: 0.9, After: 1},
 			}
 			b := k.MustStartBulk(spec)
 			s, r := k.WithRecorder()
 			require.NoError(t, cluster.Check(t.Context(), pgdb.Of(s))) // or the first step would ask whether this is a cluster
 			r.Sent = nil
-			step := func(id store.BulkID) *bulk.StepResult {
+			step := func(id dlqtype.BulkID) *bulk.StepResult {
 				advanceClock(k, id, time.Second)
 				got, err := bulk.Step(t.Context(), pgdb.Of(s), id)
 				require.NoError(t, err)
@@ -65,24 +67,24 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			require.Len(t, claims, 10)
 			k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Completed(&claims[1]), storetest.Completed(&claims[2]),
 				storetest.Completed(&claims[3]), storetest.Completed(&claims[4]), storetest.Dead(&claims[5]))
-			require.Equal(t, store.BulkRunning, step(b.ID).State)
+			require.Equal(t, dlq.BulkRunning, step(b.ID).State)
 			require.EqualValues(t, 1, step(b.ID).Died)
-			named := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, IDs: first[35:], Pace: 10})
+			named := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, IDs: first[35:], Pace: 10})
 			require.Equal(t, 1, step(named.ID).Taken)
 			// A tree with more entries than fit in a step.
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead)
 				SELECT 5000000 + i, 5000000, CASE WHEN i > 0 THEN 5000000 END, 'dead', 'task', 'wide', 'fatal', '{}', (i = 0)::integer,
 				3 * (i = 0)::integer
 				FROM generate_series(0, 3) i`)
-			for _, f := range []store.DeadFilter{{All: true}, {Kind: "task"}, {Queue: "wide"}} {
-				step(k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f, Pace: 10}).ID)
+			for _, f := range []deadletter.DeadFilter{{All: true}, {Kind: "task"}, {Queue: "wide"}} {
+				step(k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: f, Pace: 10}).ID)
 			}
 			// With Only, below a live finalizer that could run without the second entry. One of the entries fans out.
 			few := k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)).Add(
 				storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few")))
 			k.Kill(w, "few", 3)
-			only := k.MustStartBulk(store.BulkSpec{
-				Kind: store.BulkRetry, IDs: few[1:3], Options: store.RestoreOptions{Only: true}, Canary: &store.Canary{Trees: 1},
+			only := k.MustStartBulk(bulk.Spec{
+				Kind: dlq.BulkRetry, IDs: few[1:3], Options: deadletter.RestoreOptions{Only: true}, Canary: &bulk.Canary{Trees: 1},
 			})
 			require.EqualValues(t, 2, step(only.ID).Jobs)
 			from := len(r.Sent)
@@ -92,8 +94,8 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 				func(st storetest.Statement) bool { // its insert cannot be repeated
 					return strings.Contains(st.SQL, "coppice") && !strings.Contains(st.SQL, "bulk_children")
 				})...)
-			require.Equal(t, store.BulkCanary, step(only.ID).State)
-			_, err = s.Bulk(t.Context(), b.ID)
+			require.Equal(t, dlq.BulkCanary, step(only.ID).State)
+			_, err = bulk.Get(t.Context(), pgdb.Of(s), b.ID)
 			require.NoError(t, err)
 			_, err = s.Bulks(t.Context(), 0, 10)
 			require.NoError(t, err)
@@ -120,8 +122,8 @@ func TestBulkStepDoesNotRereadDetachedOrphans(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, 1, 1, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 minute' FROM generate_series(2, 3101) i`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
-	b := k.MustStartBulk(store.BulkSpec{
-		Kind: store.BulkRetry, Filter: store.DeadFilter{RootID: 1}, Options: store.RestoreOptions{Detach: true},
+	b := k.MustStartBulk(bulk.Spec{
+		Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{RootID: 1}, Options: deadletter.RestoreOptions{Detach: true},
 	})
 	require.Equal(t, 1_000, k.MustStepBulk(b.ID).Taken)
 	require.Equal(t, 2_000, k.MustStepBulk(b.ID).Taken)

@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -20,7 +23,7 @@ const prefetchEntries = 3100
 // prefetchFixture is a retry of single jobs.
 type prefetchFixture struct {
 	*storetest.Fixture
-	bulk     store.BulkID
+	bulk     dlqtype.BulkID
 	ids      []tree.ID // in the order of the retry
 	progress []int64   // Done at each report
 }
@@ -48,17 +51,17 @@ func (k *prefetchFixture) gate(entry int) (open func()) {
 }
 
 // run runs the retry in the background.
-func (k *prefetchFixture) run(s *store.Store) (wait func() *store.Bulk) {
-	var ended *store.Bulk
+func (k *prefetchFixture) run(s *store.Store) (wait func() *bulk.Bulk) {
+	var ended *bulk.Bulk
 	done := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(k.T.Context(), storetest.Timeout)
 		defer cancel()
 		var err error
-		ended, err = s.RunBulk(ctx, k.bulk, func(b store.Bulk) { k.progress = append(k.progress, b.Done) })
+		ended, err = bulk.Run(ctx, pgdb.Of(s), k.bulk, func(b bulk.Bulk) { k.progress = append(k.progress, b.Done) })
 		done <- err
 	}()
-	return func() *store.Bulk {
+	return func() *bulk.Bulk {
 		k.T.Helper()
 		require.NoError(k.T, <-done)
 		return ended
@@ -70,7 +73,7 @@ func (k *prefetchFixture) await(query string, want int) {
 	require.Eventually(k.T, func() bool { return k.QueryInt(query) == want }, storetest.Timeout, 2*time.Millisecond, query)
 }
 
-func (k *prefetchFixture) requireRestored(b *store.Bulk, n int64) {
+func (k *prefetchFixture) requireRestored(b *bulk.Bulk, n int64) {
 	k.T.Helper()
 	require.Equal(k.T, []int64{n, n, n, n}, []int64{b.Done - b.Failed, b.Entries, b.Trees, b.Jobs})
 	requireRestoredOnce(k.Fixture, int(n))
@@ -125,7 +128,7 @@ func TestPrefetchedStepIsOvertaken(t *testing.T) {
 		"connection lost": {(*prefetchFixture).KillBlocked, prefetchEntries},
 		"other process":   {func(k *prefetchFixture) { require.Zero(k.T, k.MustStepBulk(k.bulk).Taken) }, prefetchEntries},
 		"cancelled": {func(k *prefetchFixture) {
-			require.NoError(k.T, storetest.ErrorOf(k.CancelBulk(k.T.Context(), k.bulk, storetest.Actor())))
+			require.NoError(k.T, storetest.ErrorOf(bulk.Cancel(k.T.Context(), pgdb.Of(k), k.bulk, storetest.Actor())))
 		}, 3000},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +164,7 @@ func TestNoStepIsPrefetchedWhileJobsAreInserted(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newPrefetchFixture(t)
-	b, err := k.WithPoolSize(3).RunBulk(t.Context(), k.bulk, func(b store.Bulk) {
+	b, err := bulk.Run(t.Context(), pgdb.Of(k.WithPoolSize(3)), k.bulk, func(b bulk.Bulk) {
 		k.progress = append(k.progress, b.Done)
 		k.MustInsert(storetest.Tasks(1)...)
 	})

@@ -6,10 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -19,10 +20,10 @@ func TestFinishedBulksArePurgedAfterRetention(t *testing.T) {
 	w := k.Worker()
 	k.MustInsert(tree.New(storetest.Task{}))
 	k.Kill(w, tree.DefaultQueue, 1)
-	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "none"}}
+	spec := bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: "none"}}
 	ended, err := bulk.Start(t.Context(), pgdb.Of(k), spec, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.CancelBulk(t.Context(), ended.ID, storetest.Actor())
+	_, err = bulk.Cancel(t.Context(), pgdb.Of(k), ended.ID, storetest.Actor())
 	require.NoError(t, err)
 	spec.Filter.Queue = tree.DefaultQueue
 	open, err := bulk.Start(t.Context(), pgdb.Of(k), spec, storetest.Actor())
@@ -36,8 +37,8 @@ func TestFinishedBulksArePurgedAfterRetention(t *testing.T) {
 	n, err := bulk.Purge(t.Context(), pgdb.Of(k), time.Hour)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
-	_, err = k.Bulk(t.Context(), ended.ID)
-	require.ErrorIs(t, err, store.ErrNoBulk)
-	_, err = k.Bulk(t.Context(), open.ID)
+	_, err = bulk.Get(t.Context(), pgdb.Of(k), ended.ID)
+	require.ErrorIs(t, err, bulk.ErrNoBulk)
+	_, err = bulk.Get(t.Context(), pgdb.Of(k), open.ID)
 	require.NoError(t, err, "it has not ended")
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
@@ -73,9 +75,9 @@ func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	got, err := k.Bulk(t.Context(), b.ID)
+	got, err := bulk.Get(t.Context(), pgdb.Of(k), b.ID)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.Equal(t, []int64{480, 420, 480}, []int64{got.Matched, got.Entries, got.Jobs})
 	requireRestoredOnce(k, 480)
 }
@@ -111,7 +113,7 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	open()
 	require.False(t, k.MustStepBulk(b.ID).Busy)
 	got := k.RunBulk(b.ID)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})
 	requireRestoredOnce(k, 2500)
 	require.Equal(t, 2500, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
@@ -146,7 +148,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), keep, true, storetest.Actor())
 	require.NoError(t, err)
 	spec := storetest.RetryAll()
-	spec.Pace, spec.Filter = 5000, store.DeadFilter{Kept: new(false)}
+	spec.Pace, spec.Filter = 5000, deadletter.DeadFilter{Kept: new(false)}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, len(ids), b.Matched)
 	var wg sync.WaitGroup
@@ -161,7 +163,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 		})
 	}
 	each(func(i int) error {
-		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[i:i+1], store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[i:i+1], deadletter.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	each(func(i int) error {
@@ -169,7 +171,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 		return err
 	})
 	each(func(i int) error {
-		return deadletter.EditDead(t.Context(), pgdb.Of(k), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
+		return deadletter.EditDead(t.Context(), pgdb.Of(k), ids[i+2], deadletter.Edit{Priority: new(5)}, storetest.Actor())
 	})
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	each(func(int) error {
@@ -214,9 +216,9 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 		}
 	})
 	wg.Wait()
-	got, err := k.Bulk(t.Context(), b.ID)
+	got, err := bulk.Get(t.Context(), pgdb.Of(k), b.ID)
 	require.NoError(t, err)
-	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, dlq.BulkDone, got.State)
 	require.Zero(t, got.Failed)
 	require.EqualValues(t, got.Jobs, k.QueryInt(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit
 		WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
@@ -240,7 +242,7 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 		k.InsertDead(w, 170)
 		countRestores(k)
 		spec := storetest.RetryAll()
-		spec.Pace, spec.Canary, spec.Stop = 20, &store.Canary{Trees: 5, Share: 0.8}, &store.BulkStop{Share: 0.9}
+		spec.Pace, spec.Canary, spec.Stop = 20, &bulk.Canary{Trees: 5, Share: 0.8}, &bulk.Stop{Share: 0.9}
 		b := k.MustStartBulk(spec)
 		var ended atomic.Bool
 		var wg sync.WaitGroup
@@ -270,9 +272,9 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 		})
 		for range 2 {
 			spawn(func() error {
-				_, err := k.PauseBulk(t.Context(), b.ID, storetest.Actor())
+				_, err := bulk.Pause(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 				if err == nil {
-					_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
+					_, err = bulk.Resume(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 				}
 				return err
 			})
@@ -294,14 +296,14 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 			if !cancelled || k.QueryInt(`SELECT done FROM coppice.bulks`) < 100 {
 				return nil
 			}
-			_, err := k.CancelBulk(t.Context(), b.ID, storetest.Actor())
+			_, err := bulk.Cancel(t.Context(), pgdb.Of(k), b.ID, storetest.Actor())
 			return err
 		})
 		wg.Wait()
-		got, err := k.Bulk(t.Context(), b.ID)
+		got, err := bulk.Get(t.Context(), pgdb.Of(k), b.ID)
 		require.NoError(t, err)
 		require.True(t, got.CanaryPassed)
-		want := map[bool]store.BulkState{false: store.BulkDone, true: store.BulkCancelled}[cancelled]
+		want := map[bool]dlqtype.BulkState{false: dlq.BulkDone, true: dlq.BulkCancelled}[cancelled]
 		require.Equal(t, want, got.State)
 		if !cancelled {
 			require.EqualValues(t, 200, got.Jobs)
@@ -328,7 +330,7 @@ func TestBulkSkipsEntryThatDiedAgainWhileLocked(t *testing.T) {
 	go func() { ended <- runToEnd((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
 	k.WaitBlocked(1)
 	dies()
-	require.Equal(t, store.BulkDone, (<-ended).State)
+	require.Equal(t, dlq.BulkDone, (<-ended).State)
 	k.RequireState(tree.Ready, ids[0], ids[2])
 	k.RequireState(tree.Dead, ids[1])
 }
@@ -336,8 +338,8 @@ func TestBulkSkipsEntryThatDiedAgainWhileLocked(t *testing.T) {
 // While the delete waits, an entry is restored and dies again, or is marked as kept.
 func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 	t.Parallel()
-	for name, spec := range map[string]store.BulkSpec{
-		"filter": {Filter: store.DeadFilter{Kept: new(false)}},
+	for name, spec := range map[string]bulk.Spec{
+		"filter": {Filter: deadletter.DeadFilter{Kept: new(false)}},
 		"named":  {},
 		"chunk":  {},
 	} {
@@ -346,7 +348,7 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 			k := storetest.New(t)
 			ids := k.InsertDeadTree(k.Worker(), 3)
 			change := `UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`
-			if spec.Kind = store.BulkDelete; name == "filter" {
+			if spec.Kind = dlq.BulkDelete; name == "filter" {
 				change = `UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`
 			} else {
 				spec.IDs = ids
@@ -356,7 +358,7 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 				now, err := k.Now(t.Context())
 				require.NoError(t, err)
 				act = func() int {
-					got, err := deadletter.DeleteStillMatching(t.Context(), pgdb.Of(k), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,
+					got, err := deadletter.DeleteStillMatching(t.Context(), pgdb.Of(k), deadletter.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,
 						storetest.Actor(), &deadletter.Skipped{})
 					require.NoError(t, err)
 					require.Empty(t, got.Refused)
@@ -366,7 +368,7 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 				b := k.MustStartBulk(spec)
 				act = func() int {
 					got := runToEnd(k, b.ID)
-					require.Equal(t, store.BulkDone, got.State)
+					require.Equal(t, dlq.BulkDone, got.State)
 					require.Zero(t, got.Refused)
 					return int(got.Jobs)
 				}
@@ -388,13 +390,13 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := store.DeadFilter{Tags: []string{"a"}}
+	f := deadletter.DeadFilter{Tags: []string{"a"}}
 	for name, act := range map[string]func(k *storetest.Fixture, ids []tree.ID) int{
 		"bulk": func(k *storetest.Fixture, _ []tree.ID) int {
-			return int(runToEnd(k, k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
+			return int(runToEnd(k, k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: f}).ID).Jobs)
 		},
 		"page": func(k *storetest.Fixture, ids []tree.ID) int { // of dlq.Letters.RetryMatching
-			got, err := deadletter.RestoreMatching(k.T.Context(), pgdb.Of(k), f, ids, store.RestoreOptions{}, storetest.Actor(), &deadletter.Skipped{})
+			got, err := deadletter.RestoreMatching(k.T.Context(), pgdb.Of(k), f, ids, deadletter.RestoreOptions{}, storetest.Actor(), &deadletter.Skipped{})
 			require.NoError(k.T, err)
 			return got.Jobs
 		},
@@ -413,7 +415,7 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 				require.NoError(t, err)
 				defer func() { _ = tx.Rollback(context.Background()) }()
 				require.NoError(t, deadletter.EditDeadTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[1+i],
-					store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Actor()))
+					deadletter.Edit{Tags: &[]string{"do not run"}}, storetest.Actor()))
 				ended := make(chan int, 1)
 				go func() { ended <- act(k, ids) }()
 				k.WaitBlocked(1)
@@ -446,7 +448,7 @@ func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	g, ctx := errgroup.WithContext(t.Context())
 	for i := range 10 * len(entries) {
 		g.Go(func() error {
-			got, err := deadletter.Restore(ctx, pgdb.Of(s), []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
+			got, err := deadletter.Restore(ctx, pgdb.Of(s), []tree.ID{entries[i%len(entries)]}, deadletter.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
 			back.Add(int64(got.Jobs))
 			return err
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
@@ -29,7 +30,7 @@ func (b *bulkRow) fail(entries []tree.ID, cause error) {
 	b.Failed += int64(len(entries))
 	for _, id := range entries {
 		if len(b.Failures) < maxListed {
-			b.Failures = append(b.Failures, Failure{ID: id, Error: tree.CleanText(cause.Error(), maxFailureBytes)})
+			b.Failures = append(b.Failures, dlqtype.BulkFailure{ID: id, Error: tree.CleanText(cause.Error(), maxFailureBytes)})
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -78,7 +79,7 @@ type RerunBulk struct {
 	Downstream     bool            `json:"downstream,omitempty"`
 	LeftUndone     string          `json:"left_undone,omitempty"` // the shortfall of its plan, besides the refused trees
 
-	Outcomes RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
+	Outcomes dlqtype.RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
 }
 
 // options returns how the operation reruns each tree.

@@ -6,21 +6,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
-// RerunOutcomes counts what has become of the trees that a bulk rerun inserted.
-type RerunOutcomes struct {
-	Completed int64 `json:"completed"`
-	Failed    int64 `json:"failed"` // the root died, or the tree is stalled
-	Cancelled int64 `json:"cancelled"`
-	Live      int64 `json:"live"`    // in progress, or waiting for its turn
-	Unknown   int64 `json:"unknown"` // not recorded, as for trees that were inserted before the schema had outcomes
-}
-
-func (o *RerunOutcomes) add(more RerunOutcomes) {
+func addRerunOutcomes(o *dlqtype.RerunOutcomes, more dlqtype.RerunOutcomes) {
 	o.Completed += more.Completed
 	o.Failed += more.Failed
 	o.Cancelled += more.Cancelled
@@ -39,7 +31,7 @@ func (b *Bulk) countRerunOutcomes(ctx context.Context, db *pgdb.DB) (err error) 
 	if b.Rerun == nil {
 		return nil
 	}
-	b.Rerun.Outcomes, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[RerunOutcomes], rerunOutcomesSQL, int64(b.ID), b.Trees)
+	b.Rerun.Outcomes, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[dlqtype.RerunOutcomes], rerunOutcomesSQL, int64(b.ID), b.Trees)
 	if err != nil {
 		return fmt.Errorf("count the outcomes of bulk operation %d: %w", b.ID, err)
 	}

@@ -7,8 +7,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -16,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-type reasons = map[store.RefusedBecause]int64
+type reasons = map[deadletter.RefusedBecause]int64
 
 // rerunFixture has completed jobs to rerun.
 type rerunFixture struct {
@@ -33,7 +35,7 @@ func newRerunFixture(t *testing.T, jobs int) rerunFixture {
 	return f
 }
 
-func (f rerunFixture) start(spec store.RerunBulkSpec) store.BulkID {
+func (f rerunFixture) start(spec store.RerunBulkSpec) dlqtype.BulkID {
 	f.T.Helper()
 	spec.Where = append(spec.Where, "kind=task")
 	b, err := f.StartRerunBulk(f.T.Context(), spec, storetest.Actor())
@@ -114,13 +116,13 @@ func TestBulkRerunFollowsItsCanaryAndPace(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newRerunFixture(t, 6)
-	spec := store.RerunBulkSpec{Canary: &store.Canary{Trees: 1}}
+	spec := store.RerunBulkSpec{Canary: &bulk.Canary{Trees: 1}}
 	for name, fail := range map[string]func(tree.ID){
 		"dies":         func(tree.ID) { f.Kill(f.worker, tree.DefaultQueue, 1) },
 		"is cancelled": func(id tree.ID) { f.MustCancel(id, store.ScopeTree) },
 		"completes only after a retry": func(id tree.ID) {
 			f.Kill(f.worker, tree.DefaultQueue, 1)
-			f.MustRestore(store.RestoreOptions{}, id)
+			f.MustRestore(deadletter.RestoreOptions{}, id)
 			f.CompleteNext(f.worker, tree.DefaultQueue, 1)
 		},
 	} {
@@ -151,7 +153,7 @@ func TestBulkRerunChecksTreesBeyondItsPlanInTheirTurn(t *testing.T) {
 	plan, err := f.PlanRerunBulk(t.Context(), store.RerunBulkSpec{Where: []string{"kind=task"}})
 	require.NoError(t, err)
 	require.Equal(t, []int64{1_000, 2, 0}, []int64{plan.Repeated, plan.Unchecked, plan.Refused})
-	b, err := f.Store.RunBulk(t.Context(), f.start(store.RerunBulkSpec{}), nil)
+	b, err := bulk.Run(t.Context(), pgdb.Of(f.Store), f.start(store.RerunBulkSpec{}), nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 1_001, b.Trees)
 	require.Equal(t, reasons{"not_ended": 1}, b.RefusedBy)

@@ -63,7 +63,7 @@ func (b *bulkRow) addRestored(result *deadletter.Restored, newTrees int) {
 	b.Entries += int64(result.Entries)
 	b.Trees += int64(newTrees)
 	b.Jobs += int64(result.Jobs)
-	b.Sums.add(result)
+	addSums(&b.Sums, result)
 }
 
 // countNewTrees counts the restored trees that are new to the operation, using audit_tree. With Only, a tree may take

@@ -6,17 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // advanceClock simulates the passing of d for a bulk operation by moving its timestamps back.
-func advanceClock(k *storetest.Fixture, id store.BulkID, d time.Duration) {
+func advanceClock(k *storetest.Fixture, id dlqtype.BulkID, d time.Duration) {
 	k.T.Helper()
 	k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - $2::bigint * interval '1 microsecond',
 		checked_at = checked_at - $2::bigint * interval '1 microsecond',
@@ -24,7 +25,7 @@ func advanceClock(k *storetest.Fixture, id store.BulkID, d time.Duration) {
 }
 
 // runToEnd steps a bulk operation until it ends, advancing its clock.
-func runToEnd(k *storetest.Fixture, id store.BulkID) *bulk.StepResult {
+func runToEnd(k *storetest.Fixture, id dlqtype.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	for range 1000 {
 		advanceClock(k, id, time.Second)
@@ -69,7 +70,7 @@ func TestBulkRefusesJobAtRestoreLimitWhenNoEntryRestoresIt(t *testing.T) {
 	spec.Pace = 5 // one entry per step
 	got := runToEnd(k, k.MustStartBulk(spec).ID)
 	require.Zero(t, got.Jobs)
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 1, store.RefusedOrphan: 1}, got.RefusedBy)
+	require.Equal(t, map[deadletter.RefusedBecause]int64{deadletter.RefusedOften: 1, deadletter.RefusedOrphan: 1}, got.RefusedBy)
 }
 
 // The same step has an entry at the restore limit, whose tree is restored later.
@@ -152,10 +153,10 @@ func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
 		ids := k.MustInsert(c.root)
 		k.Kill(w, tree.DefaultQueue, 5)
 		c.then()
-		b := k.MustStartBulk(store.BulkSpec{
-			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue},
-			Options: store.RestoreOptions{Only: true, Reopen: c.reopen},
-			Pace:    10, Canary: &store.Canary{Trees: 1},
+		b := k.MustStartBulk(bulk.Spec{
+			Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue},
+			Options: deadletter.RestoreOptions{Only: true, Reopen: c.reopen},
+			Pace:    10, Canary: &bulk.Canary{Trees: 1},
 		})
 		for _, jobs := range c.steps {
 			advanceClock(k, b.ID, time.Second)
@@ -163,7 +164,7 @@ func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
 			k.FinishAll(w, tree.DefaultQueue, "mid", "top")
 		}
 		got := runToEnd(k, b.ID)
-		require.Equal(t, store.BulkDone, got.State, c.name)
+		require.Equal(t, dlq.BulkDone, got.State, c.name)
 		require.Zero(t, got.Refused, c.name)
 		require.Equal(t, got.Matched, got.Done+got.Sums.Along, c.name)
 		k.RequireState(tree.Completed, ids...)
@@ -181,8 +182,8 @@ func TestBulkTriesFailingLargeRestoreOnlyOnce(t *testing.T) {
 		CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE EXCEPTION 'no'; END $$;
 		CREATE TRIGGER object BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
 	for i, only := range []bool{true, false} {
-		b := k.MustStartBulk(store.BulkSpec{
-			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only},
+		b := k.MustStartBulk(bulk.Spec{
+			Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}, Options: deadletter.RestoreOptions{Only: only},
 		})
 		require.EqualValues(t, n, runToEnd(k, b.ID).Failed)
 		require.Equal(t, i+1, k.QueryInt(`SELECT last_value FROM tries`))
@@ -194,10 +195,10 @@ func TestEntryJoiningBulkStepIsMatchedAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	only := store.RestoreOptions{Only: true}
+	only := deadletter.RestoreOptions{Only: true}
 	ids := k.MustInsert(storetest.ParentOf(3, "top", tree.OnDead(tree.Proceed)))
 	k.Kill(w, tree.DefaultQueue, 3)
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
 	advanceClock(k, b.ID, time.Second)
 	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() {}}, storetest.Hook{Before: "SELECT d.id, d.root_id, d.claim_seq", Do: func() {
 		k.MustRestore(only, ids[3])

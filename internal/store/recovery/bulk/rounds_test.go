@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,7 +40,7 @@ func (p pager) nextRound(n int) {
 	fanOutNext(p.Fixture, p.w, "pages", n, "rows")
 }
 
-func (p pager) requireOutcomes(id store.BulkID, want store.BulkOutcomes) {
+func (p pager) requireOutcomes(id dlqtype.BulkID, want bulk.Outcomes) {
 	p.T.Helper()
 	b, err := bulk.CountOutcomes(p.T.Context(), pgdb.Of(p.Store), id)
 	require.NoError(p.T, err)
@@ -52,7 +53,7 @@ func TestStopConditionCountsLaterRounds(t *testing.T) {
 	p := newPager(t, 2)
 	spec := storetest.RetryAll()
 	spec.Pace = 0.0001
-	spec.Stop = &store.BulkStop{Share: 0.2, After: 4}
+	spec.Stop = &bulk.Stop{Share: 0.2, After: 4}
 	id := p.MustStartBulk(spec).ID
 	p.Exec(`UPDATE coppice.bulk_outcomes SET created_before = now()`) // as release 0.5.0 stores it
 	p.MustStepBulk(id)
@@ -60,7 +61,7 @@ func TestStopConditionCountsLaterRounds(t *testing.T) {
 	p.Kill(p.w, "rows", 3)
 	got := p.MustStepBulk(id)
 	require.ErrorContains(t, got.Err(), "it stopped: 3 of 4 finished jobs died")
-	want := store.BulkOutcomes{Completed: 1, Died: 3, Live: 1, Stalled: 1}
+	want := bulk.Outcomes{Completed: 1, Died: 3, Live: 1, Stalled: 1}
 	p.requireOutcomes(id, want)
 	p.MustDeleteDead(tree.ID(p.QueryInt(`SELECT max(id) FROM coppice.dead_jobs`)))
 	p.requireOutcomes(id, want)
@@ -71,7 +72,7 @@ func TestCanaryFailsWhenALaterRoundDiesAndTheNextRetryTakesOver(t *testing.T) {
 	p := newPager(t, 1)
 	first := p.RunBulk(p.MustStartBulk(canary()).ID).ID
 	p.nextRound(3)
-	require.Equal(t, store.BulkCanary, p.MustStepBulk(first).State)
+	require.Equal(t, dlq.BulkCanary, p.MustStepBulk(first).State)
 	p.Kill(p.w, "rows", 3)
 	require.ErrorContains(t, p.MustStepBulk(first).Err(), "it stopped: canary failed")
 
@@ -80,8 +81,8 @@ func TestCanaryFailsWhenALaterRoundDiesAndTheNextRetryTakesOver(t *testing.T) {
 	fanOutNext(p.Fixture, p.w, "pages", 5, "rows")
 	p.CompleteNext(p.w, "rows", 5)
 	p.CompleteNext(p.w, "pages", 1)
-	p.requireOutcomes(first, store.BulkOutcomes{Completed: 1, Died: 3, Final: true})
-	p.requireOutcomes(second, store.BulkOutcomes{Completed: 8, Final: true})
+	p.requireOutcomes(first, bulk.Outcomes{Completed: 1, Died: 3, Final: true})
+	p.requireOutcomes(second, bulk.Outcomes{Completed: 8, Final: true})
 	require.Zero(t, p.QueryInt(`SELECT count(*) FROM coppice.bulk_children`))
 }
 
@@ -93,15 +94,15 @@ func TestOutcomesCountLaterRoundsWithoutHistoryBelowATolerantFinalizer(t *testin
 	p.nextRound(3)
 	advanceClock(p.Fixture, id, time.Second)
 	p.MustStepBulk(id) // takes over the number of new jobs, which the cancellation must keep
-	require.NoError(t, storetest.ErrorOf(p.CancelBulk(t.Context(), id, storetest.Actor())))
+	require.NoError(t, storetest.ErrorOf(bulk.Cancel(t.Context(), pgdb.Of(p), id, storetest.Actor())))
 	fanOutNext(p.Fixture, p.w, "rows", 2, "cells")
-	p.requireOutcomes(id, store.BulkOutcomes{Completed: 1, Live: 6})
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1, Live: 6})
 	p.Kill(p.w, "rows", 1)
 	p.MustSettle(p.w, storetest.Outcome(&p.MustClaim(p.w, "rows", 1)[0], settle.Cancelled))
 	p.CompleteNext(p.w, "cells", 2)
 	p.CompleteNext(p.w, "rows", 1)
 	p.CompleteNext(p.w, "pages", 1)
-	p.requireOutcomes(id, store.BulkOutcomes{Completed: 4, Died: 1, Cancelled: 1, Final: true})
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 4, Died: 1, Cancelled: 1, Final: true})
 }
 
 func TestOutcomesStayOpenUntilTheFinalizerHasHadItsTurn(t *testing.T) {
@@ -113,13 +114,13 @@ func TestOutcomesStayOpenUntilTheFinalizerHasHadItsTurn(t *testing.T) {
 	sibling := &p.MustClaim(p.w, tree.DefaultQueue, 1)[0]
 	id := p.RunBulk(p.MustStartBulk(storetest.RetryAll()).ID).ID
 	p.CompleteNext(p.w, tree.DefaultQueue, 1)
-	p.requireOutcomes(id, store.BulkOutcomes{Completed: 1}) // no worker serves the finalizer, so a wait would end
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1}) // no worker serves the finalizer, so a wait would end
 	p.Exec(`UPDATE coppice.workers SET queues = '{default,pages}', kinds = '{task}', finalizes = '{task}'`)
-	p.requireOutcomes(id, store.BulkOutcomes{Completed: 1, Live: 1})
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1, Live: 1})
 	p.MustSettle(p.w, storetest.Completed(sibling))
 	fanOutNext(k, p.w, "pages", 2, "rows")
 	p.Kill(p.w, "rows", 2)
-	p.requireOutcomes(id, store.BulkOutcomes{Completed: 1, Died: 2, Live: 1, Stalled: 1})
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1, Died: 2, Live: 1, Stalled: 1})
 }
 
 func TestOutcomesCountJobsThatAreAddedToAnOpenParent(t *testing.T) {
@@ -128,5 +129,5 @@ func TestOutcomesCountJobsThatAreAddedToAnOpenParent(t *testing.T) {
 	id := p.RunBulk(p.MustStartBulk(storetest.RetryAll()).ID).ID
 	root := tree.ID(p.QueryInt(`SELECT min(id) FROM coppice.jobs`))
 	require.NoError(t, storetest.ErrorOf(enqueue.AddChildren(t.Context(), pgdb.Of(p), root, p.MustFanOut(storetest.Tasks(2)...))))
-	p.requireOutcomes(id, store.BulkOutcomes{Live: 3})
+	p.requireOutcomes(id, bulk.Outcomes{Live: 3})
 }

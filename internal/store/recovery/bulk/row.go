@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -146,7 +147,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 		b.Rerun = &RerunBulk{}
 		err = decodeJSON(filter, b.Rerun)
 	default: // its filter was applied at the start, so an unknown field does no harm
-		b.Live = &JobBulk{}
+		b.Live = &dlqtype.JobBulk{}
 		err = cmp.Or(decodeJSON(options, b.Live), decodeJSON(filter, &b.Live.Filter))
 	}
 	var part struct {
@@ -290,7 +291,7 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 		return err
 	}
 	sums, err := json.Marshal(struct {
-		Sums
+		dlqtype.BulkSums
 		stepState
 	}{b.Sums, b.carried})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -36,40 +37,10 @@ const (
 
 // Report is a list of causes with what their samples show. dlq.Breakdown documents the fields.
 type Report struct {
-	deadletter.DeadCauseList
-	Details  map[string]Detail
-	Related  []Related
+	List     deadletter.DeadCauseList
+	Details  map[string]dlqtype.CauseDetail
+	Related  []dlqtype.RelatedCauses
 	From, To time.Time
-}
-
-// Detail is what the sample of a cause shows.
-type Detail struct {
-	Examined int
-	Sampled  bool
-	Deaths   []int64
-	Varies   []Part
-	Versions []VersionCount
-}
-
-// VersionCount is how many dead letters of a cause have one version of the application.
-type VersionCount struct {
-	Version string
-	Count   int64
-}
-
-// Part is a part of a cause's errors that has few distinct values.
-type Part struct {
-	Name     string
-	Variants []Variant
-	Other    int64
-}
-
-// Variant is one value of a Part.
-type Variant struct {
-	ID, Value string
-	Count     int64
-	Sample    tree.ID
-	Headline  string
 }
 
 // Read is [List] with details. On a single server, they are from the same snapshot.
@@ -101,14 +72,16 @@ func examine(ctx context.Context, s *deadletter.CauseScan, list []deadletter.Dea
 }
 
 func (f findings) report(list deadletter.DeadCauseList) *Report {
-	r := &Report{DeadCauseList: list, Details: map[string]Detail{}}
-	if len(r.Causes) == 0 {
+	r := &Report{List: list, Details: map[string]dlqtype.CauseDetail{}}
+	if len(list.Causes) == 0 {
 		return r
 	}
-	r.From = slices.MinFunc(r.Causes, func(a, b deadletter.DeadCause) int { return a.First.Compare(b.First) }).First
-	r.To = slices.MaxFunc(r.Causes, func(a, b deadletter.DeadCause) int { return a.Last.Compare(b.Last) }).Last
+	r.From = slices.MinFunc(list.Causes, func(a, b deadletter.DeadCause) int { return a.First.Compare(b.First) }).First
+	r.To = slices.MaxFunc(list.Causes, func(a, b deadletter.DeadCause) int { return a.Last.Compare(b.Last) }).Last
 	for _, own := range f.samples {
-		r.Details[own.ID] = Detail{len(own.letters), own.partial(), own.deaths(r.From, r.To), own.parts(), own.versions()}
+		r.Details[own.ID] = dlqtype.CauseDetail{
+			Examined: len(own.letters), Sampled: own.partial(), Deaths: own.deaths(r.From, r.To), Varies: own.parts(), Versions: own.versions(),
+		}
 	}
 	r.Related = r.summarize(fold(f.sets))
 	return r
@@ -190,7 +163,7 @@ func (s *sample) deaths(from, to time.Time) []int64 {
 }
 
 // versions counts the dead letters by version, largest first. It returns nil if none has a version.
-func (s *sample) versions() (out []VersionCount) {
+func (s *sample) versions() (out []dlqtype.VersionCount) {
 	counts := map[string]int{}
 	for _, e := range s.letters {
 		counts[e.Version]++
@@ -199,9 +172,9 @@ func (s *sample) versions() (out []VersionCount) {
 		return nil
 	}
 	for version, n := range counts {
-		out = append(out, VersionCount{version, s.scale(n)})
+		out = append(out, dlqtype.VersionCount{version, s.scale(n)})
 	}
-	slices.SortFunc(out, func(a, b VersionCount) int {
+	slices.SortFunc(out, func(a, b dlqtype.VersionCount) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Version, b.Version))
 	})
 	return out
@@ -215,16 +188,16 @@ func (s *sample) vary(further ...deadletter.Examined) []cause.Part {
 	return cause.Vary(pgdb.Column(slices.Concat(s.letters, further), func(e deadletter.Examined) string { return e.Error }))
 }
 
-func (s *sample) parts() []Part {
-	return pgdb.Column(s.vary(), func(p cause.Part) Part {
-		return Part{p.Anchor, pgdb.Column(p.Values, func(v cause.Value) Variant { return s.variant(p.Place, v) }), s.scale(p.Other)}
+func (s *sample) parts() []dlqtype.VaryingPart {
+	return pgdb.Column(s.vary(), func(p cause.Part) dlqtype.VaryingPart {
+		return dlqtype.VaryingPart{p.Anchor, pgdb.Column(p.Values, func(v cause.Value) dlqtype.Variant { return s.variant(p.Place, v) }), s.scale(p.Other)}
 	})
 }
 
-func (s *sample) variant(at cause.Place, v cause.Value) Variant {
+func (s *sample) variant(at cause.Place, v cause.Value) dlqtype.Variant {
 	readable := func(text string) string { return string(pgdb.ToUTF8([]byte(text), s.encoding)) }
 	newest := s.letters[v.Members[0]]
-	return Variant{
+	return dlqtype.Variant{
 		ID: at.VariantID(s.ID, v.Text), Value: tree.CleanText(readable(v.Unquoted()), headline.MaxBytes), Count: s.scale(len(v.Members)),
 		Sample: newest.ID, Headline: headline.Of(readable(newest.Error)),
 	}

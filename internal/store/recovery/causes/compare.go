@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -24,20 +25,6 @@ const (
 	nearbyRows = 400     // of the history, on each side of an id
 	nearbyIDs  = 15      // beyond this many, they share the rows
 )
-
-// Comparison is the result of [Compare].
-type Comparison struct {
-	Kinds             []KindComparison
-	MoreKinds, Hidden int
-	Sampled           bool
-}
-
-// KindComparison is the comparison for one kind.
-type KindComparison struct {
-	Kind                       string
-	Dead, Completed, Encrypted int
-	Traits                     []Trait
-}
 
 // deadSQL selects the dead letters $1, using dead_jobs_pkey. No statement here takes a lock.
 const deadSQL = `SELECT d.* FROM unnest($1::bigint[]) AS u(id)
@@ -134,7 +121,8 @@ func isCut(jobs []job, kind string, limit int) bool {
 }
 
 // Compare compares the matches of f with completed jobs in the given queues, or in all if that is nil. Errors: [jobsql.ErrBadFilter].
-func Compare(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []string) (out Comparison, err error) {
+func Compare(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []string) (out dlqtype.Comparison, err error) {
+	out.Kinds = []dlqtype.KindComparison{}
 	sample, more, err := deadletter.RandomSample(ctx, db, f, maxJobs)
 	if err != nil {
 		return out, err
@@ -188,7 +176,9 @@ func Compare(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues [
 	}
 	for _, kind := range kinds {
 		d, c := count(dead, kind), count(completed, kind)
-		out.Kinds = append(out.Kinds, KindComparison{kind, d.jobs, c.jobs, d.jobs - d.known[typeArg], distinguish(d, c)})
+		out.Kinds = append(out.Kinds, dlqtype.KindComparison{
+			Kind: kind, Dead: d.jobs, Completed: c.jobs, Encrypted: d.jobs - d.known[typeArg], Traits: distinguish(d, c),
+		})
 	}
 	return out, nil
 }

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
 )
 
@@ -38,22 +40,6 @@ const (
 	minRareJobs  = 5    // dead letters with the value
 	maxRareShare = 0.25 // of dead letters with any such value in the field; above it, the values are batch ids, dates or the like
 )
-
-// Trait is something that dead letters have more often than completed jobs.
-type Trait struct {
-	Type, Field, Value        string
-	Absent                    bool
-	Dead, Completed           int
-	DeadShare, CompletedShare float64
-	Usual                     []Usual
-	Args                      json.RawMessage
-}
-
-// Usual is a value of completed jobs.
-type Usual struct {
-	Value     string
-	Completed int
-}
 
 // field is a place in the args, or the tags, the worker or the version.
 type field struct {
@@ -172,42 +158,43 @@ func addArgs(facts map[fact]bool, args any) (cut bool) {
 
 // significant reports whether a trait is clearly more frequent among the dead letters than among the completed jobs, by a
 // two-proportion z-test. Without completed jobs, most dead letters must have it.
-func (t *Trait) significant(dead, completed int) bool {
+func significant(t dlqtype.Trait, dead, completed int) bool {
 	if completed == 0 {
 		return t.DeadShare > 0.5
 	}
 	pooled := float64(t.Dead+t.Completed) / float64(dead+completed)
 	deviation := math.Sqrt(pooled * (1 - pooled) * (1/float64(dead) + 1/float64(completed)))
-	large := t.difference() >= minDifference || t.rare() && t.Dead >= minRareJobs
-	return t.difference() == 1 || large && t.difference() >= minDeviations*deviation
+	large := difference(t) >= minDifference || rare(t) && t.Dead >= minRareJobs
+	return difference(t) == 1 || large && difference(t) >= minDeviations*deviation
 }
 
 // rare reports whether few dead letters have a trait, and far fewer completed jobs.
-func (t *Trait) rare() bool {
-	return t.difference() < minDifference && t.DeadShare >= minRareRatio*t.CompletedShare
+func rare(t dlqtype.Trait) bool {
+	return difference(t) < minDifference && t.DeadShare >= minRareRatio*t.CompletedShare
 }
 
-func (t *Trait) difference() float64 { return t.DeadShare - t.CompletedShare }
+func difference(t dlqtype.Trait) float64 { return t.DeadShare - t.CompletedShare }
 
 // distinguish returns the traits of dead letters, greatest difference first.
-func distinguish(dead, completed counts) (traits []Trait) {
+func distinguish(dead, completed counts) []dlqtype.Trait {
+	traits := []dlqtype.Trait{}
 	type candidate struct {
-		Trait
+		dlqtype.Trait
 		fact fact
 	}
 	var found []candidate
 	rareShare := map[field]float64{}
 	try := func(f fact, absent bool) {
 		d, c := dead.known[f.typ], completed.known[f.typ]
-		t := Trait{Type: f.typ, Field: strings.TrimPrefix(f.path, "."), Value: f.shown(), Absent: absent}
+		t := dlqtype.Trait{Type: f.typ, Field: strings.TrimPrefix(f.path, "."), Value: f.shown(), Absent: absent}
 		if t.Dead, t.Completed = dead.facts[f], completed.facts[f]; absent {
 			t.Dead, t.Completed = d-t.Dead, c-t.Completed
 		}
 		t.DeadShare, t.CompletedShare = float64(t.Dead)/float64(max(d, 1)), float64(t.Completed)/float64(max(c, 1))
-		if t.rare() && !absent {
+		if rare(t) && !absent {
 			rareShare[f.field] += t.DeadShare
 		}
-		if t.Dead > 1 && t.significant(d, c) { // a value of one job may be its id
+		if t.Dead > 1 && significant(t, d, c) { // a value of one job may be its id
 			found = append(found, candidate{t, f})
 		}
 	}
@@ -224,7 +211,7 @@ func distinguish(dead, completed counts) (traits []Trait) {
 			try(f, true)
 		}
 	}
-	found = slices.DeleteFunc(found, func(c candidate) bool { return c.rare() && rareShare[c.fact.field] > maxRareShare })
+	found = slices.DeleteFunc(found, func(c candidate) bool { return rare(c.Trait) && rareShare[c.fact.field] > maxRareShare })
 	vague := func(c candidate) int {
 		if c.Absent || c.fact.isType {
 			return 1
@@ -232,7 +219,7 @@ func distinguish(dead, completed counts) (traits []Trait) {
 		return 0
 	}
 	slices.SortFunc(found, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(b.difference(), a.difference()), vague(a)-vague(b),
+		return cmp.Or(cmp.Compare(difference(b.Trait), difference(a.Trait)), vague(a)-vague(b),
 			cmp.Compare(a.Type, b.Type), cmp.Compare(a.Field, b.Field), cmp.Compare(a.Value, b.Value))
 	})
 	for i, c := range found {
@@ -242,8 +229,15 @@ func distinguish(dead, completed counts) (traits []Trait) {
 		}) {
 			continue
 		}
-		if c.Usual = usual(c.fact, dead, completed); c.Type == typeArg && vague(c) == 0 {
-			c.Args = json.RawMessage(c.fact.before + c.Value + c.fact.after)
+		c.Usual = usual(c.fact, dead, completed)
+		c.Unusual = completed.jobs > 0 && c.Completed == 0 && (c.Type == typeArg || c.Type == typeTag)
+		switch {
+		case c.Type == typeArg && vague(c) == 0:
+			c.Filter.Args = c.fact.before + c.Value + c.fact.after
+		case c.Type == typeTag && !c.Absent:
+			c.Filter.Tag = c.Value
+		case c.Type == typeVersion:
+			c.Filter.Where = where.Format(typeVersion, where.Equal, c.Value)
 		}
 		if traits = append(traits, c.Trait); len(traits) == maxTraits {
 			break
@@ -253,15 +247,18 @@ func distinguish(dead, completed counts) (traits []Trait) {
 }
 
 // usual returns what completed jobs have instead of a fact, most frequent first.
-func usual(of fact, dead, completed counts) (values []Usual) {
+func usual(of fact, dead, completed counts) []dlqtype.UsualValue {
+	values := []dlqtype.UsualValue{}
 	for f, n := range completed.facts {
 		if f.field != of.field || f.isType != of.isType || f.value == "" {
 			continue
 		}
 		if float64(n)/float64(completed.known[f.typ])-float64(dead.facts[f])/float64(dead.known[f.typ]) >= minDifference {
-			values = append(values, Usual{f.shown(), n})
+			values = append(values, dlqtype.UsualValue{Value: f.shown(), Completed: n})
 		}
 	}
-	slices.SortFunc(values, func(a, b Usual) int { return cmp.Or(b.Completed-a.Completed, cmp.Compare(a.Value, b.Value)) })
+	slices.SortFunc(values, func(a, b dlqtype.UsualValue) int {
+		return cmp.Or(b.Completed-a.Completed, cmp.Compare(a.Value, b.Value))
+	})
 	return values[:min(len(values), maxUsual)]
 }

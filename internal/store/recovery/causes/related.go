@@ -5,23 +5,12 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// Related is a set of causes that the same jobs met. dlq.RelatedCauses documents the fields.
-type Related struct {
-	Causes      []string
-	Headline    string
-	Count       int64
-	Estimated   bool
-	Kinds       []string
-	First, Last time.Time
-	Deaths      []int64
-}
 
 // How many earlier attempts are read.
 const (
@@ -143,13 +132,13 @@ func (s *causeSet) partner(setOf []*causeSet) (best *causeSet) {
 	return best
 }
 
-func (r *Report) summarize(sets []*causeSet) []Related {
-	return pgdb.Column(sets, func(s *causeSet) Related {
+func (r *Report) summarize(sets []*causeSet) []dlqtype.RelatedCauses {
+	return pgdb.Column(sets, func(s *causeSet) dlqtype.RelatedCauses {
 		slices.Sort(s.causes)
-		largest := r.Causes[s.causes[0]]
-		out := Related{Headline: largest.Common, Count: s.count, First: largest.First, Deaths: make([]int64, Intervals)}
+		largest := r.List.Causes[s.causes[0]]
+		out := dlqtype.RelatedCauses{Headline: largest.Common, Count: s.count, First: largest.First, Deaths: make([]int64, Intervals)}
 		for _, i := range s.causes {
-			c := r.Causes[i]
+			c := r.List.Causes[i]
 			out.Causes, out.Estimated = append(out.Causes, c.ID), out.Estimated || c.Estimated
 			out.Kinds = appendNew(out.Kinds, c.Kinds)
 			if c.First.Before(out.First) {

@@ -3,6 +3,7 @@ package causes
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -96,4 +97,17 @@ func (s *sample) split(all []deadletter.Examined) (shares []Share) {
 		shares = append(shares, Share{s.ID, s.ID, s.Headline, "", s.Count - counted, s.Estimated || counted > 0 && s.partial()})
 	}
 	return shares
+}
+
+// Unselected is [Split] for the dead letters that a planned retry would restore without their being selected. Call it before the retry.
+func Unselected(ctx context.Context, db *pgdb.DB, plan *deadletter.RestorePlan) ([]Share, error) {
+	if len(plan.UnselectedIDs) == 0 {
+		return nil, nil
+	}
+	shares, err := Split(ctx, db, deadletter.DeadFilter{IDs: plan.UnselectedIDs})
+	scale := float64(plan.Unselected) / float64(len(plan.UnselectedIDs))
+	for i, s := range shares {
+		shares[i].Count, shares[i].Estimated = int64(math.Round(float64(s.Count)*scale)), s.Estimated || scale > 1
+	}
+	return shares, err
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/util/cause"
-	"github.com/coppicehq/coppice/store"
 )
 
 // sampleScans lists the ways in which a random sample may read dead letters.
@@ -30,7 +29,7 @@ func TestSampleOfLargeCauseReadsOnlyItsRows(t *testing.T) {
 	f := newDeadTables(t)
 	for _, statistics := range []string{"never analyzed", "analyzed"} {
 		f.Watch = "hashtextextended"
-		_, err := causes.Read(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)
+		_, err := causes.Read(t.Context(), pgdb.Of(f.Store), deadletter.DeadFilter{}, 0)
 		require.NoError(t, err)
 		f.Watch = ""
 		custom, generic := f.AnalyzeLast()
@@ -48,7 +47,7 @@ func TestRandomSampleIncludesOldMatches(t *testing.T) {
 	f := storetest.NewTables(t)
 	f.Exec(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, fingerprint, error, args)
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', 'f', 'refused', '1' FROM generate_series(1, 1000) i`)
-	sample, more, err := deadletter.RandomSample(t.Context(), pgdb.Of(f.Store), store.DeadFilter{Text: "refused"}, 100)
+	sample, more, err := deadletter.RandomSample(t.Context(), pgdb.Of(f.Store), deadletter.DeadFilter{Text: "refused"}, 100)
 	require.NoError(t, err)
 	require.True(t, more)
 	require.Len(t, sample.IDs, 100)
@@ -93,7 +92,7 @@ func TestStepsOfARequestShareCausesButNotCounts(t *testing.T) {
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', 'f' || i, 'refused', '1' FROM generate_series(1, 6000) i`)
 	ctx := deadletter.ClassifyOnce(t.Context())
 	for _, total := range []int64{6_000, 100} {
-		list, err := deadletter.DeadCauses(ctx, pgdb.Of(f.Store), store.DeadFilter{}, 0)
+		list, err := deadletter.DeadCauses(ctx, pgdb.Of(f.Store), deadletter.DeadFilter{}, 0)
 		require.NoError(t, err)
 		require.Equal(t, total, list.Total)
 		require.Equal(t, "refused", list.Causes[0].Template)

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 )
 
 func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
@@ -21,7 +20,7 @@ func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
 	var list *deadletter.DeadCauseList
 	causes := func() {
 		var err error
-		list, err = deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)
+		list, err = deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), deadletter.DeadFilter{}, 0)
 		require.NoError(t, err)
 		require.Greater(t, list.Total, int64(deadletter.CauseEntries*3/2))
 	}
@@ -36,7 +35,7 @@ func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
 			{"DISTINCT ON", causes, 0, group},
 			{"array_agg", causes, 3 * deadletter.CauseEntries, sampleScans()}, // the ids of the group, and the sampled rows
 			{"AS dead_for", func() {
-				require.Equal(t, 50, f.CountListed(store.DeadFilter{Causes: []string{list.Causes[1].ID}}, deadletter.DeadPage{}))
+				require.Equal(t, 50, f.CountListed(deadletter.DeadFilter{Causes: []string{list.Causes[1].ID}}, deadletter.DeadPage{}))
 			}, 50, group},
 		} {
 			f.Watch = step.statement
@@ -64,7 +63,7 @@ func TestCausesFindLargestAmongManyChangedGroups(t *testing.T) {
 	_, err := deadletter.FoldTallies(t.Context(), pgdb.Of(f))
 	require.NoError(t, err)
 	f.Exec(`DELETE FROM {s}.dead_jobs WHERE id <= 12000`)
-	list, err := deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)
+	list, err := deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), deadletter.DeadFilter{}, 0)
 	require.NoError(t, err)
 	require.EqualValues(t, 6_000, list.Total)
 	require.Len(t, list.Causes, 2)

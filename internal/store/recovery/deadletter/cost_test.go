@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -64,15 +63,15 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			s, r := k.WithRecorder()
 			ctx := t.Context()
 			for _, c := range []struct {
-				o   store.RestoreOptions
+				o   deadletter.RestoreOptions
 				ids []tree.ID
 			}{
 				{ids: whole[2:3]},
-				{o: store.RestoreOptions{Only: true}, ids: whole[1:3]},
+				{o: deadletter.RestoreOptions{Only: true}, ids: whole[1:3]},
 				{ids: live[1:2]},
-				{o: store.RestoreOptions{Only: true, Delay: time.Hour}, ids: live[2:3]},
-				{o: store.RestoreOptions{Reopen: true}, ids: orphans[2:3]},
-				{o: store.RestoreOptions{Detach: true}, ids: orphans[3:4]},
+				{o: deadletter.RestoreOptions{Only: true, Delay: time.Hour}, ids: live[2:3]},
+				{o: deadletter.RestoreOptions{Reopen: true}, ids: orphans[2:3]},
+				{o: deadletter.RestoreOptions{Detach: true}, ids: orphans[3:4]},
 			} {
 				_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), c.ids, c.o)
 				require.NoError(t, err)
@@ -83,7 +82,7 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			require.ErrorContains(t, err, "not now")
 			_, err = deadletter.PurgeDead(ctx, pgdb.Of(s), "old", 10)
 			require.ErrorContains(t, err, "not now")
-			require.ErrorContains(t, deadletter.EditDead(ctx, pgdb.Of(s), whole[1], store.DeadEdit{Priority: new(3)}, storetest.Actor()), "not now")
+			require.ErrorContains(t, deadletter.EditDead(ctx, pgdb.Of(s), whole[1], deadletter.Edit{Priority: new(3)}, storetest.Actor()), "not now")
 			_, err = deadletter.KeepDead(ctx, pgdb.Of(s), whole, true, storetest.Actor())
 			require.ErrorContains(t, err, "not now")
 			r.Sent = slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.EqualFold(st.SQL, "rollback") })

@@ -10,6 +10,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -46,21 +47,7 @@ func (d *Deleted) Add(more *Deleted) {
 	d.Woken = pgdb.Union(d.Woken, more.Woken)
 }
 
-// DeletePlan describes what deleting all matches of a filter would do now.
-type DeletePlan struct {
-	Matched      int64 // dead letters
-	LiveChildren int64 // matches that would be refused because they have live children
-	Finalizers   int64 // live finalizers stalled by matches; they proceed once nothing else blocks them
-	Cancelled    int64 // live jobs that would be cancelled, because they require a match or one another
-	Kept         int64 // matches that would be deleted although exempt from retention
-	Orphans      int64 // remaining dead letters whose parents would be deleted
-	AtLeast      bool  // only DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
-
-	FailureJobs *tree.FailurePreview // of the trees that would be cancelled
-	Undos       int64                // undo jobs that could no longer complete
-}
-
-// DeletePlanEntries is the maximum number of dead letters whose relatives a [DeletePlan] examines.
+// DeletePlanEntries is the maximum number of dead letters whose relatives a [dlqtype.DeletePlan] examines.
 const DeletePlanEntries = 100_000
 
 // orphansLeftExpr counts the dead children that would remain after deleting dead letters d. Each row adds its dead
@@ -81,7 +68,7 @@ var finalizersAboveSQL = sync.OnceValue(func() string {
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
 // takes no locks. Errors: [jobsql.ErrBadFilter].
-func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan, err error) {
+func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan dlqtype.DeletePlan, err error) {
 	if plan.Matched, err = CountDead(ctx, db, f); err != nil || plan.Matched == 0 {
 		return plan, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -23,12 +24,12 @@ func TestDeleteOfLastDeadChildResumesFinalizer(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
 		tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
-	require.Equal(t, store.Deleted{Entries: 1}, *k.MustDeleteDead(ids[1]))
+	require.Equal(t, deadletter.Deleted{Entries: 1}, *k.MustDeleteDead(ids[1]))
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one child is live and one is dead")
 	require.Zero(t, k.MustDeleteDead(ids[1]).Entries, "it is gone")
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one is dead")
-	require.Equal(t, store.Deleted{Entries: 1, Resumed: 1, Woken: []string{"parents"}}, *k.MustDeleteDead(ids[2]))
+	require.Equal(t, deadletter.Deleted{Entries: 1, Resumed: 1, Woken: []string{"parents"}}, *k.MustDeleteDead(ids[2]))
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Ready, row.State)
 	require.Equal(t, 2, row.Removed)
@@ -48,7 +49,7 @@ func TestDeleteRemovesWholeTree(t *testing.T) {
 	ids := k.InsertDeadTree(w, 3)
 	got := k.MustDeleteDead(ids[3], ids[0], ids[1], ids[0], 999_999, ids[2])
 	require.Equal(t, 4, got.Entries)
-	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: 999_999, Because: deadletter.RefusedNotDead}}, got.Refused)
 }
 
 func TestDeletedParentLeavesOrphans(t *testing.T) {
@@ -57,10 +58,10 @@ func TestDeletedParentLeavesOrphans(t *testing.T) {
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 2)
 	k.MustDeleteDead(ids[0])
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, store.RefusedGone, got.Refused[0].Because)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[1]).Jobs)
+	require.Equal(t, deadletter.RefusedGone, got.Refused[0].Because)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Detach: true}, ids[1]).Jobs)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
@@ -134,18 +135,18 @@ func TestDeletePlanOfManyEntriesInspectsOnlySome(t *testing.T) {
 	w := k.Worker()
 	root := k.MustInsert(storetest.Tree(storetest.Tree()))[0]
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
-	plan := func(f store.DeadFilter) store.DeletePlan {
+	plan := func(f deadletter.DeadFilter) dlqtype.DeletePlan {
 		plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k), f)
 		require.NoError(t, err)
 		return plan
 	}
-	every := store.DeadFilter{All: true}
-	require.Equal(t, store.DeletePlan{Matched: 1, Finalizers: 1}, plan(every))
+	every := deadletter.DeadFilter{All: true}
+	require.Equal(t, dlqtype.DeletePlan{Matched: 1, Finalizers: 1}, plan(every))
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, $1, $1, 'dead', 'k', 'default', 'fatal', '1', now()
-		FROM generate_series(1000, 1000 + $2::integer) i`, int64(root), store.DeletePlanEntries)
-	require.Equal(t, store.DeletePlan{Matched: store.DeletePlanEntries + 2, Finalizers: 1, AtLeast: true}, plan(every))
-	require.True(t, plan(store.DeadFilter{Queue: tree.DefaultQueue, RootID: root}).AtLeast)
+		FROM generate_series(1000, 1000 + $2::integer) i`, int64(root), deadletter.DeletePlanEntries)
+	require.Equal(t, dlqtype.DeletePlan{Matched: deadletter.DeletePlanEntries + 2, Finalizers: 1, AtLeast: true}, plan(every))
+	require.True(t, plan(deadletter.DeadFilter{Queue: tree.DefaultQueue, RootID: root}).AtLeast)
 	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id >= 1000`)
 }
 
@@ -174,9 +175,9 @@ func TestPurgeRespectsQueueFloor(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	_, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, new(2*time.Hour), storetest.Actor())
-	var floor *store.FloorError
+	var floor *dlqtype.FloorError
 	require.ErrorAs(t, err, &floor)
-	require.Equal(t, store.FloorError{Queue: tree.DefaultQueue, Keep: 2 * time.Hour, Floor: 3 * time.Hour}, *floor)
+	require.Equal(t, dlqtype.FloorError{Queue: tree.DefaultQueue, Keep: 2 * time.Hour, Floor: 3 * time.Hour}, *floor)
 	for _, d := range []time.Duration{0, -1, time.Millisecond, 1 << 62} {
 		_, err = deadletter.SetDeadRetention(t.Context(), pgdb.Of(k), tree.DefaultQueue, &d, storetest.Actor())
 		require.ErrorContains(t, err, "set none", d)
@@ -195,7 +196,7 @@ func TestEditIsValidatedAndAudited(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Tags("old")))
-	bad := []store.DeadEdit{
+	bad := []deadletter.Edit{
 		{},
 		{Args: json.RawMessage(`{`)},
 		{Args: json.RawMessage(`"\u0000"`)},
@@ -205,7 +206,7 @@ func TestEditIsValidatedAndAudited(t *testing.T) {
 		{MaxAttempts: new(0)},
 		{MaxAttempts: new(tree.MaxAttemptLimit + 1)},
 	}
-	good := store.DeadEdit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
+	good := deadletter.Edit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
 	require.ErrorIs(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], good, storetest.Actor()), deadletter.ErrNotDead, "the job is live")
 	k.Kill(w, tree.DefaultQueue, 1)
 	for _, edit := range bad {
@@ -216,7 +217,7 @@ func TestEditIsValidatedAndAudited(t *testing.T) {
 	require.JSONEq(t, `{"before": {"args": {}, "tags": ["old"], "priority": 0, "max_attempts": 10},
 		"after": {"args": {"b": 1.0, "a": 2}, "tags": ["x", "y"], "priority": 4, "max_attempts": 2}}`,
 		k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'edit'`))
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	row := k.MustJob(ids[0])
 	require.Equal(t, `{"b": 1.0,  "a": 2}`, string(row.Args))
 	require.Equal(t, []string{"x", "y"}, row.Tags)
@@ -244,7 +245,7 @@ func TestAnyLiveJobCanBeDeadLetteredManually(t *testing.T) {
 		require.Equal(t, tree.Dead, row.State)
 		require.Equal(t, tree.ReasonByHand, row.Reason)
 	}
-	k.MustRestore(store.RestoreOptions{}, ids[2])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[2])
 	k.CompleteNext(w, tree.DefaultQueue, 3)
 	k.CompleteNext(w, "parents", 1)
 }
@@ -260,7 +261,7 @@ func TestManualDeadLettersShareFingerprintWithOrWithoutReason(t *testing.T) {
 	const defaultError = "it was sent to the dead-letter queue by hand"
 	require.Equal(t, defaultError, k.MustJob(ids[0]).Error)
 	require.Equal(t, "maintenance", k.MustJob(ids[1]).Error)
-	alike, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(k), store.DeadFilter{Fingerprint: tree.Fingerprint(defaultError)}, deadletter.DeadPage{})
+	alike, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(k), deadletter.DeadFilter{Fingerprint: tree.Fingerprint(defaultError)}, deadletter.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, alike, 2)
 }
@@ -290,7 +291,7 @@ func TestJobAuditListsOperationsThatNamedIt(t *testing.T) {
 	ids = k.MustInsert(tree.New(storetest.Task{}).Add(
 		tree.New(storetest.Task{}, tree.Dedup("night")), tree.New(storetest.Task{}, tree.Dedup("day"))))
 	k.Kill(w, tree.DefaultQueue, 2)
-	k.MustRestore(store.RestoreOptions{}, ids[1])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 	require.Equal(t, []string{"restore"}, actions(ids[0]))
 	require.Equal(t, []string{"restore", "drop_keys"}, actions(ids[2]), "it was restored with its sibling")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -63,7 +64,7 @@ func (s *LiveEditSpec) Check() error {
 // LiveEdited is the result of [EditLive]. Package store documents it.
 type LiveEdited struct {
 	Matched, Running, Changed, Written, DedupKeys int
-	Diffs                                         []EditDiff
+	Diffs                                         []dlqtype.EditDiff
 }
 
 func (r *LiveEdited) add(o LiveEdited) {

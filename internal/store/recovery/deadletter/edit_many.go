@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -65,12 +66,12 @@ func (s *EditSpec) Check() error {
 
 // Edited is the result of [EditMany].
 type Edited struct {
-	Matched int          // dead letters selected
-	Changed int          // of these, those that the edit changes; hidden args always count as changed
-	Written int          // dead letters written, including named ones that are unchanged; zero in a dry run
-	Diffs   []EditDiff   // of the first 100 changed ones
-	Plan    *RestorePlan // of the retry, in a dry run
-	Retried *Restored    // the result of the retry, if it was tried
+	Matched int                // dead letters selected
+	Changed int                // of these, those that the edit changes; hidden args always count as changed
+	Written int                // dead letters written, including named ones that are unchanged; zero in a dry run
+	Diffs   []dlqtype.EditDiff // of the first 100 changed ones
+	Plan    *RestorePlan       // of the retry, in a dry run
+	Retried *Restored          // the result of the retry, if it was tried
 
 	FailureJobsLeft *tree.FailurePreview // those that a move leaves in other queues
 }

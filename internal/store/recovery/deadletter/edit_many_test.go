@@ -9,7 +9,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 )
 
 func TestAPatchAppliesToTheArgsAsTheyAreUnderTheLock(t *testing.T) {
@@ -21,8 +20,8 @@ func TestAPatchAppliesToTheArgsAsTheyAreUnderTheLock(t *testing.T) {
 		k.Exec(`UPDATE coppice.dead_jobs SET args = CASE WHEN id = $1 THEN '{"to": "a", "n": 2}' ELSE '{"to": "c"}' END::json`, int64(ids[0]))
 	}})
 	got, err := deadletter.EditMany(t.Context(), pgdb.Of(s), deadletter.EditSpec{
-		Filter: store.DeadFilter{Args: json.RawMessage(`{"to": "a"}`)}, Edit: store.DeadEdit{Patch: json.RawMessage(`{"to": "b"}`)},
-		Retry: &store.RestoreOptions{},
+		Filter: deadletter.DeadFilter{Args: json.RawMessage(`{"to": "a"}`)}, Edit: deadletter.Edit{Patch: json.RawMessage(`{"to": "b"}`)},
+		Retry: &deadletter.RestoreOptions{},
 	}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Written, got.Retried.Jobs}, "the edited job is retried although it no longer matches")

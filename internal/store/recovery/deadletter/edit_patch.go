@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	runparams "github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -21,7 +22,7 @@ import (
 // MaxEditFields is how many fields of the args one edit may patch.
 const MaxEditFields = 1_000
 
-// Bounds of an [EditDiff].
+// Bounds of an [dlqtype.EditDiff].
 const (
 	maxDiffChanges    = 100
 	maxDiffValueBytes = 1_000
@@ -35,20 +36,6 @@ type FieldEdit struct {
 	Path       string          // such as user.name or items[0].sku; a backslash escapes the next character
 	Value      json.RawMessage // nil removes the field
 	KeepString bool            // if the field holds a string, a Value that is not one is stored as its text
-}
-
-// EditDiff shows what an edit changes in one dead letter.
-type EditDiff struct {
-	ID      tree.ID       `json:"id"`
-	Changes []FieldChange `json:"changes"` // at most 100
-	More    int           `json:"more"`    // changes that are not listed
-}
-
-// FieldChange is one changed field. The values are JSON text, cut to 1,000 bytes, or empty where the field is absent.
-type FieldChange struct {
-	Field  string `json:"field"` // args, a path that begins with it, tags, priority, max_attempts, step_done, queue or kind
-	Before string `json:"before"`
-	After  string `json:"after"`
 }
 
 // patchOps validates the edit's patch and fields, and returns their changes in order.
@@ -194,15 +181,15 @@ func (e Edit) patched(c payload.Cipher, job editedJob) (Edit, error) {
 
 // diff compares a job with a resolved edit. Hidden or encrypted args always count as changed, since equality would
 // reveal them.
-func (e *Edit) diff(job editedJob) EditDiff {
-	out := EditDiff{ID: tree.ID(job.id), Changes: []FieldChange{}}
+func (e *Edit) diff(job editedJob) dlqtype.EditDiff {
+	out := dlqtype.EditDiff{ID: tree.ID(job.id), Changes: []dlqtype.FieldChange{}}
 	add := func(field, before, after string) {
 		if len(out.Changes) == maxDiffChanges {
 			out.More++
 			return
 		}
 		clip := func(text string) string { return tree.Clip(text, maxDiffValueBytes) }
-		out.Changes = append(out.Changes, FieldChange{clip(field), clip(before), clip(after)})
+		out.Changes = append(out.Changes, dlqtype.FieldChange{clip(field), clip(before), clip(after)})
 	}
 	switch {
 	case e.Args == nil:
@@ -227,7 +214,7 @@ func (e *Edit) diff(job editedJob) EditDiff {
 	if e.MaxAttempts != nil && *e.MaxAttempts != job.maxAttempts {
 		add("max_attempts", strconv.Itoa(job.maxAttempts), strconv.Itoa(*e.MaxAttempts))
 	}
-	for _, c := range []FieldChange{{"queue", job.queue, e.Move.Queue}, {"kind", job.kind, e.Move.Kind}} {
+	for _, c := range []dlqtype.FieldChange{{"queue", job.queue, e.Move.Queue}, {"kind", job.kind, e.Move.Kind}} {
 		if c.After != "" && c.After != c.Before {
 			add(c.Field, string(jsonedit.Quote(c.Before)), string(jsonedit.Quote(c.After)))
 		}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -95,14 +96,14 @@ type DeadFilter struct {
 	pinned      *pinnedWhere // set when an operation begins
 	unevaluated bool         // selects the jobs for which Where cannot be evaluated, instead of its matches
 
-	dismissed     bool    // selects from dismissed_jobs
-	overdue       bool    // only kept dead letters whose retention has expired
-	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
-	namedByBulk   BulkID  // only jobs named by this bulk operation; zero: any
-	storedByBulk  BulkID  // only jobs that matched when this bulk operation started; zero: any
-	firstMatches  []int64 // the same for a single call, ascending; only DeadIDs and matchingIDs apply it; nil: any
-	excludedTrees []int64 // leaves out these trees
-	extraTrees    []int64 // also includes these trees, recently detached from RootID or RootIDs
+	dismissed     bool           // selects from dismissed_jobs
+	overdue       bool           // only kept dead letters whose retention has expired
+	notRestoredBy dlqtype.BulkID // excludes jobs last restored by this bulk operation; zero: none
+	namedByBulk   dlqtype.BulkID // only jobs named by this bulk operation; zero: any
+	storedByBulk  dlqtype.BulkID // only jobs that matched when this bulk operation started; zero: any
+	firstMatches  []int64        // the same for a single call, ascending; only DeadIDs and matchingIDs apply it; nil: any
+	excludedTrees []int64        // leaves out these trees
+	extraTrees    []int64        // also includes these trees, recently detached from RootID or RootIDs
 
 	treeRange *[2]int64 // only trees after the first, up to the second; ignored if the filter names trees or ids
 }

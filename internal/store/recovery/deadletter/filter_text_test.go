@@ -69,7 +69,7 @@ func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 					for _, i := range indexes {
 						want = slices.Concat(want, ids[i])
 					}
-					got, _, err := deadletter.DeadIDs(t.Context(), pgdb.Of(s), store.DeadFilter{Text: text}, nil, 100)
+					got, _, err := deadletter.DeadIDs(t.Context(), pgdb.Of(s), deadletter.DeadFilter{Text: text}, nil, 100)
 					assert.NoError(t, err, text)
 					assert.ElementsMatch(t, want, got, "%q, plain URL: %t", text, s == plain)
 				}

@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -80,7 +79,7 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 		tree.ReasonFatal: 3, tree.ReasonFailFast: 4, tree.ReasonNeverSealed: 1, tree.ReasonLost: 2,
 	}, reasons)
 
-	groups, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(k), store.DeadFilter{Reason: tree.ReasonLost})
+	groups, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(k), deadletter.DeadFilter{Reason: tree.ReasonLost})
 	require.NoError(t, err)
 	require.Len(t, groups, 1, "lost workers share one fingerprint")
 }

@@ -3,14 +3,13 @@ package deadletter
 import (
 	"context"
 	"fmt"
-	"time"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // DeadTallies selects partial counts of dead letters by group. The sum of n equals a count of dead_jobs in the same
@@ -21,21 +20,6 @@ const DeadTallies = `(SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_t
 // MaxDeadGroups is the maximum number of groups that [DeadGroups] returns.
 const MaxDeadGroups = 1000
 
-// DeadGroup summarizes the dead letters with the same queue, kind, reason and fingerprint.
-type DeadGroup struct {
-	Queue       string        `db:"queue"`
-	Kind        string        `db:"kind"`
-	Reason      tree.Reason   `db:"reason"`
-	Fingerprint string        `db:"fingerprint"` // tree.Fingerprint of their errors
-	Count       int64         `db:"count"`
-	First       time.Time     `db:"first"`     // when the first of them died
-	Last        time.Time     `db:"last"`      // and the last
-	FirstAge    time.Duration `db:"first_age"` // since First
-	LastAge     time.Duration `db:"last_age"`  // since Last
-	Sample      tree.ID       `db:"sample"`    // an arbitrary member
-	Error       string        `db:"error"`     // of Sample, at most tree.MaxErrorBytes; "": none was given
-}
-
 // DeadGroups counts dead letters by queue, kind, reason and fingerprint, largest group first. It returns at most
 // MaxDeadGroups and reports whether there are more. The error wraps [jobsql.ErrBadFilter] if the filter is invalid.
 //
@@ -43,13 +27,13 @@ type DeadGroup struct {
 // tallies.go) and the times from each group's ends in dead_jobs_group, however many dead letters there are.
 // Any other filter needs a scan: of dead_jobs_tree for a tree, of dead_jobs_queue or dead_jobs_failed for a selective
 // queue or time range, and otherwise of the whole table, in parallel if the server allows it. It takes no locks.
-func DeadGroups(ctx context.Context, db *pgdb.DB, f DeadFilter) (groups []DeadGroup, more bool, err error) {
+func DeadGroups(ctx context.Context, db *pgdb.DB, f DeadFilter) (groups []dlqtype.Group, more bool, err error) {
 	err = readDead(ctx, db, &f, false, func() sq.Sqlizer {
 		if f.selectsWholeGroups() {
 			return f.talliedGroups()
 		}
 		return f.countGroups()
-	}, pgdb.ScanRows(&groups, pgx.RowToStructByName[DeadGroup]))
+	}, pgdb.ScanRows(&groups, pgx.RowToStructByName[dlqtype.Group]))
 	if err != nil {
 		return nil, false, fmt.Errorf("group dead letters: %w", err)
 	}

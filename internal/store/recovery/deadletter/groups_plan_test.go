@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,17 +19,17 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 	t.Parallel()
 	f := newDeadTables(t)
 	middle := &deadletter.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
-	few := store.DeadFilter{Fingerprint: "few"}
+	few := deadletter.DeadFilter{Fingerprint: "few"}
 	check := func(statistics string) {
 		for name, query := range map[string]func() int{
 			"all groups": func() int {
-				got, more, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), store.DeadFilter{})
+				got, more, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), deadletter.DeadFilter{})
 				require.NoError(t, err)
 				require.False(t, more)
 				return len(got)
 			},
 			"the groups of a kind": func() int {
-				got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal})
+				got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), deadletter.DeadFilter{Kind: "k", Reason: tree.ReasonFatal})
 				require.NoError(t, err)
 				return len(got)
 			},
@@ -38,14 +37,14 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 			"few, oldest first":    func() int { return f.CountListed(few, deadletter.DeadPage{OldestFirst: true}) },
 			"few, from the middle": func() int { return f.CountListed(few, deadletter.DeadPage{After: middle}) },
 			"few of one group": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal},
+				return f.CountListed(deadletter.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal},
 					deadletter.DeadPage{})
 			},
 			"many, from the middle": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, deadletter.DeadPage{After: middle})
+				return f.CountListed(deadletter.DeadFilter{Fingerprint: "f1"}, deadletter.DeadPage{After: middle})
 			},
 			"many, in a time range": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt},
+				return f.CountListed(deadletter.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt},
 					deadletter.DeadPage{OldestFirst: true})
 			},
 		} {
@@ -83,7 +82,7 @@ func TestCountOfShortTimeRangeReadsOnlyItsRows(t *testing.T) {
 	f := newDeadTables(t)
 	f.Exec(analyzeAll)
 	from := deadBase().Add(3000 * 1e9)
-	for name, filter := range map[string]store.DeadFilter{
+	for name, filter := range map[string]deadletter.DeadFilter{
 		"in any queue": {FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"in a queue":   {Queue: "bulk", FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"since":        {FailedAfter: deadBase().Add(4969 * 1e9), Text: "error"},
@@ -116,7 +115,7 @@ func TestCountOfGroupsUsesTallies(t *testing.T) {
 	t.Parallel()
 	f := newDeadTables(t)
 	for range 2 {
-		for name, filter := range map[string]store.DeadFilter{
+		for name, filter := range map[string]deadletter.DeadFilter{
 			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true},
 			"few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},
 		} {

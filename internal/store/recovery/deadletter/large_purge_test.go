@@ -16,17 +16,17 @@ import (
 )
 
 // planAndPurge measures restore plans and purges on n seeded dead letters.
-func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string, int, func() (int, error)), sameError store.DeadFilter) {
+func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string, int, func() (int, error)), sameError deadletter.DeadFilter) {
 	t.Helper()
 	const entries = deadletter.MaxDeadIDs
-	for name, filter := range map[string]store.DeadFilter{"all": {All: true}, "a queue": {Queue: "queue-1"}, "one fingerprint": sameError} {
+	for name, filter := range map[string]deadletter.DeadFilter{"all": {All: true}, "a queue": {Queue: "queue-1"}, "one fingerprint": sameError} {
 		var ids []tree.ID
 		measure("plan: ids of "+name, entries, func() (_ int, err error) {
 			ids, _, err = deadletter.DeadIDs(t.Context(), pgdb.Of(f), filter, nil, entries)
 			return len(ids), err
 		})
 		measure("plan: ten thousand of "+name, 0, func() (int, error) {
-			got, err := deadletter.PlanRestore(t.Context(), pgdb.Of(f), ids, store.RestoreOptions{})
+			got, err := deadletter.PlanRestore(t.Context(), pgdb.Of(f), ids, deadletter.RestoreOptions{})
 			if err == nil && got.Jobs+len(got.Refused) < entries {
 				err = fmt.Errorf("%d jobs and %d refusals of %d entries", got.Jobs, len(got.Refused), entries)
 			}
@@ -72,7 +72,7 @@ func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string,
 		return 0, err
 	})
 	require.Equal(t, 3*store.PurgeLimit+1+3*10*store.PurgeLimit, purged)
-	left, err := deadletter.CountDead(t.Context(), pgdb.Of(f), store.DeadFilter{})
+	left, err := deadletter.CountDead(t.Context(), pgdb.Of(f), deadletter.DeadFilter{})
 	require.NoError(t, err)
 	require.EqualValues(t, n-purged, left)
 }

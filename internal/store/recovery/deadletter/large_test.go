@@ -43,7 +43,7 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 		t.Logf("%-34s %v", name, fastest.Round(10*time.Microsecond))
 		require.Less(t, fastest, time.Second, name)
 	}
-	list := func(name string, filter store.DeadFilter, page deadletter.DeadPage) {
+	list := func(name string, filter deadletter.DeadFilter, page deadletter.DeadPage) {
 		t.Helper()
 		requireFast("list: "+name, 100, func() (int, error) {
 			got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), filter, page)
@@ -52,48 +52,48 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 	}
 	common := f.Fingerprint(`queue = 'queue-1' ORDER BY failed_at LIMIT 1`)
 	from := &deadletter.DeadKey{FailedAt: middle, ID: 1}
-	list("the newest", store.DeadFilter{}, deadletter.DeadPage{})
-	list("the oldest", store.DeadFilter{}, deadletter.DeadPage{OldestFirst: true})
-	list("from the middle", store.DeadFilter{}, deadletter.DeadPage{After: from})
-	list("a queue", store.DeadFilter{Queue: "queue-2"}, deadletter.DeadPage{After: from})
-	list("a time range", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, deadletter.DeadPage{})
-	list("a queue in a short time range", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(
+	list("the newest", deadletter.DeadFilter{}, deadletter.DeadPage{})
+	list("the oldest", deadletter.DeadFilter{}, deadletter.DeadPage{OldestFirst: true})
+	list("from the middle", deadletter.DeadFilter{}, deadletter.DeadPage{After: from})
+	list("a queue", deadletter.DeadFilter{Queue: "queue-2"}, deadletter.DeadPage{After: from})
+	list("a time range", deadletter.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, deadletter.DeadPage{})
+	list("a queue in a short time range", deadletter.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(
 		200 * time.Millisecond)}, deadletter.DeadPage{})
-	list("a tree", store.DeadFilter{RootID: 5000}, deadletter.DeadPage{})
-	list("a common fingerprint", store.DeadFilter{Fingerprint: common}, deadletter.DeadPage{})
-	list("the same, from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, deadletter.DeadPage{After: from})
-	list("a word in the error", store.DeadFilter{Text: "refused"}, deadletter.DeadPage{})
-	list("args", store.DeadFilter{Args: []byte(`{"retry": true}`)}, deadletter.DeadPage{})
-	few := store.DeadFilter{Fingerprint: f.Fingerprint(`queue = 'first'`)}
+	list("a tree", deadletter.DeadFilter{RootID: 5000}, deadletter.DeadPage{})
+	list("a common fingerprint", deadletter.DeadFilter{Fingerprint: common}, deadletter.DeadPage{})
+	list("the same, from the middle", deadletter.DeadFilter{Fingerprint: common, Queue: "queue-1"}, deadletter.DeadPage{After: from})
+	list("a word in the error", deadletter.DeadFilter{Text: "refused"}, deadletter.DeadPage{})
+	list("args", deadletter.DeadFilter{Args: []byte(`{"retry": true}`)}, deadletter.DeadPage{})
+	few := deadletter.DeadFilter{Fingerprint: f.Fingerprint(`queue = 'first'`)}
 	requireFast("list: a unique fingerprint", 1, func() (int, error) {
 		got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), few, deadletter.DeadPage{})
 		return len(got), err
 	})
 	requireFast("args of one of ten thousand", 1, func() (int, error) {
-		ids := make([]tree.ID, store.MaxFilterIDs)
+		ids := make([]tree.ID, deadletter.MaxFilterIDs)
 		for i := range ids {
 			ids[i] = tree.ID(1000 + i*(n/len(ids)))
 		}
-		got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), store.DeadFilter{IDs: ids, Args: []byte(`{"user": 1000}`)}, deadletter.DeadPage{})
+		got, _, err := deadletter.DeadLetters(t.Context(), pgdb.Of(f), deadletter.DeadFilter{IDs: ids, Args: []byte(`{"user": 1000}`)}, deadletter.DeadPage{})
 		return len(got), err
 	})
-	group := func(name string, rows int, filter store.DeadFilter) {
+	group := func(name string, rows int, filter deadletter.DeadFilter) {
 		t.Helper()
 		requireFast("groups: "+name, rows, func() (int, error) {
 			got, _, err := deadletter.DeadGroups(t.Context(), pgdb.Of(f), filter)
 			return len(got), err
 		})
 	}
-	group("all", store.MaxDeadGroups, store.DeadFilter{})
-	group("of a queue", 2*20, store.DeadFilter{Queue: "queue-1"})
-	group("of a queue with 100,000", store.MaxDeadGroups, store.DeadFilter{Queue: "import"})
-	group("of a fingerprint", 2*20, store.DeadFilter{Fingerprint: common})
-	group("counted, of two seconds", store.MaxDeadGroups, store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(2 * time.Second)})
+	group("all", deadletter.MaxDeadGroups, deadletter.DeadFilter{})
+	group("of a queue", 2*20, deadletter.DeadFilter{Queue: "queue-1"})
+	group("of a queue with 100,000", deadletter.MaxDeadGroups, deadletter.DeadFilter{Queue: "import"})
+	group("of a fingerprint", 2*20, deadletter.DeadFilter{Fingerprint: common})
+	group("counted, of two seconds", deadletter.MaxDeadGroups, deadletter.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(2 * time.Second)})
 	requireFast("queues", 11, func() (int, error) {
 		got, err := f.Queues(t.Context(), store.QueueFilter{})
 		return len(got), err
 	})
-	planAndPurge(t, f, n, requireFast, store.DeadFilter{Fingerprint: common})
+	planAndPurge(t, f, n, requireFast, deadletter.DeadFilter{Fingerprint: common})
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())

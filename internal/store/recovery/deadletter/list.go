@@ -62,7 +62,7 @@ type DeadRow struct {
 	Origin             string        `db:"origin"`
 	Impact             tree.Impact   `db:"impact"`
 	Kept               bool          `db:"kept"` // exempt from retention
-	Orphan             bool          `db:"-"`    // set by dlq, from ReadStandings
+	Orphan             bool          `db:"-"`    // set by List
 	PurgeAt            *time.Time    `db:"-"`    // likewise
 }
 

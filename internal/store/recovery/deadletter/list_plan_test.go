@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,55 +49,55 @@ func TestDeadLetterPagesUseIndex(t *testing.T) {
 	middle := &deadletter.DeadKey{FailedAt: at(2500), ID: 26005}
 	lists := []struct {
 		name   string
-		filter store.DeadFilter
+		filter deadletter.DeadFilter
 		page   deadletter.DeadPage
 		index  string
 		rows   int
 		read   int // at most
 	}{
-		{"the newest of all", store.DeadFilter{}, deadletter.DeadPage{}, "dead_jobs_failed", 100, 101},
-		{"the oldest of all", store.DeadFilter{}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_failed", 100, 101},
-		{"a page from the middle", store.DeadFilter{}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 101},
-		{"and the other way", store.DeadFilter{}, deadletter.DeadPage{After: middle, OldestFirst: true}, "dead_jobs_failed", 100, 101},
+		{"the newest of all", deadletter.DeadFilter{}, deadletter.DeadPage{}, "dead_jobs_failed", 100, 101},
+		{"the oldest of all", deadletter.DeadFilter{}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_failed", 100, 101},
+		{"a page from the middle", deadletter.DeadFilter{}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 101},
+		{"and the other way", deadletter.DeadFilter{}, deadletter.DeadPage{After: middle, OldestFirst: true}, "dead_jobs_failed", 100, 101},
 		{
 			"by kind",
-			store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal, Text: "ERROR"},
+			deadletter.DeadFilter{Kind: "k", Reason: tree.ReasonFatal, Text: "ERROR"},
 			deadletter.DeadPage{After: middle},
 			"dead_jobs_failed", 100, 101,
 		},
-		{"roots", store.DeadFilter{RootsOnly: true}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 250},
-		{"before a time", store.DeadFilter{FailedBefore: at(50)}, deadletter.DeadPage{Limit: 10}, "dead_jobs_failed", 10, 11},
+		{"roots", deadletter.DeadFilter{RootsOnly: true}, deadletter.DeadPage{After: middle}, "dead_jobs_failed", 100, 250},
+		{"before a time", deadletter.DeadFilter{FailedBefore: at(50)}, deadletter.DeadPage{Limit: 10}, "dead_jobs_failed", 10, 11},
 		{
 			"before a time, from the middle",
-			store.DeadFilter{FailedBefore: at(4000)},
+			deadletter.DeadFilter{FailedBefore: at(4000)},
 			deadletter.DeadPage{After: middle},
 			"dead_jobs_failed", 100, 101,
 		},
 		{
 			"after a time, from the middle",
-			store.DeadFilter{FailedAfter: at(10)},
+			deadletter.DeadFilter{FailedAfter: at(10)},
 			deadletter.DeadPage{After: middle, OldestFirst: true},
 			"dead_jobs_failed", 100, 101,
 		},
-		{"between times", store.DeadFilter{FailedAfter: at(10), FailedBefore: at(12)}, deadletter.DeadPage{}, "dead_jobs_failed", 20, 20},
-		{"a small queue", store.DeadFilter{Queue: "rare"}, deadletter.DeadPage{}, "dead_jobs_queue", 50, 101},
-		{"a small queue, oldest first", store.DeadFilter{Queue: "rare"}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
-		{"a large queue, from the middle", store.DeadFilter{Queue: "bulk"}, deadletter.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
+		{"between times", deadletter.DeadFilter{FailedAfter: at(10), FailedBefore: at(12)}, deadletter.DeadPage{}, "dead_jobs_failed", 20, 20},
+		{"a small queue", deadletter.DeadFilter{Queue: "rare"}, deadletter.DeadPage{}, "dead_jobs_queue", 50, 101},
+		{"a small queue, oldest first", deadletter.DeadFilter{Queue: "rare"}, deadletter.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
+		{"a large queue, from the middle", deadletter.DeadFilter{Queue: "bulk"}, deadletter.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
 		{
 			"a large queue, oldest first",
-			store.DeadFilter{Queue: "bulk", FailedAfter: at(10)},
+			deadletter.DeadFilter{Queue: "bulk", FailedAfter: at(10)},
 			deadletter.DeadPage{After: middle, OldestFirst: true},
 			"dead_jobs_queue", 100, 101,
 		},
 		{
 			"a queue between times",
-			store.DeadFilter{Queue: "bulk", FailedAfter: at(3000), FailedBefore: at(3002)},
+			deadletter.DeadFilter{Queue: "bulk", FailedAfter: at(3000), FailedBefore: at(3002)},
 			deadletter.DeadPage{},
 			"dead_jobs_queue", 20, 101,
 		},
-		{"a tree", store.DeadFilter{RootID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
-		{"a tree in a queue", store.DeadFilter{RootID: 3000, Queue: "bulk"}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
-		{"a parent", store.DeadFilter{ParentID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 99, 99},
+		{"a tree", deadletter.DeadFilter{RootID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
+		{"a tree in a queue", deadletter.DeadFilter{RootID: 3000, Queue: "bulk"}, deadletter.DeadPage{}, "dead_jobs_tree", 100, 100},
+		{"a parent", deadletter.DeadFilter{ParentID: 3000}, deadletter.DeadPage{}, "dead_jobs_tree", 99, 99},
 	}
 	check := func(statistics string) {
 		for _, l := range lists {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -33,15 +34,15 @@ func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 		},
 	}
 	// Each setup returns the entries, the dead letter to block on, and one dead letter on each side of it.
-	setups := map[string]func(*storetest.Fixture, tree.WorkerID) (o store.RestoreOptions, entries []tree.ID, middle tree.ID, both []tree.ID){
-		"a finalizer whose children completed": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
+	setups := map[string]func(*storetest.Fixture, tree.WorkerID) (o deadletter.RestoreOptions, entries []tree.ID, middle tree.ID, both []tree.ID){
+		"a finalizer whose children completed": func(k *storetest.Fixture, w tree.WorkerID) (deadletter.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
 			leaves := k.InsertDead(w, 2)
 			top := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree()))[0]
 			k.CompleteNext(w, tree.DefaultQueue, 1)
 			k.Kill(w, "parents", 1)
-			return store.RestoreOptions{}, append(leaves, top), leaves[1], []tree.ID{leaves[0], top}
+			return deadletter.RestoreOptions{}, append(leaves, top), leaves[1], []tree.ID{leaves[0], top}
 		},
-		"a finalizer beside an entry that is detached alone": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
+		"a finalizer beside an entry that is detached alone": func(k *storetest.Fixture, w tree.WorkerID) (deadletter.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
 			proceeds := tree.OnDead(tree.Proceed)
 			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(
 				tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(
@@ -51,7 +52,7 @@ func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 			k.Kill(w, "parents", 1)
 			k.Kill(w, "top", 1)
 			k.CompleteNext(w, "past", 1)
-			return store.RestoreOptions{Only: true, Detach: true}, ids[6:], ids[3], []tree.ID{ids[2], ids[4]}
+			return deadletter.RestoreOptions{Only: true, Detach: true}, ids[6:], ids[3], []tree.ID{ids[2], ids[4]}
 		},
 	}
 	for opName, do := range operations {
@@ -97,7 +98,7 @@ func TestReopenSerializesWithDeleteOfDeadFinalizer(t *testing.T) {
 		k.Kill(w, "parents", 1)
 		k.CompleteNext(w, "past", 1)
 		ended = d.interleave(h, at, func() error {
-			_, err := deadletter.Restore(t.Context(), pgdb.Of(first), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			_, err := deadletter.Restore(t.Context(), pgdb.Of(first), ids[1:2], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 			return err
 		}, func() error {
 			_, err := deadletter.DeleteDead(t.Context(), pgdb.Of(second), ids[2:3], storetest.Actor())
@@ -118,7 +119,7 @@ func TestRestoreFindsEntryMovedToAnotherTree(t *testing.T) {
 	first, h := withBreakpoint(k, "first")
 	second := k.Session("second")
 	proceeds := tree.OnDead(tree.Proceed)
-	o := store.RestoreOptions{Only: true, Detach: true}
+	o := deadletter.RestoreOptions{Only: true, Detach: true}
 	restore := func(s *store.Store, id tree.ID) func() error {
 		return func() error {
 			got, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{id}, o, storetest.Actor())
@@ -148,14 +149,14 @@ func TestRestoreFindsEntryMovedToAnotherTree(t *testing.T) {
 func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	detach := store.RestoreOptions{Detach: true}
+	detach := deadletter.RestoreOptions{Detach: true}
 	for name, restore := range map[string]func(*storetest.Fixture, *store.Store, []tree.ID) error{
 		"direct": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
 			_, err := deadletter.Restore(k.T.Context(), pgdb.Of(s), ids, detach, storetest.Actor())
 			return err
 		},
 		"bulk": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
-			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids, Options: store.RestoreOptions{Detach: true, Only: true}})
+			b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, IDs: ids, Options: deadletter.RestoreOptions{Detach: true, Only: true}})
 			got, err := bulk.Step(k.T.Context(), pgdb.Of(s), b.ID)
 			if err == nil && got.Failed > 0 {
 				err = errors.New(got.Failures[0].Error)
@@ -179,7 +180,7 @@ func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 				k.Kill(w, "top", 1)
 				k.CompleteNext(w, "past", 1)
 				ended = d.interleave(h, at, func() error { return restore(k, first, []tree.ID{ids[1], ids[4]}) }, func() error {
-					_, err := deadletter.Restore(t.Context(), pgdb.Of(second), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
+					_, err := deadletter.Restore(t.Context(), pgdb.Of(second), ids[5:], deadletter.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
 					return err
 				})
 				if !ended {
@@ -210,7 +211,7 @@ func TestDetachedOrphanIsLockedInIDOrder(t *testing.T) {
 	}()
 	k.WaitBlocked(1)
 	go func() {
-		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[0], orphan}, store.RestoreOptions{Detach: true}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[0], orphan}, deadletter.RestoreOptions{Detach: true}, storetest.Actor())
 		done <- err
 	}()
 	k.WaitBlocked(2)

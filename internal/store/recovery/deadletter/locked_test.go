@@ -61,27 +61,27 @@ func TestOperationsReportLockHolderAndContinue(t *testing.T) {
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, 1, gone.Entries)
 
-	back, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{singles[1], dead[1], singles[2], below[1]}, store.RestoreOptions{}, storetest.Actor())
+	back, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{singles[1], dead[1], singles[2], below[1]}, deadletter.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, []int{2, 2}, []int{back.Trees, back.Jobs})
 	k.RequireState(tree.Ready, singles[1], singles[2])
-	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], store.RestoreOptions{}, storetest.Actor())
+	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], deadletter.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, dead[3], pid)
 	require.Zero(t, back.Jobs)
-	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], store.RestoreOptions{Only: true}, storetest.Actor())
+	back, err = deadletter.Restore(t.Context(), pgdb.Of(s), dead[1:2], deadletter.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err, "its sibling is not in the way")
 	require.Equal(t, 2, back.Jobs)
 
-	edit := store.DeadEdit{Priority: new(5)}
+	edit := deadletter.Edit{Priority: new(5)}
 	requireLocked(t, deadletter.EditDead(t.Context(), pgdb.Of(s), singles[3], edit, storetest.Actor()), singles[3], pid)
-	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, deadletter.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, singles[3], pid)
 	release()
-	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.EditAndRestore(t.Context(), pgdb.Of(s), singles[3], edit, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 5, k.MustJob(singles[3]).Priority)
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, below[1]).Jobs)
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, dead[3]).Jobs)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{}, below[1]).Jobs)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{}, dead[3]).Jobs)
 }
 
 // No individual dead letter is locked.
@@ -95,7 +95,7 @@ func TestOperationsTimeOutOnLockedTable(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs IN SHARE MODE`)
 	require.NoError(t, err)
 	s := k.WithoutLockWait()
-	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), ids, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.Restore(t.Context(), pgdb.Of(s), ids, deadletter.RestoreOptions{}, storetest.Actor())
 	require.True(t, store.IsLockedOut(err), err)
 	_, err = deadletter.DeleteDead(t.Context(), pgdb.Of(s), ids, storetest.Actor())
 	require.True(t, store.IsLockedOut(err), err)

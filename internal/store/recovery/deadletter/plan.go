@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,12 +24,12 @@ type RestorePlan struct {
 	Sample []tree.ID `json:"sample"`
 	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both jobs would run.
 	// KeysHeld is their total number.
-	HeldKeys []HeldKey `json:"held_keys"`
-	KeysHeld int       `json:"keys_held"`
+	HeldKeys []dlqtype.HeldKey `json:"held_keys"`
+	KeysHeld int               `json:"keys_held"`
 	// CompletedKeys lists up to 100 other dedup keys with which a job has completed since the dead letter died, as far
 	// as the history shows. KeysCompleted is their total number.
-	CompletedKeys []HeldKey `json:"completed_keys"`
-	KeysCompleted int       `json:"keys_completed"`
+	CompletedKeys []dlqtype.HeldKey `json:"completed_keys"`
+	KeysCompleted int               `json:"keys_completed"`
 	// KeysUnknown counts the other dedup keys with which a job may have completed since the dead letter died, because the
 	// history of that time is not kept or may have been purged. SkipSuperseded restores these dead letters.
 	KeysUnknown int `json:"keys_unknown"`
@@ -36,7 +37,7 @@ type RestorePlan struct {
 	// of an hourly job that kept dying. They would all run concurrently.
 	KeysShared int `json:"keys_shared"`
 	// Superseded lists up to 100 dead letters that would be cancelled for their own keys or values.
-	Superseded []HeldKey `json:"superseded"`
+	Superseded []dlqtype.HeldKey `json:"superseded"`
 	// ValuesMissing counts the dead letters without children that would be restored because they have no value for SupersededBy.
 	ValuesMissing int `json:"values_missing,omitempty"`
 	// ValuesUnknown counts those that would be restored although a newer job may have their value: it may be hidden, encrypted or
@@ -46,14 +47,14 @@ type RestorePlan struct {
 	Differences Differences `json:"differences,omitzero"`
 	// HalfDone lists up to 10 dead letters to be restored whose once-only work may have happened, and would be
 	// repeated. InFlight is their total number.
-	HalfDone []InterruptedStep `json:"half_done"`
-	InFlight int               `json:"in_flight"`
+	HalfDone []dlqtype.InterruptedStep `json:"half_done"`
+	InFlight int                       `json:"in_flight"`
 	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
 	// its position in its group, which is ordered by id.
 	Groups int `json:"groups"`
 	// HeldTrees lists the 100 trees with the most restored jobs that would stay held. TreesHeld is their total number.
-	HeldTrees []HeldTree `json:"held_trees"`
-	TreesHeld int        `json:"trees_held"`
+	HeldTrees []dlqtype.HeldTree `json:"held_trees"`
+	TreesHeld int                `json:"trees_held"`
 	// Lifts lists the holds that Release would lift, by actor and reason, oldest first.
 	Lifts []storetype.Pause `json:"lifts,omitempty"`
 	// WaitingRuns lists the first 100 scheduled runs that would wait for another run of their schedule to end. RunsWaiting
@@ -67,7 +68,7 @@ type RestorePlan struct {
 	OrphanGroups  []OrphanGroup `json:"orphan_groups"`
 	OrphanParents int           `json:"orphan_parents"`
 	// Finalizers lists up to 10 of the finalizers counted in Stopped and Reopened, which would run a second time.
-	Finalizers []RepeatedFinalizer `json:"finalizers"`
+	Finalizers []dlqtype.RepeatedFinalizer `json:"finalizers"`
 	// RefusedBy counts all refusals by reason. Refused lists at most MaxRestoreEntries of them.
 	RefusedBy map[RefusedBecause]int `json:"refused_by"`
 	// Unselected counts the dead letters that would be restored without being selected. dlq.Plan documents the other fields.
@@ -89,25 +90,6 @@ type RestorePlan struct {
 	sideEffects SideEffects
 }
 
-// InterruptedStep is a dead letter that died during one or more once-only effects.
-type InterruptedStep struct {
-	ID   tree.ID `json:"id"`
-	Step string  `json:"step"` // the steps' names, joined by tree.StepSeparator
-}
-
-// HeldKey is a dedup key that a dead letter once held, and the newer job that took it.
-type HeldKey struct {
-	ID  tree.ID `json:"id"` // the dead letter
-	Key string  `json:"key"`
-	By  tree.ID `json:"by"`
-}
-
-// HeldTree is a tree in which restored jobs would be held.
-type HeldTree struct {
-	RootID tree.ID `json:"root_id"`
-	Jobs   int     `json:"jobs"`
-}
-
 // OrphanGroup counts the entries that are refused because of one ended ancestor, which is usually their parent.
 type OrphanGroup struct {
 	ParentID tree.ID        `json:"parent_id"`
@@ -116,16 +98,9 @@ type OrphanGroup struct {
 	Entries  int            `json:"entries"`
 }
 
-// RepeatedFinalizer is a finalizer that a restore makes run a second time.
-type RepeatedFinalizer struct {
-	ID     tree.ID    `json:"id"`
-	RootID tree.ID    `json:"root_id"`
-	State  tree.State `json:"state"` // running or completed
-}
-
 // trim sorts the lists and cuts them to their bounds.
 func (p *RestorePlan) trim() {
-	byID := func(a, b HeldKey) int { return cmp.Compare(a.ID, b.ID) }
+	byID := func(a, b dlqtype.HeldKey) int { return cmp.Compare(a.ID, b.ID) }
 	p.Sample = firstN(p.Sample, planSample, cmp.Compare)
 	p.UnselectedIDs = sampleOf(p.UnselectedIDs, MaxFilterIDs)
 	p.KeptIDs, p.RejectedIDs = firstN(p.KeptIDs, planSample, cmp.Compare), firstN(p.RejectedIDs, planSample, cmp.Compare)
@@ -133,11 +108,11 @@ func (p *RestorePlan) trim() {
 	p.HeldKeys = firstN(p.HeldKeys, planExamples, byID)
 	p.CompletedKeys = firstN(p.CompletedKeys, planExamples, byID)
 	p.Superseded = firstN(p.Superseded, planExamples, byID)
-	p.HalfDone = firstN(p.HalfDone, planSample, func(a, b InterruptedStep) int { return cmp.Compare(a.ID, b.ID) })
-	p.Finalizers = firstN(p.Finalizers, planSample, func(a, b RepeatedFinalizer) int { return cmp.Compare(a.ID, b.ID) })
+	p.HalfDone = firstN(p.HalfDone, planSample, func(a, b dlqtype.InterruptedStep) int { return cmp.Compare(a.ID, b.ID) })
+	p.Finalizers = firstN(p.Finalizers, planSample, func(a, b dlqtype.RepeatedFinalizer) int { return cmp.Compare(a.ID, b.ID) })
 	p.StalledKeys = firstN(p.StalledKeys, planSample, func(a, b tree.StalledKey) int { return cmp.Compare(a.Tree, b.Tree) })
 	p.LaterRounds = firstN(p.LaterRounds, planSample, func(a, b tree.LaterRounds) int { return cmp.Compare(a.Finalizer, b.Finalizer) })
-	p.HeldTrees = firstN(p.HeldTrees, planExamples, func(a, b HeldTree) int {
+	p.HeldTrees = firstN(p.HeldTrees, planExamples, func(a, b dlqtype.HeldTree) int {
 		return cmp.Or(b.Jobs-a.Jobs, cmp.Compare(a.RootID, b.RootID))
 	})
 	p.OrphanGroups = firstN(p.OrphanGroups, planExamples, func(a, b OrphanGroup) int {

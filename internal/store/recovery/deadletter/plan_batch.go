@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
@@ -199,7 +200,7 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 		case "sample":
 			p.plan.Sample = append(p.plan.Sample, tree.ID(id))
 		case "interrupted":
-			p.plan.HalfDone = append(p.plan.HalfDone, InterruptedStep{ID: tree.ID(id), Step: text})
+			p.plan.HalfDone = append(p.plan.HalfDone, dlqtype.InterruptedStep{ID: tree.ID(id), Step: text})
 		case "lost":
 			p.effects.Interrupted++
 			p.effects.InterruptedJobs = append(p.effects.InterruptedJobs, tree.ID(id))
@@ -229,7 +230,7 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 		"skipped": pgdb.SortedKeys(p.rs.skip.jobs), "skipped_children": string(skipped), "reopened": pgdb.SortedKeys(p.rs.reopened),
 	})
 	for root, n := range held {
-		p.plan.HeldTrees, p.out.Held = append(p.plan.HeldTrees, HeldTree{RootID: tree.ID(root), Jobs: n}), p.out.Held+n
+		p.plan.HeldTrees, p.out.Held = append(p.plan.HeldTrees, dlqtype.HeldTree{RootID: tree.ID(root), Jobs: n}), p.out.Held+n
 	}
 	p.plan.TreesHeld, p.plan.Groups = p.plan.TreesHeld+len(held), len(p.groups)
 	return cmp.Or(err, p.addLaterRounds(laterRounds))
@@ -238,12 +239,12 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 // dropAnswered takes back the warning about an undecided job whose work another job has completed since. Its retry repeats nothing,
 // because the job will be skipped.
 func (p *batchPlanner) dropAnswered(ctx context.Context) error {
-	undecided := pgdb.Without(p.plan.HalfDone, func(s InterruptedStep) bool { return s.Step != reserved.OnceEffect })
+	undecided := pgdb.Without(p.plan.HalfDone, func(s dlqtype.InterruptedStep) bool { return s.Step != reserved.OnceEffect })
 	if len(undecided) == 0 {
 		return nil
 	}
-	answered, err := once.Answered(ctx, p.db, p.tx, pgdb.Column(undecided, func(s InterruptedStep) int64 { return int64(s.ID) }))
-	p.plan.HalfDone = slices.DeleteFunc(p.plan.HalfDone, func(s InterruptedStep) bool { return answered[s.ID].Job != 0 })
+	answered, err := once.Answered(ctx, p.db, p.tx, pgdb.Column(undecided, func(s dlqtype.InterruptedStep) int64 { return int64(s.ID) }))
+	p.plan.HalfDone = slices.DeleteFunc(p.plan.HalfDone, func(s dlqtype.InterruptedStep) bool { return answered[s.ID].Job != 0 })
 	p.plan.InFlight -= len(answered)
 	return err
 }
@@ -285,14 +286,14 @@ func (p *planner) addFinalizers(rs *readSet, regaining []*liveParent, out *Resto
 	for id := range rs.reopened {
 		ended := rs.ended[id]
 		parents = append(parents, ended.parent)
-		p.plan.Finalizers = append(p.plan.Finalizers, RepeatedFinalizer{ID: tree.ID(id), RootID: tree.ID(ended.root), State: tree.Completed})
+		p.plan.Finalizers = append(p.plan.Finalizers, dlqtype.RepeatedFinalizer{ID: tree.ID(id), RootID: tree.ID(ended.root), State: tree.Completed})
 		if parent := rs.live[ended.parent]; parent != nil {
 			regaining = append(regaining, parent)
 		}
 	}
 	for _, live := range regaining {
 		if live.running && !live.waiting {
-			p.plan.Finalizers = append(p.plan.Finalizers, RepeatedFinalizer{ID: tree.ID(live.id), RootID: tree.ID(live.root), State: tree.Running})
+			p.plan.Finalizers = append(p.plan.Finalizers, dlqtype.RepeatedFinalizer{ID: tree.ID(live.id), RootID: tree.ID(live.root), State: tree.Running})
 		}
 		rs.countSuspended(live, out)
 	}
@@ -339,10 +340,10 @@ func (p *batchPlanner) addKeys(ctx context.Context) error {
 func (p *planner) addKey(s successors) {
 	switch plan := p.plan; {
 	case s.live != 0:
-		plan.KeysHeld, plan.HeldKeys = plan.KeysHeld+1, append(plan.HeldKeys, HeldKey{ID: s.id, Key: s.key, By: s.live})
+		plan.KeysHeld, plan.HeldKeys = plan.KeysHeld+1, append(plan.HeldKeys, dlqtype.HeldKey{ID: s.id, Key: s.key, By: s.live})
 	case s.completed != 0:
 		plan.KeysCompleted++
-		plan.CompletedKeys = append(plan.CompletedKeys, HeldKey{ID: s.id, Key: s.key, By: s.completed})
+		plan.CompletedKeys = append(plan.CompletedKeys, dlqtype.HeldKey{ID: s.id, Key: s.key, By: s.completed})
 	case s.unknown:
 		plan.KeysUnknown++
 	}

@@ -10,6 +10,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -30,16 +31,10 @@ type Differences struct {
 
 // Split divides a selection. dlq.Split documents the fields.
 type Split struct {
-	Reason      string      `json:"reason"`
-	Parts       []SplitPart `json:"parts"`
-	Unevaluated int         `json:"unevaluated"`
-	Sampled     int         `json:"sampled"`
-}
-
-// SplitPart is the dead letters of a selection that also meet some conditions.
-type SplitPart struct {
-	Where []string `json:"where"`
-	Count int      `json:"count"`
+	Reason      string              `json:"reason"`
+	Parts       []dlqtype.SplitPart `json:"parts"`
+	Unevaluated int                 `json:"unevaluated"`
+	Sampled     int                 `json:"sampled"`
 }
 
 // criterion is a condition and its opposite.
@@ -185,9 +180,9 @@ func (e *evidence) countAll(ctx context.Context, db *pgdb.DB, proposals []propos
 	for _, p := range proposals[:min(len(proposals), maxSplits)] {
 		ids, sampled := e.examined(p.byLogs)
 		all := pgdb.Column(p.criteria, func(c criterion) string { return c.yes })
-		s := Split{Reason: p.reason, Parts: []SplitPart{{Where: all}}, Sampled: sampled, Unevaluated: len(ids)}
+		s := Split{Reason: p.reason, Parts: []dlqtype.SplitPart{{Where: all}}, Sampled: sampled, Unevaluated: len(ids)}
 		for i, c := range slices.Backward(p.criteria) {
-			s.Parts = append(s.Parts, SplitPart{Where: append(slices.Clone(all[:i]), c.no)})
+			s.Parts = append(s.Parts, dlqtype.SplitPart{Where: append(slices.Clone(all[:i]), c.no)})
 		}
 		for i := range s.Parts {
 			if s.Parts[i].Count, err = countAmong(ctx, db, ids, s.Parts[i].Where); err != nil {
@@ -196,7 +191,7 @@ func (e *evidence) countAll(ctx context.Context, db *pgdb.DB, proposals []propos
 			s.Unevaluated -= s.Parts[i].Count
 		}
 		if s.Parts[0].Count > 0 {
-			s.Parts = slices.DeleteFunc(s.Parts, func(part SplitPart) bool { return part.Count == 0 && sampled == 0 })
+			s.Parts = slices.DeleteFunc(s.Parts, func(part dlqtype.SplitPart) bool { return part.Count == 0 && sampled == 0 })
 			splits = append(splits, s)
 		}
 	}

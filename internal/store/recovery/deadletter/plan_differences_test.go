@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -25,12 +26,12 @@ func TestDifferencesAreWithinAKindBoundedAndNeverHidden(t *testing.T) {
 		require.NoError(t, err)
 		return found
 	}
-	part := func(n int, where ...string) dlq.SplitPart { return dlq.SplitPart{Where: where, Count: n} }
+	part := func(n int, where ...string) dlqtype.SplitPart { return dlqtype.SplitPart{Where: where, Count: n} }
 	require.Equal(t, dlq.Differences{Further: []dlq.Split{
-		{Reason: `an attempt logged "accepted"`, Unevaluated: 1, Parts: []dlq.SplitPart{
+		{Reason: `an attempt logged "accepted"`, Unevaluated: 1, Parts: []dlqtype.SplitPart{
 			part(10, "kind=order", "log~accepted"), part(19, "kind=order", "log!~accepted"), part(10, "kind!=order"),
 		}},
-		{Reason: "checkpoint.stage differs", Parts: []dlq.SplitPart{
+		{Reason: "checkpoint.stage differs", Parts: []dlqtype.SplitPart{
 			part(3, "kind=mail", `checkpoint.stage="sent"`), part(7, "kind=mail", `checkpoint.stage!="sent"`), part(30, "kind!=mail"),
 		}},
 	}}, find(40, 200))

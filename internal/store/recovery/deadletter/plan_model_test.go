@@ -91,7 +91,7 @@ func isSuperseded(jobs map[int]*modelJob, j *modelJob) bool {
 	return false
 }
 
-func restoreCounts(r *store.Restored) map[string]int {
+func restoreCounts(r *deadletter.Restored) map[string]int {
 	return map[string]int{
 		"entries": r.Entries, "trees": r.Trees, "jobs": r.Jobs, "waiting": r.Waiting, "again": r.Again, "reopened": r.Reopened,
 		"detached": r.Detached, "keys": r.Keys, "left": r.Left, "held": r.Held, "released": r.Released, "skipped": r.Skipped,
@@ -103,11 +103,11 @@ func TestAPlanPredictsTheRestoreWhateverItsBatches(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000)`)
-	ctx, db, filter := t.Context(), pgdb.Of(k.Store), store.DeadFilter{Kind: "selected"}
+	ctx, db, filter := t.Context(), pgdb.Of(k.Store), deadletter.DeadFilter{Kind: "selected"}
 	rapid.Check(t, func(rt *rapid.T) {
 		jobs := drawForest(rt, k)
 		flag := func(name string) bool { return rapid.Bool().Draw(rt, name) }
-		o := store.RestoreOptions{
+		o := deadletter.RestoreOptions{
 			Only: flag("only"), Detach: flag("detach"), Reopen: flag("reopen"), SkipSuperseded: flag("skip"), Release: flag("release"),
 		}
 		plan, _, err := deadletter.PlanMatching(ctx, db, filter, o)
@@ -115,7 +115,7 @@ func TestAPlanPredictsTheRestoreWhateverItsBatches(t *testing.T) {
 		parts, _, err := deadletter.PlanInBatches(ctx, db, filter, o, rapid.IntRange(1, 3).Draw(rt, "batch"))
 		require.NoError(rt, err)
 		require.Equal(rt, restoreCounts(&plan.Restored), restoreCounts(&parts.Restored))
-		lines := func(p *store.RestorePlan) string {
+		lines := func(p *deadletter.RestorePlan) string {
 			return fmt.Sprint(p.RefusedBy, p.HeldTrees, p.TreesHeld, p.OrphanGroups, p.OrphanParents, p.HeldKeys, p.KeysHeld,
 				p.CompletedKeys, p.KeysCompleted, p.KeysShared, p.Superseded, p.Finalizers)
 		}
@@ -149,7 +149,7 @@ func TestAPlanPredictsTheRestoreWhateverItsBatches(t *testing.T) {
 			}
 			switch row := k.MustJob(tree.ID(j.id)); row.State {
 			case tree.Dead:
-				refused := slices.ContainsFunc(got.Refused, func(r store.Refusal) bool { return r.ID == row.ID })
+				refused := slices.ContainsFunc(got.Refused, func(r deadletter.Refusal) bool { return r.ID == row.ID })
 				require.Equal(rt, j.kind == "selected", refused, "job %d", j.id)
 			case tree.Cancelled:
 				require.True(rt, o.SkipSuperseded && isSuperseded(jobs, j), "job %d", j.id)
@@ -174,9 +174,9 @@ func TestAPlanInBatchesAppliesEndStatesToSingleJobs(t *testing.T) {
 	k.Kill(w, "cleanup", 3)
 	_, err := k.RerunTree(t.Context(), ids[0], store.RerunOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	plan, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(k.Store), store.DeadFilter{All: true}, store.RestoreOptions{}, 1)
+	plan, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(k.Store), deadletter.DeadFilter{All: true}, deadletter.RestoreOptions{}, 1)
 	require.NoError(t, err)
-	require.Equal(t, map[store.RefusedBecause]int{deadletter.RefusedRerun: 1, deadletter.RefusedRelatedRun: 3}, plan.RefusedBy)
+	require.Equal(t, map[deadletter.RefusedBecause]int{deadletter.RefusedRerun: 1, deadletter.RefusedRelatedRun: 3}, plan.RefusedBy)
 	require.Equal(t, 2, plan.Jobs)
 }
 
@@ -194,14 +194,14 @@ func TestAPlanOnlyLooksUpTheKeysOfLoneJobs(t *testing.T) {
 		INSERT INTO coppice.history (id, root_id, state, kind, queue, args, dedup_key, finished_at) VALUES
 			(102, 102, 'completed', 'k', 'q', '{}', 'done', now()),
 			(103, 103, 'completed', 'k', 'q', '{}', 'done before the clock was set back', now() + interval '3 days')`)
-	all := store.DeadFilter{All: true}
-	whole, _, err := deadletter.PlanMatching(t.Context(), pgdb.Of(k.Store), all, store.RestoreOptions{})
+	all := deadletter.DeadFilter{All: true}
+	whole, _, err := deadletter.PlanMatching(t.Context(), pgdb.Of(k.Store), all, deadletter.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []int{8, 1, 2, 1, 2, 1},
 		[]int{whole.Keys, whole.KeysHeld, whole.KeysCompleted, whole.KeysUnknown, whole.KeysShared, deadletter.SideEffectsOf(whole).DropsKeptKeys})
 
 	s, sent := k.WithRecorder()
-	inBatches, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(s), all, store.RestoreOptions{}, 3)
+	inBatches, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(s), all, deadletter.RestoreOptions{}, 3)
 	require.NoError(t, err)
 	require.Equal(t, whole.Findings(), inBatches.Findings())
 	want, err := json.Marshal(whole)

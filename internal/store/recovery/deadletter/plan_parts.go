@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -161,7 +162,7 @@ func (c planCursor) encode() (string, error) {
 	p := &c.Sum
 	c.SideEffects = p.sideEffects
 	c.SideEffects.Outlook.Findings = gate.Merge(p.sideEffects.Outlook.Findings)
-	for _, keys := range []*[]HeldKey{&p.HeldKeys, &p.CompletedKeys, &p.Superseded} {
+	for _, keys := range []*[]dlqtype.HeldKey{&p.HeldKeys, &p.CompletedKeys, &p.Superseded} {
 		*keys = (*keys)[:min(len(*keys), planSample)]
 	}
 	p.Refused = p.Refused[:min(len(p.Refused), planExamples)]

@@ -5,18 +5,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// BulkID names a bulk operation; ids start at 1 and ascend.
-type BulkID int64
-
 // Request is what a bulk operation asks of this package. Its entries are the dead letters that it names or matches, that died
 // before its start, and that it has not restored before. Unlike the filter and the options, it has no public alias.
 type Request struct {
-	Bulk          BulkID         // the operation
+	Bulk          dlqtype.BulkID // the operation
 	Actor         storetype.By   // who started it
 	StartedAt     time.Time      // by the database's clock
 	Filter        *DeadFilter    // nil: the operation's row names the entries

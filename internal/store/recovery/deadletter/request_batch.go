@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -110,7 +111,7 @@ func (b *Batch) Restore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, last DeadK
 	}
 	f.Follow(out.Restored)
 	out.NewTrees, out.DetachedTrees = out.detachedTrees, f.extraTrees
-	return out, spareTrees(ctx, db, tx, BulkID(b.options.bulk), out.NewTrees)
+	return out, spareTrees(ctx, db, tx, dlqtype.BulkID(b.options.bulk), out.NewTrees)
 }
 
 // countLater counts the entries of each tree that follow last. They are restored with the tree and never processed separately.

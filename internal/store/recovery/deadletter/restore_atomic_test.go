@@ -22,16 +22,16 @@ func TestInvalidRestoreWritesNothing(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 1)
-	many := make([]tree.ID, store.MaxRestoreEntries+1)
+	many := make([]tree.ID, deadletter.MaxRestoreEntries+1)
 	for what, c := range map[string]struct {
 		ids []tree.ID
-		o   store.RestoreOptions
+		o   deadletter.RestoreOptions
 		by  store.By
 	}{
 		"entries":   {ids: many, by: storetest.Actor()},
-		"delay":     {ids: ids, o: store.RestoreOptions{Delay: -1}, by: storetest.Actor()},
-		"spread":    {ids: ids, o: store.RestoreOptions{Spread: tree.MaxDuration + 1}, by: storetest.Actor()},
-		"priority":  {ids: ids, o: store.RestoreOptions{Priority: new(tree.MaxPriority + 1)}, by: storetest.Actor()},
+		"delay":     {ids: ids, o: deadletter.RestoreOptions{Delay: -1}, by: storetest.Actor()},
+		"spread":    {ids: ids, o: deadletter.RestoreOptions{Spread: tree.MaxDuration + 1}, by: storetest.Actor()},
+		"priority":  {ids: ids, o: deadletter.RestoreOptions{Priority: new(tree.MaxPriority + 1)}, by: storetest.Actor()},
 		"no actor":  {ids: ids},
 		"NUL actor": {ids: ids, by: store.By{Actor: "a\x00b"}},
 		"reason":    {ids: ids, by: store.By{Actor: "a", Reason: "\xff"}},
@@ -40,7 +40,7 @@ func TestInvalidRestoreWritesNothing(t *testing.T) {
 		require.Error(t, err, what)
 		require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids...))
 	}
-	got := k.MustRestore(store.RestoreOptions{})
+	got := k.MustRestore(deadletter.RestoreOptions{})
 	require.Zero(t, got.Jobs, "an empty list restores nothing")
 }
 
@@ -56,16 +56,16 @@ func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 		FROM pg_settings WHERE context = 'user' AND name NOT LIKE '%.%'`
 	do := func(tx store.Tx, query func(string) string) {
 		was := query(settings)
-		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Actor())
+		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, deadletter.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 3, got.Jobs)
 		require.Equal(t, was, query(settings), "the caller's settings are as before")
 		require.Equal(t, tree.Dead, k.MustJob(first[0]).State, "it is invisible before the commit")
-		got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Actor())
+		got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1], 999_999}, deadletter.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Len(t, got.Refused, 2)
 		require.Zero(t, got.Jobs)
-		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, []tree.ID{first[1]}, deadletter.RestoreOptions{Delay: -1}, storetest.Actor())
 		require.Error(t, err)
 		require.Equal(t, "on", query(`SELECT 'on'::text`), "the transaction is usable")
 	}
@@ -93,7 +93,7 @@ func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 	}
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		ids := k.InsertDeadTree(w, 1)
-		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)},
+		got, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, ids, deadletter.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)},
 			storetest.Actor())
 		require.NoError(t, err, name)
 		require.Equal(t, 2, got.Jobs)
@@ -110,14 +110,14 @@ func TestRejectedRestoreLeavesTransactionUsable(t *testing.T) {
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.DB.Pool, func(tx pgx.Tx) error {
-		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids, store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids, deadletter.RestoreOptions{}, storetest.Actor())
 		require.ErrorContains(t, err, "not this one")
 		_, err = tx.Exec(t.Context(), `CREATE TABLE usable ()`)
 		return err
 	}))
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids...))
 	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 }
 
 func TestRejectedTreeDoesNotBlockRestore(t *testing.T) {
@@ -131,13 +131,13 @@ func TestRejectedTreeDoesNotBlockRestore(t *testing.T) {
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF new.id = TG_ARGV[0]::bigint THEN RAISE EXCEPTION 'not this one'; END IF; RETURN new; END $$`)
 	k.Exec(fmt.Sprintf(`CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse(%d)`, ids[2]))
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids, deadletter.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, "not this one")
 	require.ErrorContains(t, err, ids[2].String())
 	require.Equal(t, [2]int{3, 6}, [2]int{got.Entries, got.Jobs})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Dead, tree.Waiting}, k.States(ids...))
 	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
-	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
+	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), ids, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries, "a rerun finishes")
 	require.Len(t, got.Refused, 3)

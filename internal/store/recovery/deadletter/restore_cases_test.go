@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -36,7 +38,7 @@ func TestDeadLetterHasLastErrorAndAllAttempts(t *testing.T) {
 	require.Equal(t, "the last", row.Error)
 	require.Equal(t, "the first, the last", k.QueryText(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors
 		WHERE job_id = $1`, int64(id)))
-	k.MustRestore(store.RestoreOptions{}, id)
+	k.MustRestore(deadletter.RestoreOptions{}, id)
 	row = k.MustJob(id)
 	require.Zero(t, row.Attempt)
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the error history is kept")
@@ -49,7 +51,7 @@ func TestOldestReadyAgeCountsFromRestore(t *testing.T) {
 	ids := k.InsertDead(w, 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '3 days', run_at = run_at - interval '3 days',
 		failed_at = failed_at - interval '2 days'`)
-	k.MustRestore(store.RestoreOptions{}, ids...)
+	k.MustRestore(deadletter.RestoreOptions{}, ids...)
 	queues, err := k.Queues(t.Context(), store.QueueFilter{})
 	require.NoError(t, err)
 	require.Len(t, queues, 1)
@@ -71,7 +73,7 @@ func TestDeleteOfDeadLetterLeavesItsKeyFree(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	again := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
 	require.NotEqual(t, other, again)
-	k.MustRestore(store.RestoreOptions{}, ids[2])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[2])
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
 }
@@ -87,7 +89,7 @@ func TestFinalizerSeesOnlyChildsLatestOutcome(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "b", 1)
 	k.Kill(w, "parents", 1) // it ran with the child's error, and died
-	k.MustRestore(store.RestoreOptions{}, ids[1])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, c, 1)
 	k.MustSettle(w, storetest.Outcome(&c[0], settle.Completed)) // without a result
@@ -116,7 +118,7 @@ func TestDeadFinalizerKeepsResultsOfOldChildren(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history`))
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1 AND value IS NOT NULL`, int64(ids[0])))
 	k.CompleteNext(w, "parents", 1)
 }
@@ -129,7 +131,7 @@ func TestRetentionRestartsWhenRestoredJobDiesAgain(t *testing.T) {
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	id := k.InsertDead(w, 1)[0]
 	k.AgeDead("59 minutes")
-	k.MustRestore(store.RestoreOptions{}, id)
+	k.MustRestore(deadletter.RestoreOptions{}, id)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	k.Kill(w, tree.DefaultQueue, 1)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "its retention starts over")
@@ -157,7 +159,7 @@ func TestOldClaimCannotSettleRestoredJob(t *testing.T) {
 		}
 	}
 	late()
-	k.MustRestore(store.RestoreOptions{}, id)
+	k.MustRestore(deadletter.RestoreOptions{}, id)
 	late()
 	k.Exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
 		VALUES ($1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{task}')
@@ -179,7 +181,7 @@ func TestHalfFinishedTreeKeepsResultsWhenDeadLettered(t *testing.T) {
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Dead}, k.States(ids...))
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	require.Empty(t, k.MustClaim(w, "parents", 1))
 	k.CompleteNext(w, "b", 1)
 	results, err := k.Results(t.Context(), ids[0], 0, 0, 10)
@@ -200,7 +202,7 @@ func TestInnerFinalizerKeepsResultsWhenTreeDies(t *testing.T) {
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids[:2]...)
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[0]).Jobs)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{}, ids[0]).Jobs)
 	results, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, results, 2)
@@ -223,7 +225,7 @@ func TestRestoredTreeRunsFromLeavesUp(t *testing.T) {
 	ids := k.MustInsert(n(0).Add(n(1).Add(n(2).Add(n(3), n(3), n(3)))))
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	got := k.MustRestore(store.RestoreOptions{}, ids[3])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[3])
 	require.Equal(t, [2]int{6, 3}, [2]int{got.Jobs, got.Waiting})
 	for _, level := range []int{3, 3, 3, 2, 1, 0} {
 		for other := range level {
@@ -261,8 +263,8 @@ func TestBulkSkipsEntriesThatStopMatching(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDead(w, 3, tree.Tags("a"))
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
-	require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Actor()))
+	b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
+	require.NoError(t, deadletter.EditDead(t.Context(), pgdb.Of(k), ids[0], deadletter.Edit{Tags: &[]string{"b"}}, storetest.Actor()))
 	_, err := deadletter.KeepDead(t.Context(), pgdb.Of(k), ids[1:2], true, storetest.Actor())
 	require.NoError(t, err)
 	got := k.RunBulk(b.ID)
@@ -288,14 +290,14 @@ func TestPlanCountsGroupsBlockedByDelayedRestore(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET state = 'ready' WHERE id = $1`, int64(live))
 	k.MustInsert(in("a", "live"), in("b", "live"))
 	for _, c := range []struct {
-		o    store.RestoreOptions
+		o    deadletter.RestoreOptions
 		want int
-	}{{store.RestoreOptions{}, 0}, {store.RestoreOptions{Delay: time.Hour}, 2}, {store.RestoreOptions{Spread: time.Hour}, 2}} {
+	}{{deadletter.RestoreOptions{}, 0}, {deadletter.RestoreOptions{Delay: time.Hour}, 2}, {deadletter.RestoreOptions{Spread: time.Hour}, 2}} {
 		plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids, c.o)
 		require.NoError(t, err)
 		require.Equal(t, c.want, plan.Groups)
 	}
-	k.MustRestore(store.RestoreOptions{Delay: time.Hour}, ids...)
+	k.MustRestore(deadletter.RestoreOptions{Delay: time.Hour}, ids...)
 	claims := k.MustClaim(w, "live", 10)
 	require.Len(t, claims, 1, "a and b wait")
 	require.Equal(t, live, claims[0].ID)

@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,7 +47,7 @@ func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 			if c := run(`"summed"`); end != nil {
 				k.MustSettle(w, end(&c))
 			}
-			k.MustRestore(store.RestoreOptions{Reopen: true}, lost.ID)
+			k.MustRestore(deadletter.RestoreOptions{Reopen: true}, lost.ID)
 			k.FinishAll(w, "leaves", "mid")
 			c := k.MustClaim(w, "top", 1)[0]
 			require.Equal(t, 1, c.Round)

@@ -10,12 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -86,8 +86,8 @@ func TestJobIsUnchangedAfterFiveRestores(t *testing.T) {
 				k.QueryText(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
 			requireKept(k, running, inQueue)
 			require.Equal(t, running["dedup_key"], inQueue["dropped_key"])
-			got := k.MustRestore(store.RestoreOptions{}, id)
-			require.Equal(t, store.Restored{
+			got := k.MustRestore(deadletter.RestoreOptions{}, id)
+			require.Equal(t, deadletter.Restored{
 				Entries: 1, Trees: 1, Jobs: 1, Keys: got.Keys, Roots: []tree.ID{id}, Woken: []string{tree.DefaultQueue},
 			}, *got)
 			back := allColumns(k, id)
@@ -132,7 +132,7 @@ func TestRestoreKeepsOrClearsEveryColumn(t *testing.T) {
 		effect = 'e', tags = '{t}', meta = '{"m": "1"}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true,
 		dropped_key = 'k'`)
 	before := allColumns(k, id)
-	k.MustRestore(store.RestoreOptions{}, id)
+	k.MustRestore(deadletter.RestoreOptions{}, id)
 	requireKept(k, before, allColumns(k, id))
 	row := allColumns(k, id)
 	for _, column := range []string{
@@ -154,10 +154,10 @@ func TestRestoreDropsDedupKeyHeldByNewerJob(t *testing.T) {
 	old := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
 	k.Kill(w, tree.DefaultQueue, 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
-	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{old}, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{old}, deadletter.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []store.HeldKey{{ID: old, Key: "k", By: newer}}, plan.HeldKeys)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, old).Keys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: old, Key: "k", By: newer}}, plan.HeldKeys)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{}, old).Keys)
 	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(old, newer), "both run")
 	require.JSONEq(t, fmt.Sprintf(`{"keys": [{"job": %d, "key": "k"}]}`, old),
 		k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'drop_keys'`))
@@ -177,11 +177,11 @@ func TestDeadLettersWithSameKeyAreBothRestored(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, 1)
 	}
 	ids = append(ids, k.InsertDead(w, 1, tree.Dedup("another"))...)
-	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids, store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids, deadletter.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 2}, []int{plan.Keys, plan.KeysShared}, "the plan shows that both will run")
 	ids = ids[:2]
-	got := k.MustRestore(store.RestoreOptions{}, ids...)
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids...)
 	require.Equal(t, [3]int{2, 2, 2}, [3]int{got.Entries, got.Jobs, got.Keys})
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
 	k.CompleteNext(w, tree.DefaultQueue, 2)
@@ -201,7 +201,7 @@ func TestAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
 	for left := n; left > 0; left -= 1_000 {
 		k.Kill(w, tree.DefaultQueue, min(left, 1_000))
 	}
-	require.Equal(t, n, k.MustRestore(store.RestoreOptions{}, ids[7]).Keys)
+	require.Equal(t, n, k.MustRestore(deadletter.RestoreOptions{}, ids[7]).Keys)
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
 	require.Equal(t, n, k.QueryInt(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e
 		WHERE action = 'drop_keys'`))

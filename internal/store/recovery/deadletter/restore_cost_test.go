@@ -43,15 +43,15 @@ func TestRestoreTxCostIsIndependentOfTableSize(t *testing.T) {
 			alone := k.InsertDead(w, 1)
 			s, r := k.WithRecorder()
 			for name, how := range map[string]struct {
-				o   store.RestoreOptions
+				o   deadletter.RestoreOptions
 				ids []tree.ID
 			}{
-				"whole":    {store.RestoreOptions{}, []tree.ID{whole[1], half[1], alone[0]}},
-				"spread":   {store.RestoreOptions{Spread: time.Minute}, []tree.ID{whole[1]}},
-				"only":     {store.RestoreOptions{Only: true}, []tree.ID{whole[2], half[1]}},
-				"refused":  {store.RestoreOptions{}, []tree.ID{orphan[1], 1 << 60}},
-				"detached": {store.RestoreOptions{Detach: true}, []tree.ID{orphan[1]}},
-				"reopened": {store.RestoreOptions{Reopen: true}, []tree.ID{orphan[1]}},
+				"whole":    {deadletter.RestoreOptions{}, []tree.ID{whole[1], half[1], alone[0]}},
+				"spread":   {deadletter.RestoreOptions{Spread: time.Minute}, []tree.ID{whole[1]}},
+				"only":     {deadletter.RestoreOptions{Only: true}, []tree.ID{whole[2], half[1]}},
+				"refused":  {deadletter.RestoreOptions{}, []tree.ID{orphan[1], 1 << 60}},
+				"detached": {deadletter.RestoreOptions{Detach: true}, []tree.ID{orphan[1]}},
+				"reopened": {deadletter.RestoreOptions{Reopen: true}, []tree.ID{orphan[1]}},
 			} {
 				tx, err := s.Pool().Begin(t.Context())
 				require.NoError(t, err)
@@ -90,7 +90,7 @@ func TestRestoreMovesRowsByLocation(t *testing.T) {
 		tx, err := s.Pool().Begin(t.Context())
 		require.NoError(t, err)
 		r.Sent = nil
-		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Actor())
+		_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(s), store.PgxTx(tx), ids[1:2], deadletter.RestoreOptions{Spread: spread}, storetest.Actor())
 		require.NoError(t, err)
 		require.NoError(t, tx.Rollback(t.Context()))
 		moves := 0
@@ -136,7 +136,7 @@ func TestNoRestorePlanScansWholeIndex(t *testing.T) {
 			k.Kill(w, tree.DefaultQueue, 1)
 			s, r := k.WithRecorder()
 			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {
-				_, err := deadletter.Restore(t.Context(), pgdb.Of(s), entries, store.RestoreOptions{}, storetest.Actor())
+				_, err := deadletter.Restore(t.Context(), pgdb.Of(s), entries, deadletter.RestoreOptions{}, storetest.Actor())
 				require.NoError(t, err)
 			}
 			checked := 0

@@ -131,7 +131,7 @@ func (d *forest) reset() {
 type operation func(ctx context.Context, d *forest, s *store.Store) error
 
 func restores() map[string]operation {
-	restore := func(o store.RestoreOptions, names ...string) operation {
+	restore := func(o deadletter.RestoreOptions, names ...string) operation {
 		return func(ctx context.Context, d *forest, s *store.Store) error {
 			var ids []tree.ID
 			for _, name := range names {
@@ -141,9 +141,9 @@ func restores() map[string]operation {
 			return err
 		}
 	}
-	only := store.RestoreOptions{Only: true}
+	only := deadletter.RestoreOptions{Only: true}
 	return map[string]operation{
-		"restore":              restore(store.RestoreOptions{}, "waits.dead"),
+		"restore":              restore(deadletter.RestoreOptions{}, "waits.dead"),
 		"restore only runs":    restore(only, "runs.dead"),
 		"restore only waits":   restore(only, "waits.dead"),
 		"restore only ready":   restore(only, "ready.dead"),
@@ -151,22 +151,22 @@ func restores() map[string]operation {
 		"restore only dead":    restore(only, "dead.dead"),
 		"restore only alone":   restore(only, "alone"),
 		"restore only two":     restore(only, "alone", "waits.dead"),
-		"restore stump":        restore(store.RestoreOptions{}, "stump.mid.dead"),
+		"restore stump":        restore(deadletter.RestoreOptions{}, "stump.mid.dead"),
 		"restore only stump":   restore(only, "stump.mid.dead"),
-		"reopen past":          restore(store.RestoreOptions{Reopen: true}, "past.dead"),
-		"reopen only past":     restore(store.RestoreOptions{Reopen: true, Only: true}, "past.dead"),
-		"reopen only past too": restore(store.RestoreOptions{Reopen: true, Only: true}, "past.more"),
-		"detach past":          restore(store.RestoreOptions{Detach: true}, "past.dead"),
-		"detach only past":     restore(store.RestoreOptions{Detach: true, Only: true}, "past.dead", "past.more"),
-		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
-		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
-		"skip":                 restore(store.RestoreOptions{SkipSuperseded: true, Reopen: true}, "past.more"),
-		"skip only":            restore(store.RestoreOptions{SkipSuperseded: true, Only: true}, "waits.dead", "past.dead"),
-		"skip stump":           restore(store.RestoreOptions{SkipSuperseded: true, Only: true}, "stump.mid.dead"),
-		"restore and release":  restore(store.RestoreOptions{Release: true, Only: true}, "open.dead"),
+		"reopen past":          restore(deadletter.RestoreOptions{Reopen: true}, "past.dead"),
+		"reopen only past":     restore(deadletter.RestoreOptions{Reopen: true, Only: true}, "past.dead"),
+		"reopen only past too": restore(deadletter.RestoreOptions{Reopen: true, Only: true}, "past.more"),
+		"detach past":          restore(deadletter.RestoreOptions{Detach: true}, "past.dead"),
+		"detach only past":     restore(deadletter.RestoreOptions{Detach: true, Only: true}, "past.dead", "past.more"),
+		"reopen old":           restore(deadletter.RestoreOptions{Reopen: true}, "old.dead.dead"),
+		"detach old":           restore(deadletter.RestoreOptions{Detach: true}, "old.dead.dead"),
+		"skip":                 restore(deadletter.RestoreOptions{SkipSuperseded: true, Reopen: true}, "past.more"),
+		"skip only":            restore(deadletter.RestoreOptions{SkipSuperseded: true, Only: true}, "waits.dead", "past.dead"),
+		"skip stump":           restore(deadletter.RestoreOptions{SkipSuperseded: true, Only: true}, "stump.mid.dead"),
+		"restore and release":  restore(deadletter.RestoreOptions{Release: true, Only: true}, "open.dead"),
 		"edit and restore": func(ctx context.Context, d *forest, s *store.Store) error {
-			_, err := deadletter.EditAndRestore(ctx, pgdb.Of(s), d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)},
-				store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.EditAndRestore(ctx, pgdb.Of(s), d.id["waits.dead"], deadletter.Edit{Args: json.RawMessage(`{"edited": 2}`)},
+				deadletter.RestoreOptions{}, storetest.Actor())
 			if errors.Is(err, deadletter.ErrNotDead) {
 				err = nil
 			}
@@ -303,7 +303,7 @@ func rivalOperations() map[string]operation {
 			return err
 		},
 		"edit": func(ctx context.Context, d *forest, s *store.Store) error {
-			err := deadletter.EditDead(ctx, pgdb.Of(s), d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
+			err := deadletter.EditDead(ctx, pgdb.Of(s), d.id["waits.dead"], deadletter.Edit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
 			if errors.Is(err, deadletter.ErrNotDead) {
 				err = nil
 			}

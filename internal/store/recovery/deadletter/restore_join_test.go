@@ -17,8 +17,8 @@ func TestPageWithOnlyIncludesMatchingRestorableSiblings(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 4)
-	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), store.MaxRestores)
-	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(k), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), deadletter.MaxRestores)
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(k), deadletter.DeadFilter{IDs: ids[1:4]}, ids[1:2], deadletter.RestoreOptions{Only: true},
 		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused, "an entry at the restore limit is refused on its own page")
@@ -32,7 +32,7 @@ func TestReopenedFinalizerIsNotStalledByToleratedDeaths(t *testing.T) {
 	ids := k.MustInsert(storetest.ParentOf(1, "top", tree.OnDead(tree.Proceed)).Add(storetest.ParentOf(1, "mid", tree.Tolerate(1))))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.FinishAll(w, "mid", "top")
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Only: true, Reopen: true}, ids[3]).Reopened)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{Only: true, Reopen: true}, ids[3]).Reopened)
 	require.Zero(t, k.QueryInt(`SELECT count(stalled_at) FROM coppice.jobs`))
 }
 
@@ -47,10 +47,10 @@ func TestNoEntryJoinsPageBelowTerminatingParent(t *testing.T) {
 	require.NoError(t, err)
 	joined := false
 	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { joined = true }})
-	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), deadletter.DeadFilter{IDs: ids[1:4]}, ids[1:2], deadletter.RestoreOptions{Only: true},
 		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[1], Because: deadletter.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
 	require.False(t, joined)
 	_, err = s.Pool().Exec(t.Context(), `SELECT true AS top`) // the fixture requires every hook to fire
 	require.NoError(t, err)
@@ -71,7 +71,7 @@ func TestEntriesJoinPageWhenTerminatingParentEndsMeanwhile(t *testing.T) {
 		require.NoError(t, err)
 		k.RequireState(tree.Dead, ids[0])
 	}})
-	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+	got, err := deadletter.RestoreMatching(t.Context(), pgdb.Of(s), deadletter.DeadFilter{IDs: ids[1:4]}, ids[1:2], deadletter.RestoreOptions{Only: true},
 		storetest.Actor(), &deadletter.Skipped{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused)

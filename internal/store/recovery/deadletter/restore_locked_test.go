@@ -15,15 +15,15 @@ import (
 )
 
 // restoreAfterLock starts a restore, waits until it blocks on a lock, calls commit and returns the restore's result.
-func restoreAfterLock(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restored {
+func restoreAfterLock(k *storetest.Fixture, commit func(), ids ...tree.ID) *deadletter.Restored {
 	k.T.Helper()
 	type result struct {
-		got *store.Restored
+		got *deadletter.Restored
 		err error
 	}
 	done := make(chan result, 1)
 	go func() {
-		got, err := deadletter.Restore(k.T.Context(), pgdb.Of(k), ids, store.RestoreOptions{}, storetest.Actor())
+		got, err := deadletter.Restore(k.T.Context(), pgdb.Of(k), ids, deadletter.RestoreOptions{}, storetest.Actor())
 		done <- result{got, err}
 	}()
 	k.WaitBlocked(1)
@@ -79,15 +79,15 @@ func TestRestoreRefusesEntryRemovedWhileItWaits(t *testing.T) {
 		id := k.InsertDead(w, 1)[0]
 		got := restoreAfterLock(k, k.Lock(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(id)), id)
 		require.Zero(t, got.Jobs+got.Trees+got.Entries)
-		require.Equal(t, []store.Refusal{{ID: id, Because: store.RefusedNotDead}}, got.Refused)
+		require.Equal(t, []deadletter.Refusal{{ID: id, Because: deadletter.RefusedNotDead}}, got.Refused)
 	}
 	ids := k.InsertDead(w, 2)
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[:1], deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	got := restoreAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
-	require.Equal(t, []store.Refusal{{ID: ids[0], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[0], Because: deadletter.RefusedNotDead, State: tree.Ready}}, got.Refused)
 	require.Equal(t, []int{1, 1}, []int{got.Jobs, got.Trees})
 	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(ids...))
 }
@@ -121,7 +121,7 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 		id := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)))[0]
 		k.Kill(w, tree.DefaultQueue, 1)
 		s := k.WithHooks(storetest.Hook{Before: "lock_timeout", Do: func() { // the transaction begins
-			_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+			_, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{id}, deadletter.RestoreOptions{}, storetest.Actor())
 			require.NoError(t, err)
 			_, err = enqueue.FanOut(t.Context(), pgdb.Of(k), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence,
 				storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
@@ -131,7 +131,7 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 			k.MustSettle(w, storetest.Dead(&child))
 			k.Kill(w, tree.DefaultQueue, 1)
 		}})
-		got, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(s), []tree.ID{id}, deadletter.RestoreOptions{Only: only}, storetest.Actor())
 		require.NoError(t, err)
 		require.Zero(t, got.Jobs, "only: %v", only)
 		require.Len(t, got.Refused, 1)

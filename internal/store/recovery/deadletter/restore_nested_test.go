@@ -7,6 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -36,7 +38,7 @@ func TestNestedOrphansAreEachDetachedAsRoot(t *testing.T) {
 			k.Kill(w, "mid", 1)
 			k.CompleteNext(w, "old", 1)
 			entries := []tree.ID{ids[order[0]], ids[order[1]]}
-			o := store.RestoreOptions{Detach: true, Only: only}
+			o := deadletter.RestoreOptions{Detach: true, Only: only}
 			plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), entries, o)
 			require.NoError(t, err)
 			got := k.MustRestore(o, entries...)
@@ -61,13 +63,13 @@ func TestPlanCountsKeysOfReopenedAncestors(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("night")))[0]
-	o := store.RestoreOptions{Reopen: true}
+	o := deadletter.RestoreOptions{Reopen: true}
 	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:], o)
 	require.NoError(t, err)
 	got := k.MustRestore(o, ids[1])
 	require.Equal(t, 2, got.Keys)
 	require.Equal(t, 2, plan.Keys)
-	require.Equal(t, []store.HeldKey{{ID: ids[0], Key: "night", By: newer}}, plan.HeldKeys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: ids[0], Key: "night", By: newer}}, plan.HeldKeys)
 	require.Equal(t, 1, plan.KeysHeld)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
@@ -82,7 +84,7 @@ func TestTreeWithWrongCountersDoesNotBlockOthers(t *testing.T) {
 		roots = append(roots, k.InsertDeadTree(w, 2)[0])
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(roots[1]))
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), roots, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), roots, deadletter.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, roots[1].String())
 	require.ErrorContains(t, err, "coppice doctor")
 	require.Equal(t, 2, got.Trees)
@@ -99,13 +101,13 @@ func TestRestoreUnderSnapshotIsolationFailsIfTreeChanged(t *testing.T) {
 		w := k.Worker()
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree(), storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
-		restore := func(meanwhile func()) (*store.Restored, error) {
-			var got *store.Restored
+		restore := func(meanwhile func()) (*deadletter.Restored, error) {
+			var got *deadletter.Restored
 			err := pgx.BeginTxFunc(t.Context(), k.DB.Pool, pgx.TxOptions{IsoLevel: level}, func(tx pgx.Tx) error {
 				_, err := tx.Exec(t.Context(), `SELECT FROM coppice.dead_jobs`)
 				require.NoError(t, err)
 				meanwhile()
-				if got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Actor()); err != nil {
+				if got, err = deadletter.RestoreTx(t.Context(), pgdb.Of(k), store.PgxTx(tx), ids[1:2], deadletter.RestoreOptions{}, storetest.Actor()); err != nil {
 					_, usable := tx.Exec(t.Context(), `SELECT 1`)
 					require.NoError(t, usable)
 				}
@@ -138,13 +140,13 @@ func TestCanaryWaitsForReopenedAncestors(t *testing.T) {
 	}
 	spec := storetest.RetryAll()
 	spec.Options.Reopen = true
-	spec.Canary = &store.Canary{Trees: 1}
+	spec.Canary = &bulk.Canary{Trees: 1}
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "the reopened finalizer has yet to run")
+	require.Equal(t, dlq.BulkCanary, k.MustStepBulk(b.ID).State, "the reopened finalizer has yet to run")
 	k.Kill(w, "parents", 1)
-	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+	require.Equal(t, dlq.BulkStopped, k.MustStepBulk(b.ID).State)
 	k.RequireState(tree.Dead, entries[1])
 }
 
@@ -163,7 +165,7 @@ func TestJobsReopenedBelowHeldBranchAreHeld(t *testing.T) {
 		k.CompleteNext(w, "mid", 1)
 		_, err := k.Hold(t.Context(), ids[0], store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
-		require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true, Only: only}, ids[3]).Reopened)
+		require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{Reopen: true, Only: only}, ids[3]).Reopened)
 		for _, id := range ids {
 			require.True(t, k.MustJob(id).Held, "job %d", id)
 		}
@@ -189,7 +191,7 @@ func TestFinalizerThatWaitsAgainUnblocksItsGroup(t *testing.T) {
 		k.RequireState(state, ids[0])
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), tree.Group("g")))
 		require.Empty(t, k.MustClaim(w, "next", 1), "it is behind the finalizer, and parked")
-		got := k.MustRestore(store.RestoreOptions{}, ids[1])
+		got := k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 		require.Contains(t, got.Woken, "parents", "a claim must unpark the next job")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
 		k.CompleteNext(w, "next", 1)
@@ -220,7 +222,7 @@ func TestRestoredParentGetsItsOriginalTimeToSeal(t *testing.T) {
 			_, err = control.Cascade(t.Context(), pgdb.Of(k), id)
 			require.NoError(t, err)
 			require.Equal(t, tree.ReasonNeverSealed, k.MustJob(id).Reason)
-			k.MustRestore(store.RestoreOptions{}, id)
+			k.MustRestore(deadletter.RestoreOptions{}, id)
 			require.InDelta(t, 3600, k.QueryInt(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs
 				WHERE id = $1`, int64(id)), 60)
 		}
@@ -236,7 +238,7 @@ func TestBulkRetriesTreeAfterTransientCounterMismatch(t *testing.T) {
 	s := k.WithHooks(storetest.Hook{Before: "d.bulk_id IS DISTINCT FROM $3::bigint", Do: func() { // the entries are read again
 		k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(ids[0]))
 	}})
-	got, err := bulk.Step(t.Context(), pgdb.Of(s), k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
+	got, err := bulk.Step(t.Context(), pgdb.Of(s), k.MustStartBulk(bulk.Spec{Kind: dlq.BulkRetry, IDs: ids}).ID)
 	require.NoError(t, err)
 	require.Zero(t, got.Failed)
 	require.EqualValues(t, 3, got.Jobs)

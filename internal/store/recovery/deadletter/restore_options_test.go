@@ -8,7 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -28,10 +31,10 @@ func TestSkippingSupersededJobsLetsTheirTreeFinish(t *testing.T) {
 	k.CompleteNext(w, "new", 1)
 	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("new"), tree.Dedup("b")))[0]
 
-	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:2], store.RestoreOptions{})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), ids[1:2], deadletter.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []store.HeldKey{{ID: ids[1], Key: "a", By: done}}, plan.CompletedKeys)
-	require.Equal(t, []store.HeldKey{{ID: ids[2], Key: "b", By: live}}, plan.HeldKeys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: ids[1], Key: "a", By: done}}, plan.CompletedKeys)
+	require.Equal(t, []dlqtype.HeldKey{{ID: ids[2], Key: "b", By: live}}, plan.HeldKeys)
 
 	spec := storetest.RetryAll()
 	spec.Options.SkipSuperseded = true
@@ -67,7 +70,7 @@ func TestACanaryNamesAHoldAndReleaseLiftsOnlyThatBranch(t *testing.T) {
 	hold(ids[5])
 
 	spec := storetest.RetryAll()
-	spec.Options.Only, spec.Canary = true, &store.Canary{Trees: 1, Within: time.Hour}
+	spec.Options.Only, spec.Canary = true, &bulk.Canary{Trees: 1, Within: time.Hour}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, k.MustStepBulk(b.ID).Sums.Held)
 	named := fmt.Sprintf("tree %d is held", ids[0])
@@ -75,10 +78,10 @@ func TestACanaryNamesAHoldAndReleaseLiftsOnlyThatBranch(t *testing.T) {
 	require.Contains(t, k.QueryText(`SELECT why FROM coppice.bulks`), named)
 	k.Exec(`UPDATE coppice.bulks SET canary_at = canary_at - interval '2 hours'`)
 	step := k.MustStepBulk(b.ID)
-	require.Equal(t, store.BulkStopped, step.State)
+	require.Equal(t, dlq.BulkStopped, step.State)
 	require.Contains(t, step.Why, named)
 
-	got := k.MustRestore(store.RestoreOptions{Release: true}, ids[3])
+	got := k.MustRestore(deadletter.RestoreOptions{Release: true}, ids[3])
 	require.Equal(t, [3]int{1, 0, 3}, [3]int{got.Jobs, got.Held, got.Released})
 	require.Equal(t, []string{"first", "live", "second"}, got.Woken)
 	stillHeld, err := k.QueryIDs(`SELECT id FROM coppice.jobs WHERE held OR hold_below`)

@@ -138,7 +138,7 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	}
 	for i := range 2 {
 		spawn(uint64(4+i), n, func(r *rand.Rand) error {
-			o := store.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
+			o := deadletter.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
 			got, err := deadletter.Restore(ctx, pgdb.Of(s), known(r, 1+r.IntN(6)), o, storetest.Actor())
 			if err != nil {
 				return fmt.Errorf("%+v: %w", o, err)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -18,7 +19,7 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	w, skip := k.Worker(), store.RestoreOptions{SkipSuperseded: true}
+	w, skip := k.Worker(), deadletter.RestoreOptions{SkipSuperseded: true}
 	// pair returns two dead letters with one key. The newer is a child, and the older has no parent.
 	pair := func(key string) (older, newer tree.ID) {
 		older = k.InsertDead(w, 1, tree.Dedup(key))[0]
@@ -27,7 +28,7 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 		k.Kill(w, key, 1)
 		return older, newer
 	}
-	plan := func(o store.RestoreOptions, id tree.ID) *store.RestorePlan {
+	plan := func(o deadletter.RestoreOptions, id tree.ID) *deadletter.RestorePlan {
 		p, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{id}, o)
 		require.NoError(t, err)
 		return p
@@ -36,11 +37,11 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 		"live": func() {}, "completed": func() { k.CompleteNext(w, "completed", 1) }, "dead": func() { k.Kill(w, "dead", 1) },
 	} {
 		older, newer := pair(key)
-		k.MustRestore(store.RestoreOptions{}, newer)
+		k.MustRestore(deadletter.RestoreOptions{}, newer)
 		then()
-		want := []store.HeldKey{{ID: older, Key: key, By: newer}}
+		want := []dlqtype.HeldKey{{ID: older, Key: key, By: newer}}
 		require.Equal(t, want, plan(skip, older).Superseded, key)
-		if p := plan(store.RestoreOptions{}, older); key != "dead" {
+		if p := plan(deadletter.RestoreOptions{}, older); key != "dead" {
 			require.Equal(t, want, append(p.HeldKeys, p.CompletedKeys...), key)
 		}
 		got := k.MustRestore(skip, older)
@@ -48,7 +49,7 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 	}
 
 	older, newer := pair("cancelled")
-	k.MustRestore(store.RestoreOptions{}, newer)
+	k.MustRestore(deadletter.RestoreOptions{}, newer)
 	k.MustCancel(newer, store.ScopeJob)
 	p := plan(skip, older)
 	require.Equal(t, [2]int{1, 0}, [2]int{p.Jobs, p.KeysUnknown}, "a cancelled job has not done the work")
@@ -57,7 +58,7 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 	require.Equal(t, [2]int{1, 1}, [2]int{p.Jobs, p.KeysUnknown}, "its outcome is no longer known")
 
 	older, newer = pair("reversed")
-	k.MustRestore(store.RestoreOptions{Delay: tree.DefaultHistoryRetention}, older)
+	k.MustRestore(deadletter.RestoreOptions{Delay: tree.DefaultHistoryRetention}, older)
 	p = plan(skip, newer)
 	require.Equal(t, [2]int{1, 0}, [2]int{p.Jobs, p.KeysUnknown}, "an older job supersedes nothing")
 	k.AgeDead("8 days")
@@ -91,9 +92,9 @@ func TestNoFinalizerIsReopenedBelowASupersededJob(t *testing.T) {
 			VALUES (2, 1, 1, 'completed', 'k', 'q', '{}', 1, 1, 'proceed');
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args, round, completed, dropped_key)
 			VALUES (1, 1, NULL, 'dead', 'fatal', 'k', 'q', '{}', 1, 1, 'key'), (3, 1, 2, 'dead', 'fatal', 'k', 'q', '{}', 0, 0, NULL)`)
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{3}, store.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{3}, deadletter.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []dlq.Refusal{{ID: 3, Because: dlq.RefusedSuperseded, Ancestor: 1}}, got.Refused)
-	got = k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)
+	got = k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Skipped, got.Jobs})
 }

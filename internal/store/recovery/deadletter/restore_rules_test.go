@@ -30,7 +30,7 @@ func TestRestoredFinalizerIsReadyWithStoredResults(t *testing.T) {
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Completed, tree.Completed, tree.Dead}, k.States(ids...))
-	got := k.MustRestore(store.RestoreOptions{}, ids[4])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[4])
 	require.Equal(t, [2]int{3, 1}, [2]int{got.Jobs, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Completed, tree.Completed, tree.Ready}, k.States(ids...))
 	results, err := k.Results(t.Context(), ids[1], 0, 0, 10)
@@ -85,7 +85,7 @@ func TestLiveFinalizerWaitsAgainForRestoredChildren(t *testing.T) {
 			require.Len(t, k.MustClaim(w, "parents", 1), 1)
 		}
 		require.Equal(t, c.was, k.MustJob(ids[0]).State)
-		got := k.MustRestore(store.RestoreOptions{}, claims[0].ID)
+		got := k.MustRestore(deadletter.RestoreOptions{}, claims[0].ID)
 		require.Equal(t, [3]int{1, c.again, c.stopped}, [3]int{got.Jobs, got.Again, got.Stopped}, c.was)
 		row := k.MustJob(ids[0])
 		require.Equal(t, tree.Waiting, row.State)
@@ -146,18 +146,18 @@ func TestOrphansAreRefusedWithReasons(t *testing.T) {
 
 	alive := k.MustInsert(storetest.Tree())[0]
 	entries := []tree.ID{alive, completes[1], cancelled[1], gone[1], deleted[1], forgotten[1], closing[1], completes[2], 999_999}
-	want := []store.Refusal{
-		{ID: alive, Because: store.RefusedNotDead, State: tree.Ready},
-		{ID: completes[1], Because: store.RefusedOrphan, Ancestor: completes[0]},
-		{ID: cancelled[1], Because: store.RefusedCancelled, Ancestor: cancelled[0]},
-		{ID: gone[1], Because: store.RefusedGone, Ancestor: gone[0]},
-		{ID: deleted[1], Because: store.RefusedGone, Ancestor: deleted[0]},
-		{ID: forgotten[1], Because: store.RefusedOrphan, Ancestor: forgotten[0]},
-		{ID: closing[1], Because: store.RefusedClosing, Ancestor: closing[0]},
-		{ID: completes[2], Because: store.RefusedNotDead, State: tree.Completed},
-		{ID: 999_999, Because: store.RefusedNotDead},
+	want := []deadletter.Refusal{
+		{ID: alive, Because: deadletter.RefusedNotDead, State: tree.Ready},
+		{ID: completes[1], Because: deadletter.RefusedOrphan, Ancestor: completes[0]},
+		{ID: cancelled[1], Because: deadletter.RefusedCancelled, Ancestor: cancelled[0]},
+		{ID: gone[1], Because: deadletter.RefusedGone, Ancestor: gone[0]},
+		{ID: deleted[1], Because: deadletter.RefusedGone, Ancestor: deleted[0]},
+		{ID: forgotten[1], Because: deadletter.RefusedOrphan, Ancestor: forgotten[0]},
+		{ID: closing[1], Because: deadletter.RefusedClosing, Ancestor: closing[0]},
+		{ID: completes[2], Because: deadletter.RefusedNotDead, State: tree.Completed},
+		{ID: 999_999, Because: deadletter.RefusedNotDead},
 	}
-	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
+	for _, o := range []deadletter.RestoreOptions{{}, {Only: true}} {
 		before := k.QueryInt(`SELECT count(*) FROM coppice.audit`)
 		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, o, storetest.Actor())
 		require.NoError(t, err)
@@ -168,9 +168,9 @@ func TestOrphansAreRefusedWithReasons(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, plan.Refused)
 	}
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{forgotten[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{forgotten[1]}, deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: forgotten[1], Because: store.RefusedResultsGone, Ancestor: forgotten[0]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: forgotten[1], Because: deadletter.RefusedResultsGone, Ancestor: forgotten[0]}}, got.Refused)
 	for _, r := range append(want, got.Refused...) {
 		require.Contains(t, r.String(), r.ID.String())
 	}
@@ -178,7 +178,7 @@ func TestOrphansAreRefusedWithReasons(t *testing.T) {
 	_, err = control.Cascade(t.Context(), pgdb.Of(k), closing[0])
 	require.NoError(t, err)
 
-	again, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, store.RestoreOptions{Detach: true}, storetest.Actor())
+	again, err := deadletter.Restore(t.Context(), pgdb.Of(k), entries, deadletter.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [3]int{6, 6, 6}, [3]int{again.Detached, again.Jobs, again.Entries})
 	require.Len(t, again.Refused, 3)
@@ -201,10 +201,10 @@ func TestReopenCrossesCompletedAndDeadAncestors(t *testing.T) {
 	k.CompleteNext(w, "mid", 1)
 	k.Kill(w, "top", 1)
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Completed, tree.Dead, tree.Completed, tree.Completed}, k.States(ids...))
-	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true})
+	plan, err := deadletter.PlanRestore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, deadletter.RestoreOptions{Reopen: true})
 	require.NoError(t, err)
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{plan.Reopened, plan.Jobs, plan.Entries, plan.Waiting})
-	got := k.MustRestore(store.RestoreOptions{Reopen: true}, ids[3])
+	got := k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[3])
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{got.Reopened, got.Jobs, got.Entries, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Waiting, tree.Ready, tree.Completed, tree.Completed}, k.States(ids...))
 	require.JSONEq(t, `[{"id": `+ids[1].String()+`}, {"id": `+ids[2].String()+`}]`,
@@ -224,15 +224,15 @@ func TestReopenIgnoresDeletedAndDetachedChildren(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 4)
 	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, 1, k.MustDeleteDead(ids[1]).Entries)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[2]).Detached)
-	got := k.MustRestore(store.RestoreOptions{Reopen: true, Only: true}, ids[3])
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Detach: true}, ids[2]).Detached)
+	got := k.MustRestore(deadletter.RestoreOptions{Reopen: true, Only: true}, ids[3])
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Reopened, got.Jobs})
 	row := k.MustJob(ids[0])
 	require.Equal(t, [4]int{1, 0, 1, 0}, storetest.Counters(row))
 	require.Equal(t, 2, row.Removed)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Reopen: true}, ids[4]).Reopened, "and once more")
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[4]).Reopened, "and once more")
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 }
@@ -247,7 +247,7 @@ func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
 		for _, i := range order {
 			asked = append(asked, ids[i])
 		}
-		got := k.MustRestore(store.RestoreOptions{}, asked...)
+		got := k.MustRestore(deadletter.RestoreOptions{}, asked...)
 		require.Equal(t, [3]int{1, 1, 3}, [3]int{got.Entries, got.Trees, got.Jobs})
 		require.Equal(t, int(asked[0]), k.QueryInt(`SELECT job_id FROM coppice.audit WHERE action = 'restore' AND root_id = $1`,
 			int64(ids[0])))
@@ -268,7 +268,7 @@ func TestWideAndDeepTreesAreRestoredWhole(t *testing.T) {
 	ids := k.MustInsert(wide)
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	got := k.MustRestore(store.RestoreOptions{}, ids[width])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[width])
 	require.Equal(t, [2]int{width + 1, 1}, [2]int{got.Jobs, got.Waiting})
 	require.Equal(t, width, k.MustJob(ids[0]).Pending)
 
@@ -280,7 +280,7 @@ func TestWideAndDeepTreesAreRestoredWhole(t *testing.T) {
 	ids = k.MustInsert(deep)
 	_, err = k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	got = k.MustRestore(store.RestoreOptions{Only: true}, ids[depth])
+	got = k.MustRestore(deadletter.RestoreOptions{Only: true}, ids[depth])
 	require.Equal(t, [2]int{depth + 1, depth}, [2]int{got.Jobs, got.Waiting})
 }
 
@@ -293,7 +293,7 @@ func TestRestoreWakesManyQueuesOfOneTree(t *testing.T) {
 		tree.New(storetest.Task{}, q("b")), tree.New(storetest.Task{}, q("a")), tree.New(storetest.Task{}, q("c"), tree.Group("g"))))
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"a", "b", "c"}, k.MustRestore(store.RestoreOptions{}, ids[0]).Woken)
+	require.Equal(t, []string{"a", "b", "c"}, k.MustRestore(deadletter.RestoreOptions{}, ids[0]).Woken)
 	for _, queue := range []string{"a", "b", "c", "p"} {
 		k.CompleteNext(w, queue, 1)
 	}
@@ -310,7 +310,7 @@ func TestUnsealedParentIsRestoredOpen(t *testing.T) {
 	_, err = control.Cascade(t.Context(), pgdb.Of(k), ids[0])
 	require.NoError(t, err)
 	require.Equal(t, tree.ReasonNeverSealed, k.MustJob(ids[0]).Reason)
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	got, err := control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)
 	require.NoError(t, err)
 	require.Zero(t, got.DeadLettered, "its time to seal starts over")
@@ -339,7 +339,7 @@ func TestOneRetryRestoresTreeThatFailedFast(t *testing.T) {
 		for _, id := range ids {
 			require.Equal(t, tree.Dead, k.MustJob(id).State)
 		}
-		require.Equal(t, 5, k.MustRestore(store.RestoreOptions{}, ids[entry]).Jobs)
+		require.Equal(t, 5, k.MustRestore(deadletter.RestoreOptions{}, ids[entry]).Jobs)
 		k.CompleteNext(w, tree.DefaultQueue, 3)
 		k.CompleteNext(w, "parents", 1)
 		k.CompleteNext(w, "parents", 1)
@@ -359,7 +359,7 @@ func TestJobsRestoredBelowHeldBranchAreHeld(t *testing.T) {
 		k.Kill(w, "mid", 1)
 		_, err := k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Actor())
 		require.NoError(t, err)
-		got := k.MustRestore(store.RestoreOptions{Only: only}, ids[3], ids[5])
+		got := k.MustRestore(deadletter.RestoreOptions{Only: only}, ids[3], ids[5])
 		require.Equal(t, 3, got.Jobs)
 		require.Equal(t, []string{tree.DefaultQueue}, got.Woken)
 		require.True(t, k.MustJob(ids[2]).Held)
@@ -381,7 +381,7 @@ func TestOnlyCountsTwoEntriesOnOnePathOnce(t *testing.T) {
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	// 0 [1 [2 [3 4] 5] 6]
-	got := k.MustRestore(store.RestoreOptions{Only: true}, ids[3], ids[2], ids[6])
+	got := k.MustRestore(deadletter.RestoreOptions{Only: true}, ids[3], ids[2], ids[6])
 	require.Equal(t, [3]int{6, 1, 2}, [3]int{got.Jobs, got.Left, got.Entries})
 	require.Equal(t, tree.Dead, k.MustJob(ids[5]).State)
 	require.Equal(t, [4]int{2, 0, 0, 0}, storetest.Counters(k.MustJob(ids[0])))
@@ -399,7 +399,7 @@ func TestStoppedFinalizerFreesItsGroupAndLimit(t *testing.T) {
 		require.Len(t, k.MustClaim(w, "parents", 1), 1)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), option))
 		require.Empty(t, k.MustClaim(w, "next", 1), "there is no capacity, so it is parked")
-		got := k.MustRestore(store.RestoreOptions{}, ids[1])
+		got := k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 		require.Equal(t, 1, got.Stopped)
 		require.Contains(t, got.Woken, "parents", "a claim must unpark the next job")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
@@ -416,7 +416,7 @@ func TestRestoredJobIsDueImmediately(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Delay(1000*time.Hour)))
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeJob, storetest.Actor(), nil)
 	require.NoError(t, err)
-	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
@@ -433,7 +433,7 @@ func TestChildOfEarlierRoundIsRestoredToItsParent(t *testing.T) {
 	require.NoError(t, err)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Ready, ids[0])
-	got := k.MustRestore(store.RestoreOptions{}, ids[1])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 	require.Equal(t, 1, got.Again)
 	row := k.MustJob(ids[0])
 	require.Equal(t, 2, row.Round, "the round stays")
@@ -447,13 +447,13 @@ func TestUnknownIDsChangeNothing(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 1)
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{999_999, 999_999, ids[1], ids[1]}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{999_999, 999_999, ids[1], ids[1]}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: 999_999, Because: deadletter.RefusedNotDead}}, got.Refused)
 	require.Equal(t, 1, got.Entries)
-	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, store.RestoreOptions{}, storetest.Actor())
+	got, err = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[1]}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[1], Because: deadletter.RefusedNotDead, State: tree.Ready}}, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "ready")
 }
 
@@ -466,7 +466,7 @@ func TestRestoreLeavesDeadLettersBelowTerminatingBranch(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[1], store.ScopeBranch)
-	got := k.MustRestore(store.RestoreOptions{}, ids[5])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[5])
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Left})
 	require.Equal(t, []tree.State{tree.Dead, tree.Ready}, k.States(ids[2], ids[5]))
 	k.MustSettle(w, storetest.Outcome(&claims[0], settle.Stopped))

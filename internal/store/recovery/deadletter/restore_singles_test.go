@@ -10,7 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -32,7 +34,7 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 	k.Exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))
 	root := k.InsertDeadTree(w, 1)[0]
 	s, r := k.WithRecorder()
-	try := func(o store.RestoreOptions, ids []tree.ID) (got *store.Restored, rows string) {
+	try := func(o deadletter.RestoreOptions, ids []tree.ID) (got *deadletter.Restored, rows string) {
 		tx, err := s.Pool().Begin(t.Context())
 		require.NoError(t, err)
 		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
@@ -49,12 +51,12 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 			WHERE root_id <> $1))::text`, int64(root)).Scan(&rows))
 		return got, rows
 	}
-	for _, o := range []store.RestoreOptions{{}, {Delay: time.Hour, Priority: new(-3)}} {
+	for _, o := range []deadletter.RestoreOptions{{}, {Delay: time.Hour, Priority: new(-3)}} {
 		got, alone := try(o, singles)
 		_, beside := try(o, append(slices.Clone(singles), root))
 		require.JSONEq(t, beside, alone)
 		require.Contains(t, alone, "drop_keys")
-		require.Equal(t, &store.Restored{
+		require.Equal(t, &deadletter.Restored{
 			Entries: 3, Trees: 3, Jobs: 3, Keys: 1, Roots: singles, Woken: []string{tree.DefaultQueue, "other"},
 		}, got)
 	}
@@ -69,12 +71,12 @@ func TestSingleJobsAreRestoredThroughEveryDriverAndProtocol(t *testing.T) {
 		return two
 	}
 	in.InEachTx(func(_ string, tx store.Tx, _ func(string) error) error {
-		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, next(), store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.RestoreTx(t.Context(), pgdb.Of(in), tx, next(), deadletter.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
 		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
-		_, err := deadletter.Restore(t.Context(), pgdb.Of(s), next(), store.RestoreOptions{}, storetest.Actor())
+		_, err := deadletter.Restore(t.Context(), pgdb.Of(s), next(), deadletter.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err, mode)
 	}
 	require.Equal(t, 10, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
@@ -91,7 +93,7 @@ func TestRestoreIgnoresOtherRowAtEntrysLocation(t *testing.T) {
 		k.Exec(`CREATE TEMP TABLE old ON COMMIT DROP AS SELECT * FROM coppice.dead_jobs ORDER BY ctid DESC;
 			TRUNCATE coppice.dead_jobs; INSERT INTO coppice.dead_jobs SELECT * FROM old; ` + sameVersions)
 	}})
-	_, err := deadletter.Restore(t.Context(), pgdb.Of(s), ids[:1], store.RestoreOptions{}, storetest.Actor())
+	_, err := deadletter.Restore(t.Context(), pgdb.Of(s), ids[:1], deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, int(ids[0]), k.QueryInt(`SELECT sum(id)::bigint FROM coppice.jobs`))
 }
@@ -101,15 +103,15 @@ func TestOnlyMonitoredBulksIndexRestoredJobs(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, c := range []struct {
-		spec      store.BulkSpec
+		spec      bulk.Spec
 		monitored int
 	}{
-		{store.BulkSpec{}, 0},
-		{store.BulkSpec{Stop: &store.BulkStop{Share: 0.5}}, 3},
-		{store.BulkSpec{Canary: &store.Canary{Trees: 1}}, 3},
+		{bulk.Spec{}, 0},
+		{bulk.Spec{Stop: &bulk.Stop{Share: 0.5}}, 3},
+		{bulk.Spec{Canary: &bulk.Canary{Trees: 1}}, 3},
 	} {
 		for _, ids := range [][]tree.ID{k.InsertDead(w, 1), k.InsertDeadTree(w, 1)} {
-			c.spec.Kind, c.spec.IDs = store.BulkRetry, ids
+			c.spec.Kind, c.spec.IDs = dlq.BulkRetry, ids
 			k.MustStepBulk(k.MustStartBulk(c.spec).ID)
 		}
 		require.Equal(t, 3, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs`))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
@@ -17,8 +18,8 @@ import (
 // tree of each whose value of SupersededBy is hidden or encrypted.
 func findSuperseded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	rs *readSet, more []int64, o RestoreOptions,
-) (found map[int64]HeldKey, unreadable map[int64]int64, err error) {
-	found, unreadable = map[int64]HeldKey{}, map[int64]int64{}
+) (found map[int64]dlqtype.HeldKey, unreadable map[int64]int64, err error) {
+	found, unreadable = map[int64]dlqtype.HeldKey{}, map[int64]int64{}
 	err = eachValue(ctx, db, tx, rs, more, o, func(job *valuedJob) {
 		if job.unreadable {
 			unreadable[job.id] = job.root
@@ -32,7 +33,7 @@ func findSuperseded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	list, err := readSuccessors(ctx, db, tx, rs, more)
 	for _, s := range list {
 		if by := s.supersededBy(); by != 0 {
-			found[int64(s.id)] = HeldKey{ID: s.id, Key: s.key, By: by}
+			found[int64(s.id)] = dlqtype.HeldKey{ID: s.id, Key: s.key, By: by}
 		}
 	}
 	return found, unreadable, err
@@ -40,7 +41,7 @@ func findSuperseded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 
 // skipSet is what SkipSuperseded and SupersededBy cancel.
 type skipSet struct {
-	superseded map[int64]HeldKey
+	superseded map[int64]dlqtype.HeldKey
 	jobs       map[int64]skippedJob // the superseded dead letters and their dead descendants
 	perParent  map[int64]int        // children in jobs, for each parent that is not in jobs itself
 	unreadable map[int64]int64      // see findSuperseded
@@ -118,7 +119,7 @@ func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e en
 	if err != nil {
 		return err
 	}
-	superseded, topOf, rest := map[int64]HeldKey{}, rs.chainTops(), e
+	superseded, topOf, rest := map[int64]dlqtype.HeldKey{}, rs.chainTops(), e
 	rest.roots, rest.byTree = e.filter(roots, func(id int64) bool {
 		key, skipped := orphans[topOf(id)]
 		if skipped {
@@ -161,12 +162,12 @@ func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e en
 }
 
 // successorOf returns a function that finds the nearest superseded job at or above a skipped one.
-func (s *skipSet) successorOf() func(int64) HeldKey {
-	return nearest(func(id int64) (int64, HeldKey) {
+func (s *skipSet) successorOf() func(int64) dlqtype.HeldKey {
+	return nearest(func(id int64) (int64, dlqtype.HeldKey) {
 		if key, ok := s.superseded[id]; ok {
 			return 0, key
 		}
-		return s.jobs[id].parent, HeldKey{}
+		return s.jobs[id].parent, dlqtype.HeldKey{}
 	})
 }
 

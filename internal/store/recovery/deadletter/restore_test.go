@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,7 +20,7 @@ func TestRestoreRequeuesSingleJob(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Priority(3)))
 	k.Kill(w, tree.DefaultQueue, 1)
-	got := k.MustRestore(store.RestoreOptions{}, ids[0])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 	require.Equal(t, 1, got.Entries)
 	require.Equal(t, 1, got.Jobs)
 	require.Equal(t, []string{tree.DefaultQueue}, got.Woken)
@@ -38,8 +37,8 @@ func TestRestoreRequeuesDeadSiblingsAndAncestors(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 3)
-	got := k.MustRestore(store.RestoreOptions{}, ids[2])
-	require.Equal(t, store.Restored{
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[2])
+	require.Equal(t, deadletter.Restored{
 		Entries: 1, Trees: 1, Jobs: 4, Waiting: 1, Roots: []tree.ID{ids[0]}, Woken: []string{tree.DefaultQueue},
 	}, *got)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.States(ids...))
@@ -53,14 +52,14 @@ func TestOnlyRestoresEntryAncestorsAndDescendants(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 3)
-	got := k.MustRestore(store.RestoreOptions{Only: true}, ids[2])
+	got := k.MustRestore(deadletter.RestoreOptions{Only: true}, ids[2])
 	require.Equal(t, 2, got.Jobs)
 	require.Equal(t, 2, got.Left)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Dead, tree.Ready, tree.Dead}, k.States(ids...))
 	require.Equal(t, [4]int{1, 0, 2, 0}, storetest.Counters(k.MustJob(ids[0])))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State, "its policy lets it run")
-	k.MustRestore(store.RestoreOptions{Only: true}, ids[1], ids[3])
+	k.MustRestore(deadletter.RestoreOptions{Only: true}, ids[1], ids[3])
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
@@ -74,7 +73,7 @@ func TestRunningFinalizerWaitsAgainAndLosesItsClaim(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, "parents", 1)
 	require.Len(t, claims, 1)
-	got := k.MustRestore(store.RestoreOptions{}, ids[1])
+	got := k.MustRestore(deadletter.RestoreOptions{}, ids[1])
 	require.Equal(t, 1, got.Stopped)
 	require.Equal(t, 1, got.Again)
 	require.Equal(t, []tree.WorkerID{w}, got.Workers)
@@ -105,12 +104,12 @@ func TestOrphanIsRefusedUnlessAncestorsAreReopened(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 	k.CompleteNext(w, "top", 1)
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[2]}, store.RestoreOptions{}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[2]}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedOrphan, Ancestor: ids[1]}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedOrphan, Ancestor: ids[1]}}, got.Refused)
 	require.Zero(t, got.Jobs)
 
-	again := k.MustRestore(store.RestoreOptions{Reopen: true}, ids[2])
+	again := k.MustRestore(deadletter.RestoreOptions{Reopen: true}, ids[2])
 	require.Equal(t, 2, again.Reopened)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Ready, tree.Completed}, k.States(ids...))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
@@ -134,7 +133,7 @@ func TestDetachRestoresOrphanAsRoot(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
 	k.CompleteNext(w, "top", 1)
-	got := k.MustRestore(store.RestoreOptions{Detach: true}, ids[2])
+	got := k.MustRestore(deadletter.RestoreOptions{Detach: true}, ids[2])
 	require.Equal(t, 1, got.Detached)
 	require.Equal(t, 2, got.Jobs)
 	row := k.MustJob(ids[1])
@@ -154,7 +153,7 @@ func TestDelayAndSpreadScheduleRunnableJobs(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDeadTree(w, 4)
-	k.MustRestore(store.RestoreOptions{Delay: time.Hour, Spread: 5 * time.Hour, Priority: new(7)}, ids[0])
+	k.MustRestore(deadletter.RestoreOptions{Delay: time.Hour, Spread: 5 * time.Hour, Priority: new(7)}, ids[0])
 	require.Equal(t, []tree.State{tree.Waiting, tree.Scheduled, tree.Scheduled, tree.Scheduled, tree.Scheduled}, k.States(ids...))
 	require.Equal(t, 7, k.MustJob(ids[0]).Priority)
 	require.InDelta(t, 2*time.Hour, k.MustJob(ids[1]).DueIn, float64(time.Minute))
@@ -168,7 +167,7 @@ func TestRestoreLeavesCompletedJobsUntouched(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for _, o := range []store.RestoreOptions{{}, {Only: true, Priority: new(7)}, {Reopen: true}} {
+	for _, o := range []deadletter.RestoreOptions{{}, {Only: true, Priority: new(7)}, {Reopen: true}} {
 		ids := k.MustInsert(storetest.ParentOf(1, "top", tree.OnDead(tree.Proceed)).Add(
 			storetest.ParentOf(0, "good").Add(tree.New(storetest.Task{}, tree.Queue("good")))))
 		k.FinishAll(w, "good")
@@ -206,7 +205,7 @@ func TestFinalizerThatKillsWorkersIsRestoredWithSameResults(t *testing.T) {
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.ReasonLost, row.Reason)
 	require.Contains(t, row.Error, "its lease ran out while it held the job")
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, ids[0]).Jobs)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{}, ids[0]).Jobs)
 	after, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, before, after)

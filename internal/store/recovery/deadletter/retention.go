@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
@@ -29,7 +30,7 @@ const (
 
 // SetDeadRetention sets how long a queue keeps its dead letters, effective from each reaper's next pass. Nil, the
 // default, keeps them forever. keep must be at least MinDeadRetention and the queue's floor. It returns false if the
-// value is unchanged. Errors: [*FloorError]. Locks: the queue's row.
+// value is unchanged. Errors: [*dlqtype.FloorError]. Locks: the queue's row.
 func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by storetype.By) (bool, error) {
 	if keep != nil && (*keep < MinDeadRetention || *keep > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters forever, set none",
@@ -59,16 +60,6 @@ func SetDeadFloor(ctx context.Context, db *pgdb.DB, queue string, floor *time.Du
 		RETURNING true`, queue, pgdb.OrNullMicros(floor))
 }
 
-// FloorError is returned for a retention shorter than the queue's floor.
-type FloorError struct {
-	Queue       string
-	Keep, Floor time.Duration
-}
-
-func (e *FloorError) Error() string {
-	return fmt.Sprintf("coppice: queue %q keeps dead letters for at least %v; %v is too short", e.Queue, e.Floor, e.Keep)
-}
-
 func checkFloor(ctx context.Context, db *pgdb.DB, queue string, keep time.Duration) error {
 	floor, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[time.Duration],
 		`SELECT coalesce(`+pgdb.Nanos("dead_floor")+`, 0) FROM {s}.queues WHERE name = $1::text`, queue)
@@ -76,7 +67,7 @@ func checkFloor(ctx context.Context, db *pgdb.DB, queue string, keep time.Durati
 		return fmt.Errorf("read queue %q: %w", queue, err)
 	}
 	if keep < floor {
-		return &FloorError{Queue: queue, Keep: keep, Floor: floor}
+		return &dlqtype.FloorError{Queue: queue, Keep: keep, Floor: floor}
 	}
 	return nil
 }
@@ -139,7 +130,7 @@ const lockForKeepSQL = `SELECT count(*) FROM (
 
 // PlanUnkeep is [PlanDelete] for the matches that are kept past their queue's retention, and so would be purged
 // once no longer kept. It also uses queues_pkey.
-func PlanUnkeep(ctx context.Context, db *pgdb.DB, f DeadFilter) (DeletePlan, error) {
+func PlanUnkeep(ctx context.Context, db *pgdb.DB, f DeadFilter) (dlqtype.DeletePlan, error) {
 	f.overdue = true
 	return PlanDelete(ctx, db, f)
 }

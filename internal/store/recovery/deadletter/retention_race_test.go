@@ -18,11 +18,11 @@ import (
 )
 
 // racePurge starts a purge of the default queue and a restore of one of its dead letters at the same moment.
-func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restored) {
+func racePurge(k *storetest.Fixture, id tree.ID) (*deadletter.Deleted, *deadletter.Restored) {
 	k.T.Helper()
 	var wg sync.WaitGroup
-	var purged *store.Deleted
-	var restored *store.Restored
+	var purged *deadletter.Deleted
+	var restored *deadletter.Restored
 	var failed [2]error
 	start := make(chan struct{})
 	wg.Go(func() {
@@ -31,7 +31,7 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restore
 	})
 	wg.Go(func() {
 		<-start
-		restored, failed[1] = deadletter.Restore(k.T.Context(), pgdb.Of(k), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
+		restored, failed[1] = deadletter.Restore(k.T.Context(), pgdb.Of(k), []tree.ID{id}, deadletter.RestoreOptions{}, storetest.Actor())
 	})
 	close(start)
 	wg.Wait()
@@ -54,7 +54,7 @@ func TestRacingPurgeAndRestoreHaveOneWinner(t *testing.T) {
 		require.Equal(t, 1, purged.Entries+restored.Jobs)
 		if purged.Entries == 1 {
 			wins["purge"]++
-			require.Equal(t, store.RefusedNotDead, restored.Refused[0].Because)
+			require.Equal(t, deadletter.RefusedNotDead, restored.Refused[0].Because)
 			require.Equal(t, 1, purged.Resumed)
 			require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
 		} else {
@@ -81,9 +81,9 @@ func TestRacingPurgeAndRestoreBelowDeadParentHaveOneWinner(t *testing.T) {
 		if purged.Entries == 1 {
 			wins["purge"]++
 			require.Zero(t, restored.Jobs)
-			require.Equal(t, store.RefusedNotDead, restored.Refused[0].Because)
+			require.Equal(t, deadletter.RefusedNotDead, restored.Refused[0].Because)
 			require.Equal(t, 1, k.MustJob(ids[0]).Removed)
-			k.MustRestore(store.RestoreOptions{}, ids[0])
+			k.MustRestore(deadletter.RestoreOptions{}, ids[0])
 		} else {
 			wins["restore"]++
 			require.Equal(t, 2, restored.Jobs)
@@ -108,7 +108,7 @@ func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 		k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year' WHERE finished_at > now() - interval '1 day'`)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`)
 		var wg sync.WaitGroup
-		var restored *store.Restored
+		var restored *deadletter.Restored
 		var failed [3]error
 		start := make(chan struct{})
 		for i := range 2 {
@@ -119,7 +119,7 @@ func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{ids[3]}, deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
@@ -250,7 +250,7 @@ func TestAPurgeRechecksEachEntryUnderItsLock(t *testing.T) {
 		require.Len(t, listed, 4)
 		require.NoError(t, storetest.ErrorOf(deadletter.KeepDead(t.Context(), db, ids[:1], true, storetest.Actor())))
 		k.Exec(`UPDATE coppice.dead_jobs SET queue = 'forever' WHERE id = $1`, int64(ids[1]))
-		k.MustRestore(store.RestoreOptions{}, ids[2])
+		k.MustRestore(deadletter.RestoreOptions{}, ids[2])
 		k.Kill(w, tree.DefaultQueue, 1)
 		return remove(listed, nil)
 	})

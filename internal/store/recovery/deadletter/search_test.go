@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,16 +21,16 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 	f.Exec(`UPDATE coppice.dead_jobs SET parent_id = 7, root_id = 7 WHERE id = 1500`)
 
 	for name, c := range map[string]struct {
-		filter store.DeadFilter
+		filter deadletter.DeadFilter
 		first  int // matches on the first page, newest first
 	}{
-		"a rare queue":       {store.DeadFilter{Queues: []string{"rare"}}, 50},
-		"text in rare group": {store.DeadFilter{Fingerprint: "few", Text: "error 136"}, 10},
-		"several groups":     {store.DeadFilter{Fingerprints: []string{"few", "f1", "f2"}, Text: "11"}, 300},
-		"between times":      {store.DeadFilter{Kind: "k", FailedAfter: deadBase().Add(time.Minute), FailedBefore: deadBase().Add(150e9)}, 300},
-		"an old orphan":      {store.DeadFilter{Orphans: true}, 0},
-		"no group":           {store.DeadFilter{Kind: "none"}, 0},
-		"a tree":             {store.DeadFilter{RootIDs: []tree.ID{3000}}, 100},
+		"a rare queue":       {deadletter.DeadFilter{Queues: []string{"rare"}}, 50},
+		"text in rare group": {deadletter.DeadFilter{Fingerprint: "few", Text: "error 136"}, 10},
+		"several groups":     {deadletter.DeadFilter{Fingerprints: []string{"few", "f1", "f2"}, Text: "11"}, 300},
+		"between times":      {deadletter.DeadFilter{Kind: "k", FailedAfter: deadBase().Add(time.Minute), FailedBefore: deadBase().Add(150e9)}, 300},
+		"an old orphan":      {deadletter.DeadFilter{Orphans: true}, 0},
+		"no group":           {deadletter.DeadFilter{Kind: "none"}, 0},
+		"a tree":             {deadletter.DeadFilter{RootIDs: []tree.ID{3000}}, 100},
 	} {
 		want, _, err := deadletter.DeadIDs(ctx, db, c.filter, nil, deadletter.MaxDeadIDs)
 		require.NoError(t, err)
@@ -54,7 +53,7 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 	for _, statistics := range []string{"never analyzed", "analyzed"} {
 		for statement, index := range map[string]string{"g.share": "dead_jobs_group", "d.error ~": "dead_jobs_pkey"} {
 			f.Watch = statement
-			sample, more, err := deadletter.Sample(ctx, db, store.DeadFilter{Kind: "k", Text: "no such text"}, 10)
+			sample, more, err := deadletter.Sample(ctx, db, deadletter.DeadFilter{Kind: "k", Text: "no such text"}, 10)
 			f.Watch = ""
 			require.NoError(t, err)
 			require.True(t, more)
@@ -66,12 +65,12 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 		f.Exec(analyzeAll)
 	}
 
-	all := store.DeadFilter{All: true}
-	plan, err := deadletter.PlanInSmallParts(ctx, db, all, store.RestoreOptions{}, "", 100)
+	all := deadletter.DeadFilter{All: true}
+	plan, err := deadletter.PlanInSmallParts(ctx, db, all, deadletter.RestoreOptions{}, "", 100)
 	require.NoError(t, err)
 	require.Equal(t, [2]int64{100, 50_000}, [2]int64{plan.Planned, *plan.Matched})
 	f.Watch = "root_id > $1 AND"
-	plan, err = deadletter.PlanInSmallParts(ctx, db, store.DeadFilter{Text: "error"}, store.RestoreOptions{}, plan.Next, 300)
+	plan, err = deadletter.PlanInSmallParts(ctx, db, deadletter.DeadFilter{Text: "error"}, deadletter.RestoreOptions{}, plan.Next, 300)
 	f.Watch = ""
 	require.NoError(t, err)
 	require.EqualValues(t, 300, plan.Planned)
@@ -79,7 +78,7 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 	require.Equal(t, []string{"dead_jobs_tree"}, part.DeadScans())
 	require.LessOrEqual(t, part.RowsRead(), 300)
 
-	plan, err = deadletter.PlanInSmallParts(ctx, db, store.DeadFilter{IDs: []tree.ID{3001}}, store.RestoreOptions{}, "", 10)
+	plan, err = deadletter.PlanInSmallParts(ctx, db, deadletter.DeadFilter{IDs: []tree.ID{3001}}, deadletter.RestoreOptions{}, "", 10)
 	require.NoError(t, err)
 	require.Zero(t, plan.Planned, "its tree is too large for the first response")
 	require.NotEmpty(t, plan.Next)

@@ -7,6 +7,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -66,7 +67,7 @@ func PinAtStart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) erro
 
 // StoreMatches stores the matches that died before the transaction began as the selection of a bulk operation, and counts them. With
 // spare, retention spares their trees. It takes no locks.
-func StoreMatches(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, bulk BulkID, spare bool) (n int64, err error) {
+func StoreMatches(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, bulk dlqtype.BulkID, spare bool) (n int64, err error) {
 	err = readDeadTx(ctx, db, tx, f, false, func() sq.Sqlizer {
 		lists := f.withQueueAndTimes(f.selectFrom("d.id / "+idsPerList, "array_agg(d.id)", "array_agg(d.root_id)")).Where("d.failed_at < now()").GroupBy("1")
 		return lists.Prefix("WITH matched (list, ids, roots) AS (").

@@ -10,6 +10,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -87,19 +88,19 @@ func mayPurge(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (locked bool, err er
 }
 
 // SpareNamed has retention spare the trees of some dead letters for a bulk retry.
-func SpareNamed(ctx context.Context, db *pgdb.DB, tx pgx.Tx, bulk BulkID, ids []int64) error {
+func SpareNamed(ctx context.Context, db *pgdb.DB, tx pgx.Tx, bulk dlqtype.BulkID, ids []int64) error {
 	_, err := tx.Exec(ctx, db.SQL(spareNamedSQL), int64(bulk), ids)
 	return err
 }
 
 // SpareEntries has retention spare the trees that a new bulk rerun has as its entries.
-func SpareEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, bulk BulkID) error {
+func SpareEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, bulk dlqtype.BulkID) error {
 	_, err := tx.Exec(ctx, db.SQL(spareEntriesSQL), int64(bulk))
 	return err
 }
 
 // spareTrees adds trees to those that retention spares for a bulk retry.
-func spareTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk BulkID, roots []int64) error {
+func spareTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk dlqtype.BulkID, roots []int64) error {
 	if len(roots) == 0 {
 		return nil
 	}
@@ -157,7 +158,7 @@ func spareForCall(ctx context.Context, db *pgdb.DB, list func(tx pgx.Tx, call in
 
 // CountSpared counts the expired dead letters that retention spares only for a bulk operation, and so purges once that is cancelled.
 // It reads like [CountExpired], but only while some tree is listed.
-func CountSpared(ctx context.Context, db *pgdb.DB, bulk BulkID) (int64, error) {
+func CountSpared(ctx context.Context, db *pgdb.DB, bulk dlqtype.BulkID) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND NOT `+Undecided+` AND (SELECT bool_and(sel.bulk_id = $1::bigint) FROM {s}.selected_trees sel

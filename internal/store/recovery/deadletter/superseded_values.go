@@ -7,6 +7,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -43,7 +44,7 @@ const PurgeComparisonsSQL = `WITH RECURSIVE stored AS (
 
 // SaveComparison stores what [Compare] has found, so that any process can take the steps of a new bulk operation. Each node of a
 // cluster stores its own dead letters, which it finds by dead_jobs_pkey.
-func SaveComparison(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk BulkID, o RestoreOptions) error {
+func SaveComparison(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk dlqtype.BulkID, o RestoreOptions) error {
 	if o.compared == nil {
 		return nil
 	}
@@ -84,8 +85,8 @@ type valuedJob struct {
 }
 
 // heldKey describes a superseded dead letter.
-func (j *valuedJob) heldKey(field string) HeldKey {
-	return HeldKey{ID: tree.ID(j.id), Key: field + "=" + human.OneLine(j.value, maxValueExample), By: j.newer}
+func (j *valuedJob) heldKey(field string) dlqtype.HeldKey {
+	return dlqtype.HeldKey{ID: tree.ID(j.id), Key: field + "=" + human.OneLine(j.value, maxValueExample), By: j.newer}
 }
 
 // eachValue reads o.SupersededBy, if it is set, of each dead letter that rs restores or that is in more. One whose value was edited since

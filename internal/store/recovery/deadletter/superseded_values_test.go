@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -79,7 +80,7 @@ func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, []int{11, 4, 2, 1, 2},
 				[]int{plan.Jobs, plan.Skipped, plan.ValuesMissing, plan.ValuesUnknown, plan.RefusedBy[dlq.RefusedUnreadable]})
-			require.Equal(t, dlq.HeldKey{ID: 2, Key: "args.sku=7", By: 50}, plan.Superseded[1])
+			require.Equal(t, dlqtype.HeldKey{ID: 2, Key: "args.sku=7", By: 50}, plan.Superseded[1])
 			retry()
 			require.Equal(t, []int64{1, 2, 3, 13}, idsIn("history"), name)
 			require.Equal(t, []int64{16, 17}, idsIn("dead_jobs"), name)

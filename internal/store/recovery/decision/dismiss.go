@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -111,4 +112,29 @@ func Dismissals(ctx context.Context, db *pgdb.DB, ids []tree.ID) ([]Dismissal, e
 		return nil, fmt.Errorf("read dismissals: %w", err)
 	}
 	return found, nil
+}
+
+// Dismissed is a dismissed dead letter. dlq.Dismissal documents the fields.
+type Dismissed struct {
+	Entry deadletter.DeadRow
+	At    time.Time
+	By    storetype.By
+}
+
+// List is [deadletter.List] for dismissed entries. It ignores Quick.
+func List(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, p deadletter.Page) (list []Dismissed, next string, err error) {
+	page, err := p.Parse()
+	if err != nil {
+		return nil, "", err
+	}
+	entries, last, err := deadletter.DeadLetters(ctx, db, deadletter.OfDismissed(f), page)
+	if err != nil {
+		return nil, "", err
+	}
+	ids := pgdb.Column(entries, func(e deadletter.DeadRow) tree.ID { return e.ID })
+	dismissals, err := Dismissals(ctx, db, ids)
+	for _, d := range dismissals {
+		list = append(list, Dismissed{Entry: entries[slices.Index(ids, d.ID)], At: d.At, By: storetype.By{Actor: d.Actor, Reason: d.Reason}})
+	}
+	return list, deadletter.FormatCursor(last, p.OldestFirst), err
 }

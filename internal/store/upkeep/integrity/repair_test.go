@@ -66,7 +66,7 @@ func TestRepairIsSafeBesideWorkers(t *testing.T) {
 				}
 				_, err := k.Settle(t.Context(), w, outcomes)
 				if err == nil {
-					_, err = deadletter.Restore(t.Context(), pgdb.Of(k), died, store.RestoreOptions{}, store.By{Actor: "test"})
+					_, err = deadletter.Restore(t.Context(), pgdb.Of(k), died, deadletter.RestoreOptions{}, store.By{Actor: "test"})
 				}
 				if err != nil {
 					t.Error(err)

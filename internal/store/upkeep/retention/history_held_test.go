@@ -75,14 +75,14 @@ func TestHeldHistoryIsReportedAndBoundedOnRequest(t *testing.T) {
 	require.Equal(t, 3, purgeHeldFor(k, 9))
 	require.Equal(t, "child grandchild parent unexpired", k.QueryText(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM coppice.history`))
 
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{dead}, store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{dead}, deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, store.RefusedResultsGone, got.Refused[0].Because)
+	require.Equal(t, deadletter.RefusedResultsGone, got.Refused[0].Because)
 	for _, from := range []tree.ID{0, dead} {
 		_, err := k.RerunTree(t.Context(), root, store.RerunOptions{From: from}, storetest.Actor())
 		require.ErrorContains(t, err, "lacks 1 of its")
 	}
-	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, dead).Detached)
+	require.Equal(t, 1, k.MustRestore(deadletter.RestoreOptions{Detach: true}, dead).Detached)
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE root_id = $1`, dead))
 }
 
@@ -101,7 +101,7 @@ func TestLimitOnHeldHistorySparesTreesThatAreInUse(t *testing.T) {
 
 	purged := -1
 	reopener := k.WithHooks(storetest.Hook{Before: "AS inherited_hold", Do: func() { purged = purgeHeldFor(k, 1) }})
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(reopener), reopened[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(reopener), reopened[2:], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Reopened)
 	require.Zero(t, purged, "during the reopening")
@@ -122,6 +122,6 @@ func TestDeadLetterWithDependenciesCanStillReopenItsTree(t *testing.T) {
 	runTenDaysAgo(k)
 	require.Equal(t, 3, purgeHeldFor(k, 1))
 	dead := tree.ID(k.QueryInt(`SELECT id FROM coppice.dead_jobs`))
-	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true}, dead).Reopened)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{Reopen: true}, dead).Reopened)
 	require.Equal(t, "input sibling", k.QueryText(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM coppice.results`))
 }

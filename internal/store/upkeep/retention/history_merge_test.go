@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,7 +46,7 @@ func TestOldSparsePartitionsAreMerged(t *testing.T) {
 	require.Equal(t, 5*2, k.QueryInt(`SELECT count(*) FROM coppice.history_default`))
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "recent and large partitions stay")
 	for _, ids := range trees {
-		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+		got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 1, got.Reopened, got.Refused)
 	}
@@ -63,7 +62,7 @@ func TestPartitionMergeLosesNothingToRacingReopen(t *testing.T) {
 		ids := treeWithOrphan(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
 		var wg sync.WaitGroup
 		var purged [2]*retention.PurgeResult
-		var restored *store.Restored
+		var restored *deadletter.Restored
 		var failed [3]error
 		start := make(chan struct{})
 		for i := range purged {
@@ -74,7 +73,7 @@ func TestPartitionMergeLosesNothingToRacingReopen(t *testing.T) {
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+			restored, failed[2] = deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
@@ -139,7 +138,7 @@ func TestAFewKeptRowsDoNotMakeADayBeDeletedRowByRow(t *testing.T) {
 	require.Equal(t, 1, merged.Dropped)
 	require.Zero(t, merged.Rows)
 	require.Equal(t, 2+1000, k.HistoryCount())
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), ids[2:], deadletter.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Reopened, got.Refused)
 }

@@ -104,7 +104,7 @@ func TestHistoryOfLiveOrDeadTreesIsKept(t *testing.T) {
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
 	require.Equal(t, int64(3), k.MustPurgeHistory().Rows, "the finished tree")
 	require.Equal(t, 4, k.HistoryCount())
-	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Actor())
+	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{trees[2][2]}, deadletter.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Detached)
 	k.MustSetHistoryRetention("q", new(time.Hour)) // forces a rescan

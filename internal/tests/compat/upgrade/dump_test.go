@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/tests/compat/upgrade/pipeline"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -197,7 +198,7 @@ func finish(t *testing.T, client *engine.Client) {
 	defer func() { require.NoError(t, worker.Stop(ctx)) }()
 	require.NoError(t, upkeep.Start())
 	defer func() { require.NoError(t, upkeep.Stop(ctx)) }()
-	for _, id := range list[dlq.BulkID](t, st.Pool(), `SELECT id FROM coppice.bulks`) {
+	for _, id := range list[dlqtype.BulkID](t, st.Pool(), `SELECT id FROM coppice.bulks`) {
 		others := count(t, st.Pool(), `dead_jobs WHERE queue <> $1`, pipeline.MailQueue)
 		ok(letters.Resume(ctx, by, id))
 		ok(letters.Run(ctx, id, nil))

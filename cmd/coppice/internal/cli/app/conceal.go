@@ -3,8 +3,11 @@ package app
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -17,8 +20,8 @@ func (a *App) hiddenQueues(ctx context.Context, st *store.Store) ([]string, erro
 }
 
 // ReadBulk reads a bulk operation for printing, without search terms that may quote a hidden queue's data.
-func (a *App) ReadBulk(ctx context.Context, st *store.Store, id store.BulkID) (*store.Bulk, error) {
-	b, err := st.Bulk(ctx, id)
+func (a *App) ReadBulk(ctx context.Context, st *store.Store, id dlqtype.BulkID) (*bulk.Bulk, error) {
+	b, err := bulk.Get(ctx, pgdb.Of(st), id)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +29,7 @@ func (a *App) ReadBulk(ctx context.Context, st *store.Store, id store.BulkID) (*
 }
 
 // ConcealBulks changes the filters that the operations point to.
-func (a *App) ConcealBulks(ctx context.Context, st *store.Store, bulks ...store.Bulk) error {
+func (a *App) ConcealBulks(ctx context.Context, st *store.Store, bulks ...bulk.Bulk) error {
 	hidden, err := a.hiddenQueues(ctx, st)
 	for _, b := range bulks {
 		view.ConcealFilter(b.Rerun, hidden)

@@ -8,8 +8,10 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/dlqcmd"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/examples/sourcestats"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -71,7 +73,7 @@ func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder stri
 		return err
 	}
 	for id, detail := range causes.Details { // a variant for each folder would fill the screen
-		causes.Details[id] = dlq.CauseDetail{Examined: detail.Examined, Deaths: detail.Deaths}
+		causes.Details[id] = dlqtype.CauseDetail{Examined: detail.Examined, Deaths: detail.Deaths}
 	}
 	d.narrate("Grouping the dead letters by error shows the cause. The command's further details are left out here.")
 	d.showCommand("dlq", "causes", "--tree", d.root.String())
@@ -118,7 +120,7 @@ func demoRetries(plan *dlq.Plan) (retries []*demoRetry) {
 		})
 	}
 	for _, refusal := range plan.Refused {
-		if refusal.Because == store.RefusedOrphan {
+		if refusal.Because == deadletter.RefusedOrphan {
 			return append(retries, &demoRetry{
 				id: refusal.ID,
 				why: "A special case remains. One small folder was set up not to wait for failed children (tree.Proceed), so it " +

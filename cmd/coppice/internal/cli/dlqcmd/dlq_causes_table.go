@@ -8,8 +8,10 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/causes"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -27,7 +29,7 @@ type causeTable struct {
 }
 
 // WriteCauses prints a row for each set of related causes and, with expand, for each cause in it and for all its variants.
-func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
+func WriteCauses(a *app.App, b *causes.Report, expand bool) error {
 	const columnsBeforeKinds = 46
 	columns := []string{"cause", "count>", "trees>", "last>", "deaths", "kinds"}
 	t := causeTable{term.NewTable(append(columns, "error")...), false, 40}
@@ -35,14 +37,14 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 		t = causeTable{term.NewTable(columns...), true, width - columnsBeforeKinds}
 	}
 	differences := view.CauseDifferences(b.List.Causes, headlineWidth)
-	byID := map[string]dlq.Cause{}
+	byID := map[string]deadletter.DeadCause{}
 	for _, c := range b.List.Causes {
 		byID[c.ID] = c
 	}
 	for _, set := range b.Related {
 		if len(set.Causes) > 1 {
 			largest := byID[set.Causes[0]]
-			t.add(dlq.Cause{
+			t.add(deadletter.DeadCause{
 				ID: fmt.Sprintf("%d related", len(set.Causes)), Count: set.Count, Estimated: set.Estimated, Kinds: set.Kinds,
 				LastAge: largest.LastAge - set.Last.Sub(largest.Last), Common: set.Headline,
 			}, set.Deaths)
@@ -73,7 +75,7 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 	return nil
 }
 
-func (t causeTable) add(c dlq.Cause, deaths []int64) {
+func (t causeTable) add(c deadletter.DeadCause, deaths []int64) {
 	cells := []any{
 		c.ID, app.TextIf(c.Estimated, "~") + human.Count(c.Count), app.TextIf(c.Trees > 0, human.Count(c.Trees)) + app.TextIf(c.MoreTrees, "+"),
 		human.Duration(c.LastAge), sparkline(deaths), joinWithin(c.Kinds, t.kindsWidth),
@@ -88,7 +90,7 @@ func (t causeTable) add(c dlq.Cause, deaths []int64) {
 }
 
 // addVersions names the most frequent versions of the application among a cause's dead letters.
-func (t causeTable) addVersions(d dlq.CauseDetail) {
+func (t causeTable) addVersions(d dlqtype.CauseDetail) {
 	const shown = 4
 	var counts []string
 	for _, v := range d.Versions[:min(len(d.Versions), shown)] {
@@ -108,7 +110,7 @@ const fewVariants = 3
 
 // addVariants lists what varies within a cause. Of a folded one, it lists only the parts with a value that less than a fifth have.
 // Unless all are wanted, it lists the largest variants of the first part, because a long list would push the other causes off the screen.
-func (t causeTable) addVariants(c dlq.Cause, d dlq.CauseDetail, folded, all bool) {
+func (t causeTable) addVariants(c deadletter.DeadCause, d dlqtype.CauseDetail, folded, all bool) {
 	count := func(n int64) string {
 		return fmt.Sprintf("%*s", len(human.Count(c.Count))+1, app.TextIf(d.Sampled, "~")+human.Count(n))
 	}

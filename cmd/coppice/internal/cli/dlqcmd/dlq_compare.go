@@ -10,9 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -63,7 +64,7 @@ that flag and --kind to your filter. Hidden queues and encrypted args are not co
 }
 
 // writeTraits prints the comparison of one kind. It uses no table, which could shorten a flag.
-func writeTraits(a *app.App, k dlq.KindComparison) {
+func writeTraits(a *app.App, k dlqtype.KindComparison) {
 	line := func(format string, args ...any) { fmt.Fprintln(a.Out, human.Sanitize(fmt.Sprintf(format, args...))) }
 	line("%s: %s compared with %s%s", k.Kind, human.Plural(k.Dead, "dead letter"), human.Plural(k.Completed, "completed job"),
 		app.TextIf(k.Encrypted > 0, "; the args of "+human.Count(k.Encrypted)+" are encrypted"))
@@ -74,7 +75,7 @@ func writeTraits(a *app.App, k dlq.KindComparison) {
 		line("  %s: %s of dead%s", traitName(t), percent(t.DeadShare),
 			app.TextIf(k.Completed > 0, ", "+percent(t.CompletedShare)+" of completed"))
 		if len(t.Usual) > 0 {
-			line("    completed jobs have %s", strings.Join(view.List(t.Usual, func(u dlq.UsualValue) string {
+			line("    completed jobs have %s", strings.Join(view.List(t.Usual, func(u dlqtype.UsualValue) string {
 				return u.Value + " (" + human.Count(u.Completed) + ")"
 			}), ", "))
 		}
@@ -84,7 +85,7 @@ func writeTraits(a *app.App, k dlq.KindComparison) {
 	}
 }
 
-func traitName(t dlq.Trait) string {
+func traitName(t dlqtype.Trait) string {
 	name := t.Type + " " + t.Value
 	if t.Type == "arg" {
 		name = strings.TrimSuffix("args."+human.OneLine(t.Field, 200), ".") + app.TextIf(!t.Absent, " is "+t.Value)
@@ -94,14 +95,14 @@ func traitName(t dlq.Trait) string {
 
 // warnOfUnusual names the args and tags of matches that no compared completed job has. Such jobs may be unsafe to retry although
 // their errors look like the rest.
-func warnOfUnusual(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter) {
+func warnOfUnusual(ctx context.Context, a *app.App, s *ops.Session, f deadletter.DeadFilter) {
 	c, err := s.Compare(ctx, f, nil)
 	if err != nil {
 		a.Hint("warning: %v", err)
 	}
 	var lines []string
 	for _, k := range c.Kinds {
-		unusual := slices.DeleteFunc(k.Traits, func(t dlq.Trait) bool { return !t.Unusual })
+		unusual := slices.DeleteFunc(k.Traits, func(t dlqtype.Trait) bool { return !t.Unusual })
 		for _, t := range unusual[:min(len(unusual), 2)] {
 			lines = append(lines, fmt.Sprintf("%s of %s: %s", percent(t.DeadShare), k.Kind, traitName(t)))
 		}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -12,7 +12,7 @@ import (
 
 // traitFlag returns the flag that selects a trait, or "" if none does. It prefers --where, which means the same in every command,
 // whereas "dlq edit" takes --args for the new args.
-func traitFlag(f dlq.TraitFilter) string {
+func traitFlag(f dlqtype.TraitFilter) string {
 	condition := f.Where
 	if f.Args != "" {
 		condition = argsCondition("args", json.RawMessage(f.Args))

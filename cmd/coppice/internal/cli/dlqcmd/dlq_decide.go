@@ -15,6 +15,10 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -40,7 +44,7 @@ as the tree has not acted on it.`,
 		if dryRun, _ := cmd.Flags().GetBool("dry-run"); !dryRun && strings.TrimSpace(cmd.Flag("why").Value.String()) == "" {
 			return app.Usage(cmd, "%v: pass --why", dlq.ErrNoReason)
 		}
-		return decision{(*dlq.Letters).Dismiss, "dismiss", "dismissed", "go on without them"}.run(a, cmd, selection, args)
+		return verdict{decision.Dismiss, "dismiss", "dismissed", "go on without them"}.run(a, cmd, selection, args)
 	}
 	app.UsualFlags(cmd, "cause", "where", "why", "dry-run")
 	return cmd
@@ -60,7 +64,7 @@ passed, because the next reaper pass then deletes the entry.`,
 	selection := newDecisionFlags(a, cmd)
 	selection.dismissed = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return decision{(*dlq.Letters).Undismiss, "undismiss", "undismissed", "count them as dead again"}.run(a, cmd, selection, args)
+		return verdict{decision.Undismiss, "undismiss", "undismissed", "count them as dead again"}.run(a, cmd, selection, args)
 	}
 	app.UsualFlags(cmd, "where", "tree", "dry-run")
 	return cmd
@@ -93,7 +97,7 @@ is refused, so that a script does not go on to retry it.`,
 		if err != nil {
 			return err
 		}
-		return decision{ops.Completing(result).Strictly(a.Flags.Strict), "complete", "completed", "get the result"}.run(a, cmd, selection, args)
+		return verdict{ops.Completing(result).Strictly(a.Flags.Strict), "complete", "completed", "get the result"}.run(a, cmd, selection, args)
 	}
 	app.UsualFlags(cmd, "result", "where", "why", "dry-run")
 	return cmd
@@ -106,14 +110,14 @@ func newDecisionFlags(a *app.App, cmd *cobra.Command) *filterFlags {
 	return selection
 }
 
-// decision is a change, with the words for it.
-type decision struct {
+// verdict is a change, with the words for it.
+type verdict struct {
 	decide     ops.Decider
 	verb, done string
 	finalizers string // what they will do
 }
 
-func (d decision) run(a *app.App, cmd *cobra.Command, selection *filterFlags, args []string) error {
+func (d verdict) run(a *app.App, cmd *cobra.Command, selection *filterFlags, args []string) error {
 	ctx := cmd.Context()
 	s, sel, err := selection.open(a, cmd, args)
 	if err != nil {
@@ -147,7 +151,7 @@ func (d decision) run(a *app.App, cmd *cobra.Command, selection *filterFlags, ar
 }
 
 // describe counts the entries and the consequences.
-func (d decision) describe(r view.Decision, verb string) string {
+func (d verdict) describe(r view.Decision, verb string) string {
 	return human.Plural(r.Changed, "dead letter") + verb +
 		app.TextIf(r.Undecided > 0, "; the once-only work of "+human.Plural(r.Undecided, "undecided job")+" counts as done") +
 		app.TextIf(r.Finalizers > 0, "; "+human.Plural(r.Finalizers, "finalizer")+" will "+d.finalizers) +
@@ -159,7 +163,7 @@ func (d decision) describe(r view.Decision, verb string) string {
 		app.TextIf(r.Orphans > 0, "; "+human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans"))
 }
 
-func listDismissed(ctx context.Context, a *app.App, s *ops.Session, fields *jobcmd.ListFields, f dlq.Filter, page dlq.Page) error {
+func listDismissed(ctx context.Context, a *app.App, s *ops.Session, fields *jobcmd.ListFields, f deadletter.DeadFilter, page deadletter.Page) error {
 	list, next, err := s.DismissedLetters(ctx, f, page)
 	out := view.NewDismissedLetters(list, next)
 	if err == nil {
@@ -182,7 +186,7 @@ func listDismissed(ctx context.Context, a *app.App, s *ops.Session, fields *jobc
 	for _, d := range list {
 		e := d.Entry
 		t.AddRow(e.ID, human.Duration(e.DeadFor), jobcmd.ListedQueue(e.Queue, 30), human.OneLine(e.Kind, 40),
-			human.OneLine(d.By.Actor, 30), human.OneLine(d.By.Reason, 60), human.OneLine(dlq.Headline(e.Error), 80))
+			human.OneLine(d.By.Actor, 30), human.OneLine(d.By.Reason, 60), human.OneLine(headline.Of(e.Error), 80))
 	}
 	if err = a.WriteTable(t.Table); err == nil && next != "" {
 		fmt.Fprintf(a.Err, "next page: --cursor %s\n", next)
@@ -196,7 +200,7 @@ func dismissedLetter(ctx context.Context, st *store.Store, id tree.ID, notDead e
 	if err != nil {
 		return nil, nil, app.NotFound(err, "job", id)
 	}
-	list, _, err := dlq.New(st).Dismissed(ctx, dlq.Filter{IDs: []tree.ID{id}}, dlq.Page{})
+	list, _, err := decision.List(ctx, pgdb.Of(st), deadletter.DeadFilter{IDs: []tree.ID{id}}, deadletter.Page{})
 	if len(list) == 0 {
 		return nil, nil, cmp.Or(err, fmt.Errorf("%w (see coppice job show %d)", notDead, id))
 	}

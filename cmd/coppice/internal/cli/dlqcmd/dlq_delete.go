@@ -8,13 +8,15 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 func dlqDelete(a *app.App) *cobra.Command {
-	var bulk jobcmd.BulkFlags
+	var bulkFlags jobcmd.BulkFlags
 	cmd := &cobra.Command{
 		Use:   "delete [ID ...]",
 		Short: "Delete dead letters permanently",
@@ -37,24 +39,24 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 	selection := newTargetFlags(cmd)
 	cmd.Flags().Bool("dry-run", false, "show what would be deleted, without changing anything")
 	cmd.Flags().BoolVar(&selection.dismissed, "dismissed", false, "delete dismissed entries instead")
-	bulk.AddCommon(cmd.Flags())
+	bulkFlags.AddCommon(cmd.Flags())
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		if err := bulk.Check(cmd, dlq.Options{}); err != nil {
+		if err := bulkFlags.Check(cmd, deadletter.RestoreOptions{}); err != nil {
 			return err
 		}
 		if selection.dismissed {
 			if jobcmd.AnyBulkFlagSet(cmd.Flags()) {
 				return app.Usage(cmd, "--dismissed starts no bulk operation, and takes none of its flags")
 			}
-			return decision{decide: (*dlq.Letters).DeleteDismissed, verb: "permanently delete", done: "deleted"}.run(a, cmd, selection, args)
+			return verdict{decide: decision.Delete, verb: "permanently delete", done: "deleted"}.run(a, cmd, selection, args)
 		}
 		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {
 			return err
 		}
-		p, err := s.PlanDelete(ctx, sel, bulk.Rate, false)
+		p, err := s.PlanDelete(ctx, sel, bulkFlags.Rate, false)
 		if err != nil {
 			return err
 		}
@@ -76,7 +78,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 		a.Bind(p)
 		p.InBulk = deletable && (p.InBulk || jobcmd.AnyBulkFlagSet(cmd.Flags()))
 		if p.InBulk {
-			return jobcmd.RunBulk(ctx, a, s.Store, p, bulk, func(b dlq.Bulk) error {
+			return jobcmd.RunBulk(ctx, a, s.Store, p, bulkFlags, func(b bulk.Bulk) error {
 				r.SetBulk(b)
 				return writeDeleted(a, *r)
 			})

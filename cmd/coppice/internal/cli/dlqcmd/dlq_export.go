@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/export"
 )
 
@@ -77,7 +77,7 @@ In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in fr
 	return cmd
 }
 
-func writeExport(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter, path string, o archive.Options) (n int64, err error) {
+func writeExport(ctx context.Context, a *app.App, s *ops.Session, f deadletter.DeadFilter, path string, o archive.Options) (n int64, err error) {
 	write := func(out io.Writer) (err error) {
 		n, err = s.Export(ctx, out, f, o)
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
 )
 
 // filterFlags are the flags that select dead letters.
@@ -62,7 +62,7 @@ func destroys(cmd *cobra.Command) bool {
 }
 
 // parse reads the files that the flags name, and checks the filter without a database.
-func (f *filterFlags) parse(cmd *cobra.Command) (filter dlq.Filter, err error) {
+func (f *filterFlags) parse(cmd *cobra.Command) (filter deadletter.DeadFilter, err error) {
 	if held := cmd.Flag("held"); held.Changed && cmd.Flags().Set("kept", held.Value.String()) != nil {
 		return filter, app.Usage(cmd, "--kept and its former name --held have different values")
 	}
@@ -78,7 +78,7 @@ func (f *filterFlags) parse(cmd *cobra.Command) (filter dlq.Filter, err error) {
 		return filter, err
 	}
 	for i, value := range values["args"] {
-		raw, err := app.ReadJSONFlag(cmd, "args", value, store.MaxFilterArgs)
+		raw, err := app.ReadJSONFlag(cmd, "args", value, deadletter.MaxFilterArgs)
 		if err != nil {
 			return filter, err
 		}

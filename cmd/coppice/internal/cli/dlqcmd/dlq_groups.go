@@ -9,7 +9,9 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,7 +79,7 @@ Columns with --by-fingerprint:
 }
 
 // writeGroups prints groups of dead letters as a table. more says that the list is truncated.
-func writeGroups(a *app.App, groups []dlq.Group, more bool) error {
+func writeGroups(a *app.App, groups []dlqtype.Group, more bool) error {
 	if len(groups) == 0 {
 		a.Hint(noDeadLetters)
 		return nil
@@ -87,7 +89,7 @@ func writeGroups(a *app.App, groups []dlq.Group, more bool) error {
 		t.AddRow(
 			human.Count(g.Count), jobcmd.ListedQueue(g.Queue, 30), human.OneLine(g.Kind, 40), a.Paint(term.Red, string(g.Reason)),
 			human.OneLine(g.Fingerprint, 40), human.Duration(g.LastAge), human.Duration(g.FirstAge),
-			g.Sample, human.OneLine(tree.FoldError(dlq.Headline(g.Error)), 80),
+			g.Sample, human.OneLine(tree.FoldError(headline.Of(g.Error)), 80),
 		)
 	}
 	if err := a.WriteTable(t); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -20,7 +21,7 @@ import (
 func dlqList(a *app.App) *cobra.Command {
 	var (
 		fields *jobcmd.ListFields
-		page   dlq.Page
+		page   deadletter.Page
 		flags  *filterFlags
 	)
 	cmd := &cobra.Command{
@@ -44,7 +45,7 @@ Columns:
 			if err := fields.Parse(cmd); err != nil {
 				return err
 			}
-			if err := page.Check(); err != nil {
+			if _, err := page.Parse(); err != nil {
 				return app.Usage(cmd, "--cursor: %s", strings.TrimPrefix(err.Error(), "list dead letters: "))
 			}
 			s, sel, err := flags.open(a, cmd, nil)
@@ -91,13 +92,13 @@ Columns:
 // noDeadLetters also helps users who are looking for a failed job that has attempts left.
 const noDeadLetters = `no dead letters found; for failed jobs that will be retried, see "coppice job list"`
 
-func writeLetters(a *app.App, fields *jobcmd.ListFields, entries []dlq.Entry, labeled view.DeadLetters) error {
+func writeLetters(a *app.App, fields *jobcmd.ListFields, entries []deadletter.DeadRow, labeled view.DeadLetters) error {
 	if len(entries) == 0 {
 		a.Hint(noDeadLetters)
 		return nil
 	}
 	columns := []string{"job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>"}
-	impacts := slices.ContainsFunc(entries, func(e dlq.Entry) bool { return e.Subject != "" || e.Origin != "" })
+	impacts := slices.ContainsFunc(entries, func(e deadletter.DeadRow) bool { return e.Subject != "" || e.Origin != "" })
 	if impacts {
 		columns = append(columns, "impact", "subject~")
 	}

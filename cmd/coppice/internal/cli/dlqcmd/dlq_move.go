@@ -5,8 +5,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 func dlqMove(a *app.App) *cobra.Command {
@@ -38,15 +38,15 @@ unless you pass --retry. For live jobs, see "coppice job move".`,
 }
 
 // addEditRetryFlags adds --dry-run, and --retry with its options. read returns those, or nil without --retry.
-func addEditRetryFlags(a *app.App, cmd *cobra.Command) (read func() (*dlq.Options, error)) {
-	var o dlq.Options
+func addEditRetryFlags(a *app.App, cmd *cobra.Command) (read func() (*deadletter.RestoreOptions, error)) {
+	var o deadletter.RestoreOptions
 	flags := cmd.Flags()
 	retry := flags.Bool("retry", false, "retry the dead letters after editing them")
 	a.AddStrictFlag(cmd)
 	options := append(addRestoreFlags(flags, &o), "strict")
 	app.GroupFlags(flags, app.RetryGroup, "retry", "strict")
 	flags.Bool("dry-run", false, "show the diff without changing anything")
-	return func() (*dlq.Options, error) {
+	return func() (*deadletter.RestoreOptions, error) {
 		if *retry {
 			o.Strict = a.Flags.Strict
 			return &o, nil

@@ -7,9 +7,10 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
@@ -197,7 +198,7 @@ func supersededExamples(r view.Retry) []string {
 	if r.SupersededBy == "" {
 		return keyExamples(r.Superseded, "was taken by job %d")
 	}
-	return view.List(r.Superseded, func(k dlq.HeldKey) string {
+	return view.List(r.Superseded, func(k dlqtype.HeldKey) string {
 		return fmt.Sprintf("job %d (%s) is superseded by job %d", k.ID, human.OneLine(k.Key, 60), k.By)
 	})
 }
@@ -207,7 +208,7 @@ func jobExamples(ids []tree.ID) []string {
 }
 
 // keyExamples describes dedup keys. format takes the newer job.
-func keyExamples(keys []dlq.HeldKey, format string) (examples []string) {
+func keyExamples(keys []dlqtype.HeldKey, format string) (examples []string) {
 	for _, k := range keys {
 		examples = append(examples, fmt.Sprintf("dedup key %s of job %d ", human.OneLine(k.Key, 60), k.ID)+fmt.Sprintf(format, k.By))
 	}
@@ -227,19 +228,19 @@ func describeOrphanOptions(a view.OrphanAdvice) string {
 	return " (only a new tree can run them)"
 }
 
-func describeEndedParent(because dlq.RefusedBecause) string {
+func describeEndedParent(because deadletter.RefusedBecause) string {
 	switch because {
-	case dlq.RefusedOrphan:
+	case deadletter.RefusedOrphan:
 		return "has completed"
-	case dlq.RefusedCancelled:
+	case deadletter.RefusedCancelled:
 		return "was cancelled"
-	case dlq.RefusedGone:
+	case deadletter.RefusedGone:
 		return "no longer exists"
-	case dlq.RefusedResultsGone:
+	case deadletter.RefusedResultsGone:
 		return "has completed, and a required child or the history of its children is gone"
-	case dlq.RefusedOperatorResult:
+	case deadletter.RefusedOperatorResult:
 		return "was completed by an operator"
-	case dlq.RefusedResultUsed:
+	case deadletter.RefusedResultUsed:
 		return "has a later round or a signal that relies on the old result"
 	}
 	return "completed in a step that must not run twice"

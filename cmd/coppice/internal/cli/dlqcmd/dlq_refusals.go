@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -39,7 +39,7 @@ func refusalLines(a *app.App, s view.RefusalSummary) []string {
 		lines = append(lines, "  and "+human.Count(more)+" more")
 	}
 	for _, r := range s.Refusals {
-		if r.Because == dlq.RefusedUndone || r.Because == dlq.RefusedUndoFailed || r.Because == dlq.RefusedUnread {
+		if r.Because == deadletter.RefusedUndone || r.Because == deadletter.RefusedUndoFailed || r.Because == deadletter.RefusedUnread {
 			hint := fmt.Sprintf("hint: to see how such a job can still run, use coppice dlq retry --id %d --dry-run", r.ID)
 			return append(lines, a.Invocation.Rewrite(hint))
 		}

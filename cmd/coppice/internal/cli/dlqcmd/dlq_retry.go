@@ -12,11 +12,12 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -48,9 +49,9 @@ none.`
 
 func dlqRetry(a *app.App) *cobra.Command {
 	var failOnRefused bool
-	var o dlq.Options
+	var o deadletter.RestoreOptions
 	var priority int
-	var bulk jobcmd.BulkFlags
+	var bulkFlags jobcmd.BulkFlags
 	cmd := &cobra.Command{
 		Use:   "retry [ID ...]",
 		Short: "Retry dead letters with their trees",
@@ -84,7 +85,7 @@ retried. Orphans, and work that was rejected, dismissed, given up or replaced, a
 	flags.IntVar(&priority, "priority", 0, "set the priority of the restored jobs (default: unchanged)")
 	app.GroupFlags(flags, app.RetryGroup, "superseded-by", "again", "spread", "priority")
 	app.ExplainFlags(cmd, app.RetryGroup, retryCasesHelp)
-	bulk.AddRetry(flags)
+	bulkFlags.AddRetry(flags)
 	app.ExplainFlags(cmd, app.BulkGroup, bulkRetryHelp)
 	flags.Bool("dry-run", false, "show what would be restored, without changing anything")
 	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
@@ -101,17 +102,17 @@ retried. Orphans, and work that was rejected, dismissed, given up or replaced, a
 		if flags.Changed("superseded-by") && o.SupersededBy == "" {
 			return app.Usage(cmd, "--superseded-by needs a field, such as args.sku")
 		}
-		if err := bulk.Check(cmd, o); err != nil {
+		if err := bulkFlags.Check(cmd, o); err != nil {
 			return err
 		}
-		if failOnRefused && bulk.NoWait {
+		if failOnRefused && bulkFlags.NoWait {
 			return app.Usage(cmd, "--fail-on-refused and --no-wait cannot be used together: refusals are known only at the end")
 		}
 		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {
 			return err
 		}
-		p, err := s.PlanRetry(ctx, sel, bulk.Spec(o))
+		p, err := s.PlanRetry(ctx, sel, bulkFlags.Spec(o))
 		if errors.Is(err, tree.ErrStrict) && a.Flags.JSON { // the text has only the findings, so that they stand out
 			p.Result.DryRun = true
 			return cmp.Or(WriteRetry(a, p.Result), err)
@@ -129,7 +130,7 @@ retried. Orphans, and work that was rejected, dismissed, given up or replaced, a
 		if !sel.ByID && !p.Empty && !a.Flags.JSON && (s.DryRun || !a.Flags.Yes) { // a person reads the plan
 			warnOfUnusual(ctx, a, s, sel.Filter)
 		}
-		bulk.WarnOfUnreachableStop(a, p.Result.Jobs+p.Result.Reopened)
+		bulkFlags.WarnOfUnreachableStop(a, p.Result.Jobs+p.Result.Reopened)
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), endOfRetry(p.Result, strict).report(a))
 		}
@@ -147,7 +148,7 @@ retried. Orphans, and work that was rejected, dismissed, given up or replaced, a
 				a.WriteLifts("hold", p.Result.Lifts)
 				warnWithoutPlan(a, &p.Result)
 			}
-			return retryInBulk(ctx, a, s.Store, p, bulk, strict)
+			return retryInBulk(ctx, a, s.Store, p, bulkFlags, strict)
 		}
 		err = p.Apply(ctx)
 		a.HintRerun(ctx, err)
@@ -173,7 +174,7 @@ func needsConfirmation(r view.Retry, byID, inTerminal bool) bool {
 }
 
 // addRestoreFlags adds the options of a retry that "dlq edit" has too, and returns their names.
-func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
+func addRestoreFlags(flags *pflag.FlagSet, o *deadletter.RestoreOptions) []string {
 	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
 	flags.BoolVar(&o.Detach, "detach", false, "restore each orphan as the root of a new tree")
 	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
@@ -188,19 +189,19 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 }
 
 // retryInBulk runs a planned retry as a bulk operation. If strict is set, the command fails if the retry left out any of the plan.
-func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[view.Retry], bulk jobcmd.BulkFlags, strict bool) error {
+func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[view.Retry], bulkFlags jobcmd.BulkFlags, strict bool) error {
 	plan := p.Result
-	err := jobcmd.RunBulk(ctx, a, st, p, bulk, func(b dlq.Bulk) error {
+	err := jobcmd.RunBulk(ctx, a, st, p, bulkFlags, func(b bulk.Bulk) error {
 		p.Result.SetBulk(b)
 		return WriteRetry(a, p.Result)
 	})
 	if err != nil {
 		return err
 	}
-	if bulk.NoWait { // the plan tells what the operation will not accept
+	if bulkFlags.NoWait { // the plan tells what the operation will not accept
 		return endOfRetry(plan, strict).report(a)
 	}
-	b, err := st.Bulk(ctx, p.Started.ID)
+	b, err := bulk.Get(ctx, pgdb.Of(st), p.Started.ID)
 	if err != nil {
 		return err
 	}
@@ -281,7 +282,7 @@ func suggestTrees(ctx context.Context, a *app.App, st *store.Store, refusals []v
 		if err != nil {
 			continue // the hint is optional
 		}
-		switch plan, matched, err := dlq.New(st).PlanMatching(ctx, dlq.Options{}, dlq.Filter{RootID: job.RootID}); {
+		switch plan, matched, err := deadletter.PreviewMatching(ctx, pgdb.Of(st), deadletter.DeadFilter{RootID: job.RootID}, deadletter.RestoreOptions{}); {
 		case err != nil || matched == 0:
 		case plan.Jobs > 0:
 			a.Hint("hint: to retry the dead letters of its tree, run: coppice dlq retry --tree %d", job.RootID)

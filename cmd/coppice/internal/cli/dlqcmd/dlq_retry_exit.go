@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -35,7 +35,7 @@ func endOfRetry(r view.Retry, failOnRefused bool) retryEnd {
 
 // endOfBulk describes a bulk retry that is done, and has no shortfall by its own counts. It cannot know what vanished while the prompt
 // was open, so this compares it with its plan.
-func endOfBulk(b *dlq.Bulk, plan view.Retry, failOnRefused bool) retryEnd {
+func endOfBulk(b *bulk.Bulk, plan view.Retry, failOnRefused bool) retryEnd {
 	end := retryEnd{failOnRefused: failOnRefused, leftOut: max(b.Refused+b.Sums.Handled, int64(plan.Trees)-b.Trees-b.Sums.Skipped)}
 	if plan.Matched != nil && b.Matched < *plan.Matched {
 		end.shortfall = human.Inflect(*plan.Matched-b.Matched, "planned dead letter was", "planned dead letters were") +

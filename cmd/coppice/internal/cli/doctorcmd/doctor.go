@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -224,7 +224,7 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 		err = c.addExpiredHistory(ctx, st)
 	}
 	if err == nil {
-		c.status, err = dlq.New(st).Status(ctx, dlq.StatusFilter{})
+		c.status, err = summary.Read(ctx, pgdb.Of(st), nil, summary.MaxRows)
 	}
 	return c.unlessExplained(err)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -31,8 +30,8 @@ type findings struct {
 	report   store.Report
 	repaired []storetype.Repaired
 	notes    []string
-	growth   string      // what takes much space without a limit, if anything
-	status   *dlq.Status // nil: it could not be read
+	growth   string          // what takes much space without a limit, if anything
+	status   *summary.Status // nil: it could not be read
 }
 
 func (c *findings) view(examined view.Database) view.Diagnosis {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
@@ -63,7 +62,7 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 }
 
 // scheduleLines returns the lines of a status about schedules. A single overdue one has none, because its problem says the same.
-func scheduleLines(s *dlq.Status, groups summary.Groups) (lines []statusLine) {
+func scheduleLines(s *summary.Status, groups summary.Groups) (lines []statusLine) {
 	add := func(label string, names []string) {
 		if len(names) > 0 {
 			lines = append(lines, statusLine{label, human.OneLine(strings.Join(names, ", "), 40), []string{"schedule", "list"}})

@@ -87,7 +87,7 @@ type statusLine struct {
 }
 
 // formatStatus returns the text of a status. Suggested commands keep to the queues, and are never truncated.
-func formatStatus(a *app.App, s *dlq.Status, queues []string, missingNodes ...string) string {
+func formatStatus(a *app.App, s *summary.Status, queues []string, missingNodes ...string) string {
 	var scope []string
 	for _, queue := range queues {
 		scope = append(scope, "--queue", queue)
@@ -129,7 +129,7 @@ func suggest(a *app.App, args ...string) string {
 // maxSuggestedTrees is how many trees a suggested command names.
 const maxSuggestedTrees = 10
 
-func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusLine {
+func statusLines(s *summary.Status, groups summary.Groups, scope []string) []statusLine {
 	lines := []statusLine{{label: "dead letters", value: "none"}}
 	explained := summary.ExplainedOf(s)
 	switch {
@@ -140,7 +140,7 @@ func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusL
 		lines[0].value = fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
 		lines[0].next = nextForDeadLetters(s, scope)
 	}
-	add := func(label string, c dlq.StatusCount, detail string, next ...string) {
+	add := func(label string, c summary.Count, detail string, next ...string) {
 		switch {
 		case c.N > 0:
 			lines = append(lines, statusLine{label, formatCount(c) + detail, append(next, scope...)})
@@ -190,7 +190,7 @@ func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusL
 }
 
 // supersededLine suggests deleting superseded dead letters, unless a later run has yet to do their work.
-func supersededLine(s *dlq.Status, scope []string) statusLine {
+func supersededLine(s *summary.Status, scope []string) statusLine {
 	text := human.Count(s.SupersededLetters) + " of them, replaced by a later run"
 	if later := summary.UnfinishedSuccessor(s); later != 0 {
 		return statusLine{"superseded", text + "; tree " + later.String() + " has not completed", []string{"tree", "show", later.String()}}
@@ -203,7 +203,7 @@ func supersededLine(s *dlq.Status, scope []string) statusLine {
 }
 
 // nextForDeadLetters suggests a retry of all causes but those that died again, unless all dead letters are superseded or given up.
-func nextForDeadLetters(s *dlq.Status, scope []string) []string {
+func nextForDeadLetters(s *summary.Status, scope []string) []string {
 	retry := []string{"dlq", "retry", "--dry-run"}
 	left := s.SupersededLetters
 	for _, n := range summary.GivenUp(s) {
@@ -222,7 +222,7 @@ func nextForDeadLetters(s *dlq.Status, scope []string) []string {
 	return slices.Concat(retry, []string{"--only", "--exclude-cause", strings.Join(s.DiedAgain, ",")}, scope)
 }
 
-func workersLine(w dlq.StatusWorkers) statusLine {
+func workersLine(w summary.Workers) statusLine {
 	line := statusLine{"workers", human.Count(w.Live) + " live", []string{"worker", "list"}}
 	if w.Stopping > 0 {
 		line.value += ", " + human.Count(w.Stopping) + " draining"
@@ -237,36 +237,36 @@ func workersLine(w dlq.StatusWorkers) statusLine {
 	return line
 }
 
-func formatCount(c dlq.StatusCount) string { return human.Count(c.N) + app.TextIf(c.AtLeast, "+") }
+func formatCount(c summary.Count) string { return human.Count(c.N) + app.TextIf(c.AtLeast, "+") }
 
-func pluralCount(c dlq.StatusCount, noun string) string {
+func pluralCount(c summary.Count, noun string) string {
 	return formatCount(c) + " " + noun + app.TextIf(c.N != 1 || c.AtLeast, "s")
 }
 
 // attentionSummary lists in one line why a status needs attention.
-func attentionSummary(s *dlq.Status) string {
+func attentionSummary(s *summary.Status) string {
 	var parts []string
-	add := func(c dlq.StatusCount, noun string) {
+	add := func(c summary.Count, noun string) {
 		if c.N > 0 {
 			parts = append(parts, pluralCount(c, noun))
 		}
 	}
-	unfinished := dlq.StatusCount{}
+	unfinished := summary.Count{}
 	for _, bulk := range s.Bulks {
 		if !bulk.State.Ended() {
 			unfinished.N++
 		}
 	}
-	add(dlq.StatusCount{N: s.DeadLetters}, "dead letter")
+	add(summary.Count{N: s.DeadLetters}, "dead letter")
 	add(s.StalledTrees, "stalled tree")
 	add(s.Orphans, "orphan")
 	add(s.HeldTrees, "held tree")
-	add(dlq.StatusCount{N: int64(len(s.PausedQueues))}, "paused queue")
-	add(dlq.StatusCount{N: int64(s.Workers.Expired)}, "expired worker")
-	add(dlq.StatusCount{N: int64(len(s.OverdueSchedules)), AtLeast: len(s.OverdueSchedules) == 10}, "overdue schedule")
-	add(dlq.StatusCount{N: int64(len(s.FailingSchedules)), AtLeast: len(s.FailingSchedules) == 10}, "failing schedule")
+	add(summary.Count{N: int64(len(s.PausedQueues))}, "paused queue")
+	add(summary.Count{N: int64(s.Workers.Expired)}, "expired worker")
+	add(summary.Count{N: int64(len(s.OverdueSchedules)), AtLeast: len(s.OverdueSchedules) == 10}, "overdue schedule")
+	add(summary.Count{N: int64(len(s.FailingSchedules)), AtLeast: len(s.FailingSchedules) == 10}, "failing schedule")
 	add(unfinished, "unfinished bulk operation")
-	problems := dlq.StatusCount{}
+	problems := summary.Count{}
 	groups, _ := summary.GroupProblems(s)
 	for _, e := range summary.Entries(s, groups) {
 		isUrgent := e.Problem != nil && e.Problem.NeedsAttention

@@ -8,14 +8,14 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // formatProblems returns each problem or group of problems, with its next command.
-func formatProblems(a *app.App, s *dlq.Status, groups summary.Groups, incomplete bool) string {
+func formatProblems(a *app.App, s *summary.Status, groups summary.Groups, incomplete bool) string {
 	b := &strings.Builder{}
 	for _, e := range summary.Entries(s, groups) {
 		switch g := e.Group; {
@@ -33,7 +33,7 @@ func formatProblems(a *app.App, s *dlq.Status, groups summary.Groups, incomplete
 }
 
 // formatProblem writes a problem with its errors and its last related change.
-func formatProblem(a *app.App, b *strings.Builder, s *dlq.Status, p view.StatusProblem) {
+func formatProblem(a *app.App, b *strings.Builder, s *summary.Status, p view.StatusProblem) {
 	fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), human.OneLine(p.Text, 1000))
 	for _, line := range slices.Concat(p.Also, p.Errors) {
 		fmt.Fprintf(b, "    %s\n", human.OneLine(line, 1000))
@@ -54,8 +54,8 @@ func formatProblem(a *app.App, b *strings.Builder, s *dlq.Status, p view.StatusP
 
 // formatCauses writes two lines for each cause: its size and next command, and what its errors have in common. A third tells equal errors
 // apart. It leaves out the dead letters that a problem has shown, unless a retry has not helped their cause.
-func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string) {
-	var causes []dlq.Cause
+func formatCauses(a *app.App, b *strings.Builder, s *summary.Status, scope []string) {
+	var causes []deadletter.DeadCause
 	above := map[string]int64{}
 	for _, c := range s.Causes {
 		rest := c
@@ -67,13 +67,13 @@ func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string)
 			above[c.ID] = c.Count - rest.Count
 		}
 	}
-	slices.SortStableFunc(causes, func(x, y dlq.Cause) int { return cmp.Compare(y.Count, x.Count) })
+	slices.SortStableFunc(causes, func(x, y deadletter.DeadCause) int { return cmp.Compare(y.Count, x.Count) })
 	if len(causes) == 0 && !s.MoreCauses {
 		return
 	}
 	subjects, widest := make([]string, len(causes)), 0
 	for i, c := range causes {
-		trees := pluralCount(dlq.StatusCount{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
+		trees := pluralCount(summary.Count{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
 		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees + app.TextIf(slices.Contains(s.DiedAgain, c.ID), ", died again")
 		subjects[i] += app.TextIf(s.SupersededCauses[c.ID] >= c.Count, ", superseded")
 		subjects[i] += app.TextIf(summary.GivenUp(s)[c.ID] >= c.Count, ", given up")

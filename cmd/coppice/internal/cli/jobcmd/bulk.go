@@ -10,8 +10,11 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -54,21 +57,21 @@ States:
 			use: "pause", short: "Pause a bulk operation", done: "paused",
 			long: "Pause a bulk operation until it is resumed or cancelled.\n\n" +
 				"A batch in progress, of at most 4,000 entries, finishes first.",
-			run: (*store.Store).PauseBulk,
+			run: bulk.Pause,
 		}),
 		bulkActionCommand(a, bulkAction{
 			use: "resume", short: "Resume a paused bulk operation", done: "resumed", resumes: true,
-			long: "Resume a paused bulk operation where it left off.", run: (*store.Store).ResumeBulk,
+			long: "Resume a paused bulk operation where it left off.", run: bulk.Resume,
 		}),
 		bulkActionCommand(a, bulkAction{
 			use: "cancel", short: "Cancel a bulk operation", done: "cancelled", irreversible: true,
-			long: "Cancel a bulk operation without undoing the work it has done.", run: (*store.Store).CancelBulk,
+			long: "Cancel a bulk operation without undoing the work it has done.", run: bulk.Cancel,
 		}),
 	)
 }
 
 // openBulk parses the ID of a bulk operation, opens a session and reads the operation.
-func openBulk(a *app.App, cmd *cobra.Command, arg string) (*ops.Session, *store.Bulk, error) {
+func openBulk(a *app.App, cmd *cobra.Command, arg string) (*ops.Session, *bulk.Bulk, error) {
 	id, err := app.ParseID(cmd, arg)
 	if err != nil {
 		return nil, nil, err
@@ -77,16 +80,16 @@ func openBulk(a *app.App, cmd *cobra.Command, arg string) (*ops.Session, *store.
 	if err != nil {
 		return nil, nil, err
 	}
-	b, err := s.Bulk(cmd.Context(), store.BulkID(id))
+	b, err := s.Bulk(cmd.Context(), dlqtype.BulkID(id))
 	if err == nil {
 		err = a.ConcealBulks(cmd.Context(), s.Store, *b)
 	}
-	return s, b, bulkNotFound(store.BulkID(id), err)
+	return s, b, bulkNotFound(dlqtype.BulkID(id), err)
 }
 
 // bulkNotFound replaces store.ErrNoBulk with a message that names the ID.
-func bulkNotFound(id store.BulkID, err error) error {
-	if errors.Is(err, store.ErrNoBulk) {
+func bulkNotFound(id dlqtype.BulkID, err error) error {
+	if errors.Is(err, bulk.ErrNoBulk) {
 		return fmt.Errorf("bulk operation %d not found", id)
 	}
 	return err
@@ -113,14 +116,14 @@ Columns:
 			if err != nil {
 				return err
 			}
-			rows, err := s.Bulks(cmd.Context(), store.BulkID(before), limit)
+			rows, err := s.Bulks(cmd.Context(), dlqtype.BulkID(before), limit)
 			if err == nil {
 				err = a.ConcealBulks(cmd.Context(), s.Store, rows...)
 			}
 			if err != nil {
 				return err
 			}
-			defer app.HintNextPage(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
+			defer app.HintNextPage(a, rows, limit, func(last bulk.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
 			return app.WriteList(a, rows, "bulk operations", view.NewBulk, writeBulks)
 		},
 	}
@@ -130,7 +133,7 @@ Columns:
 	return cmd
 }
 
-func writeBulks(a *app.App, rows []store.Bulk) error {
+func writeBulks(a *app.App, rows []bulk.Bulk) error {
 	t := term.NewTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
 	for _, b := range rows {
 		t.AddRow(
@@ -169,11 +172,11 @@ type bulkAction struct {
 	use, short, long, done string
 	irreversible           bool // requires confirmation
 	resumes                bool // names the pause that it lifts
-	run                    func(*store.Store, context.Context, store.BulkID, store.By) (bool, error)
+	run                    func(context.Context, *pgdb.DB, dlqtype.BulkID, store.By) (bool, error)
 }
 
 // confirmCancel says what the cancellation of a bulk operation leaves undone and what it lets reapers delete, and asks.
-func confirmCancel(a *app.App, cmd *cobra.Command, s *ops.Session, b *store.Bulk) error {
+func confirmCancel(a *app.App, cmd *cobra.Command, s *ops.Session, b *bulk.Bulk) error {
 	what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.",
 		b.ID, bulkKind(b), human.Count(b.Left()), human.Count(b.Matched))
 	if b.Rerun != nil && b.Rerun.Downstream {
@@ -215,7 +218,7 @@ func bulkActionCommand(a *app.App, action bulkAction) *cobra.Command {
 				}
 				a.WriteLifts("pause", lifts)
 			}
-			changed, err := action.run(st, cmd.Context(), id, a.Flags.By)
+			changed, err := action.run(cmd.Context(), pgdb.Of(st), id, a.Flags.By)
 			if err != nil {
 				return bulkNotFound(id, err)
 			}

@@ -9,25 +9,28 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
 
-func bulkColor(s store.BulkState) term.Color {
+func bulkColor(s dlqtype.BulkState) term.Color {
 	switch s {
-	case store.BulkDone:
+	case dlq.BulkDone:
 		return term.Green
-	case store.BulkStopped:
+	case dlq.BulkStopped:
 		return term.Red
-	case store.BulkPaused, store.BulkCancelled:
+	case dlq.BulkPaused, dlq.BulkCancelled:
 		return term.Yellow
 	}
 	return term.Blue
 }
 
 // bulkKind names what an operation does. On live jobs, that is its command, such as "tree release".
-func bulkKind(b *store.Bulk) string {
+func bulkKind(b *bulk.Bulk) string {
 	if b.Live == nil {
 		return string(b.Kind)
 	}
@@ -35,7 +38,7 @@ func bulkKind(b *store.Bulk) string {
 }
 
 // bulkNoun names an entry of the operation.
-func bulkNoun(b *store.Bulk) string {
+func bulkNoun(b *bulk.Bulk) string {
 	switch {
 	case b.Rerun != nil:
 		return "tree"
@@ -46,7 +49,7 @@ func bulkNoun(b *store.Bulk) string {
 }
 
 // bulkDeaths counts the restored jobs that died again, or the failed trees of a rerun, with "+" if more may follow.
-func bulkDeaths(b *store.Bulk) string {
+func bulkDeaths(b *bulk.Bulk) string {
 	if b.Rerun != nil {
 		o := b.Rerun.Outcomes
 		return human.Count(o.Failed) + app.TextIf(o.Live+o.Unknown > 0 || !b.State.Ended(), "+")
@@ -56,11 +59,11 @@ func bulkDeaths(b *store.Bulk) string {
 	} else if o != nil {
 		return human.Count(max(o.Died, b.Died)) + "+"
 	}
-	return human.Count(b.Died) + app.TextIf(b.Kind == store.BulkRetry, "+")
+	return human.Count(b.Died) + app.TextIf(b.Kind == dlq.BulkRetry, "+")
 }
 
 // describeOutcomes counts the restored jobs by outcome, and says whether that is final.
-func describeOutcomes(o *store.BulkOutcomes) string {
+func describeOutcomes(o *bulk.Outcomes) string {
 	text := fmt.Sprintf("%s completed, %s died again, %s cancelled", human.Count(o.Completed), human.Count(o.Died), human.Count(o.Cancelled))
 	if o.Final {
 		return text + " (final)"
@@ -71,7 +74,7 @@ func describeOutcomes(o *store.BulkOutcomes) string {
 }
 
 // bulkFields describes a bulk operation.
-func bulkFields(a *app.App, b *store.Bulk) []term.Field {
+func bulkFields(a *app.App, b *bulk.Bulk) []term.Field {
 	what := "selected by ID"
 	if b.Filter != nil {
 		what = describeFilter(b.Filter)
@@ -136,7 +139,7 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 	}
 	for _, r := range b.Refusals {
 		text := r.String()
-		if b.Kind == store.BulkRetry && deadletter.IsOrphaned(r.Because) { // only a plan knows which options work
+		if b.Kind == dlq.BulkRetry && deadletter.IsOrphaned(r.Because) { // only a plan knows which options work
 			text = fmt.Sprintf("dead letter %d is an orphan; for the ways to run it, see: coppice dlq retry --id %[1]d --dry-run", r.ID)
 		}
 		fields = append(fields, term.Field{"refused", human.Sanitize(text)})
@@ -148,7 +151,7 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 }
 
 // describeMatched accounts for all entries.
-func describeMatched(b *store.Bulk) string {
+func describeMatched(b *bulk.Bulk) string {
 	processed := b.Matched - b.Left()
 	text := fmt.Sprintf("%s at the start, %s left, %s processed",
 		human.Inflect(b.Matched, "entry", "entries"), human.Count(b.Left()), human.Count(processed))
@@ -159,7 +162,7 @@ func describeMatched(b *store.Bulk) string {
 }
 
 // describeOptions lists the retry options by their flag names. It returns "" for the defaults.
-func describeOptions(o store.RestoreOptions) string {
+func describeOptions(o deadletter.RestoreOptions) string {
 	var words []string
 	for _, option := range []struct {
 		name string
@@ -191,7 +194,7 @@ func describeOptions(o store.RestoreOptions) string {
 }
 
 // describeRefusedBy lists the counts of refusals with their reasons.
-func describeRefusedBy(counts map[store.RefusedBecause]int64) string {
+func describeRefusedBy(counts map[deadletter.RefusedBecause]int64) string {
 	var why []string
 	for _, because := range slices.Sorted(maps.Keys(counts)) {
 		why = append(why, human.Count(counts[because])+" "+string(because))
@@ -200,14 +203,14 @@ func describeRefusedBy(counts map[store.RefusedBecause]int64) string {
 }
 
 // bulkSummary summarizes the progress of a bulk operation in a sentence.
-func bulkSummary(b *store.Bulk) string {
+func bulkSummary(b *bulk.Bulk) string {
 	sum := human.Plural(b.Jobs, "dead letter") + " restored in " + human.Plural(b.Trees, "tree")
 	switch {
 	case b.Live != nil:
 		sum = jobBulkSummary(b)
 	case b.Rerun != nil:
 		sum = rerunBulkSummary(b)
-	case b.Kind == store.BulkDelete:
+	case b.Kind == dlq.BulkDelete:
 		sum = human.Plural(b.Jobs, "dead letter") + " deleted"
 		if b.Resumed > 0 {
 			sum += ", " + human.Plural(b.Resumed, "finalizer") + " resumed"

@@ -12,7 +12,9 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -20,8 +22,8 @@ import (
 // BulkFlags configure a bulk operation.
 type BulkFlags struct {
 	Rate    float64
-	canary  dlq.Canary
-	stop    dlq.BulkStop
+	canary  bulk.Canary
+	stop    bulk.Stop
 	stopSet bool // --stop was set
 	NoWait  bool
 	wait    bool // for the final outcomes of a retry
@@ -48,7 +50,7 @@ func (b *BulkFlags) AddCommon(flags *pflag.FlagSet) {
 func (b *BulkFlags) addCanary(flags *pflag.FlagSet, verb string) {
 	flags.IntVar(&b.canary.Trees, "canary", 0, "number of trees to "+verb+" first as a test")
 	flags.Float64Var(&b.canary.Share, "canary-share", 1, "share of the canary that must succeed, e.g. 0.8 or 80%")
-	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "time allowed for the canary to succeed")
+	flags.DurationVar(&b.canary.Within, "canary-within", bulk.DefaultCanaryWithin, "time allowed for the canary to succeed")
 	app.GroupFlags(flags, app.BulkGroup, "canary", "canary-share", "canary-within")
 }
 
@@ -57,7 +59,7 @@ func (b *BulkFlags) AddRetry(flags *pflag.FlagSet) {
 	b.AddCommon(flags)
 	b.addCanary(flags, "retry")
 	flags.Float64Var(&b.stop.Share, "stop", 0, "stop if more than this share of jobs fails again, e.g. 0.2 or 20%")
-	flags.IntVar(&b.stop.After, "stop-after", store.DefaultStopAfter, "minimum number of finished jobs before --stop applies")
+	flags.IntVar(&b.stop.After, "stop-after", bulk.DefaultStopAfter, "minimum number of finished jobs before --stop applies")
 	flags.BoolVar(&b.wait, "wait", false, waitHelp)
 	app.GroupFlags(flags, app.BulkGroup, "wait", "stop", "stop-after")
 }
@@ -69,8 +71,8 @@ func AnyBulkFlagSet(flags *pflag.FlagSet) (set bool) {
 }
 
 // Spec returns the bulk retry for the flags and options, without a selection.
-func (b *BulkFlags) Spec(o dlq.Options) dlq.BulkSpec {
-	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Options: o, Pace: b.Rate}
+func (b *BulkFlags) Spec(o deadletter.RestoreOptions) bulk.Spec {
+	spec := bulk.Spec{Kind: dlq.BulkRetry, Options: o, Pace: b.Rate}
 	if b.canary.Trees != 0 {
 		spec.Canary = &b.canary
 	}
@@ -81,7 +83,7 @@ func (b *BulkFlags) Spec(o dlq.Options) dlq.BulkSpec {
 }
 
 // Check validates the flags.
-func (b *BulkFlags) Check(cmd *cobra.Command, o dlq.Options) error {
+func (b *BulkFlags) Check(cmd *cobra.Command, o deadletter.RestoreOptions) error {
 	isSet := cmd.Flags().Changed
 	switch { // a zero may come from a script's arithmetic
 	case isSet("rate") && b.Rate == 0:
@@ -120,7 +122,7 @@ func (b *BulkFlags) WarnOfUnreachableStop(a *app.App, jobs int) {
 // RunBulk applies a plan that is not empty as a bulk operation, and watches it unless --no-wait is set. With --json it prints
 // no progress, and calls writeJSON with the operation's last state.
 func RunBulk[R any](
-	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, writeJSON func(dlq.Bulk) error,
+	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, writeJSON func(bulk.Bulk) error,
 ) error {
 	p.InBulk = true
 	err := p.Apply(ctx)
@@ -137,13 +139,13 @@ func RunBulk[R any](
 		return watchBulk(ctx, a, st, id, flags.wait)
 	case !flags.NoWait:
 		warned := ""
-		warn := func(b dlq.Bulk) {
-			if b.Why != warned && cluster.NumberOf(id) != 0 && b.Why != "" && b.State == store.BulkRunning { // it may wait long for a node
+		warn := func(b bulk.Bulk) {
+			if b.Why != warned && cluster.NumberOf(id) != 0 && b.Why != "" && b.State == dlq.BulkRunning { // it may wait long for a node
 				warned = b.Why
 				a.Hint("bulk %d is waiting: %s", id, human.OneLine(b.Why, 1000))
 			}
 		}
-		if b, err = st.RunBulk(ctx, id, warn); err != nil {
+		if b, err = bulk.Run(ctx, pgdb.Of(st), id, warn); err != nil {
 			writeDetached(a, id)
 			return err
 		}
@@ -156,11 +158,11 @@ func RunBulk[R any](
 
 // bulkExitError fails the command if a bulk operation has ended with a shortfall. An operation that is neither a retry nor a rerun fails only if
 // it stopped, was cancelled, or had all its entries refused.
-func bulkExitError(a *app.App, b *dlq.Bulk) error {
+func bulkExitError(a *app.App, b *bulk.Bulk) error {
 	if !b.State.Ended() {
 		return nil
 	}
-	if b.Kind == store.BulkRetry || b.Kind == store.BulkRerun {
+	if b.Kind == dlq.BulkRetry || b.Kind == store.BulkRerun {
 		if why := bulk.Shortfall(b); why != "" {
 			a.Hint("the %s is incomplete: %s", b.Kind, why)
 			return app.ErrReported
@@ -168,7 +170,7 @@ func bulkExitError(a *app.App, b *dlq.Bulk) error {
 		return bulk.StrictRetryError(b)
 	}
 	left := b.Refused + b.Failed
-	if b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0 {
+	if b.State != dlq.BulkDone || b.Jobs+b.Sums.Skipped == 0 && left > 0 {
 		return app.ErrReported
 	}
 	return bulk.StrictRetryError(b)

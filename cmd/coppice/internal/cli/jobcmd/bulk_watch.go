@@ -11,9 +11,11 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -49,7 +51,7 @@ does, and with --wait also unless all these jobs, or all its new trees, complete
 			if err != nil {
 				return err
 			}
-			return watchBulk(cmd.Context(), a, st, store.BulkID(id), wait)
+			return watchBulk(cmd.Context(), a, st, dlqtype.BulkID(id), wait)
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, waitHelp)
@@ -60,7 +62,7 @@ does, and with --wait also unless all these jobs, or all its new trees, complete
 // watchBulk runs a bulk operation until it ends, and prints its progress and result. Progress is a bar on a terminal, a
 // periodic line elsewhere, or a JSON line for each change. If ctx ends first, it prints how to resume watching, and
 // reapers continue the operation.
-func watchBulk(ctx context.Context, a *app.App, st *store.Store, id store.BulkID, wait bool) error {
+func watchBulk(ctx context.Context, a *app.App, st *store.Store, id dlqtype.BulkID, wait bool) error {
 	b, err := a.ReadBulk(ctx, st, id)
 	if err != nil && ctx.Err() != nil {
 		writeDetached(a, id)
@@ -73,9 +75,9 @@ func watchBulk(ctx context.Context, a *app.App, st *store.Store, id store.BulkID
 	if !a.Flags.JSON && !b.State.Ended() {
 		w.progress = a.NewProgress(bulkLabel(b), max(1, b.Matched))
 	}
-	ended, err := st.RunBulk(ctx, id, w.update)
+	ended, err := bulk.Run(ctx, pgdb.Of(st), id, w.update)
 	if w.progress != nil {
-		w.progress.Finish(err == nil && ended.State == store.BulkDone)
+		w.progress.Finish(err == nil && ended.State == dlq.BulkDone)
 	}
 	switch {
 	case err != nil: // the operation is stored, so it survives Ctrl-C or a lost connection
@@ -91,14 +93,14 @@ func watchBulk(ctx context.Context, a *app.App, st *store.Store, id store.BulkID
 		w.writeJSON(*ended)
 		return errors.Join(w.err, bulkExitError(a, ended))
 	}
-	if ended, err = st.Bulk(ctx, id); err != nil { // includes the latest failures
+	if ended, err = bulk.Get(ctx, pgdb.Of(st), id); err != nil { // includes the latest failures
 		return err
 	}
 	return writeEndedBulk(ctx, a, st, withCurrentOutcomes(ctx, st, ended), wait)
 }
 
 // writeEndedBulk prints the result of an operation and, for a retry, its outcomes.
-func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.Bulk, wait bool) error {
+func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *bulk.Bulk, wait bool) error {
 	why := app.TextIf(b.Why != "", "; reason: "+human.OneLine(b.Why, 1000))
 	_, err := fmt.Fprintf(a.Out, "bulk %d %s: %s%s\n", b.ID, b.State, bulkSummary(b), why)
 	if err != nil {
@@ -118,7 +120,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 			a.Hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
 		}
 	}
-	if b.Kind != store.BulkRetry || b.Jobs == 0 {
+	if b.Kind != dlq.BulkRetry || b.Jobs == 0 {
 		return bulkExitError(a, b)
 	}
 	if wait {
@@ -155,7 +157,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 }
 
 // bulkOutcomes returns an ended operation with its current outcomes or, if wait is set, its last ones.
-func bulkOutcomes(ctx context.Context, st *store.Store, b *store.Bulk, wait bool, progress func(store.Bulk)) (*store.Bulk, error) {
+func bulkOutcomes(ctx context.Context, st *store.Store, b *bulk.Bulk, wait bool, progress func(bulk.Bulk)) (*bulk.Bulk, error) {
 	if wait {
 		return bulk.WaitOutcomes(ctx, pgdb.Of(st), b.ID, progress)
 	}
@@ -166,20 +168,20 @@ func bulkOutcomes(ctx context.Context, st *store.Store, b *store.Bulk, wait bool
 const outcomesTimeout = 2 * time.Second
 
 // withCurrentOutcomes recounts the outcomes of a retry. If that fails or takes long, a reaper's last count serves.
-func withCurrentOutcomes(ctx context.Context, st *store.Store, b *store.Bulk) *store.Bulk {
-	if b.Kind != store.BulkRetry || b.Outcomes != nil && b.Outcomes.Final {
+func withCurrentOutcomes(ctx context.Context, st *store.Store, b *bulk.Bulk) *bulk.Bulk {
+	if b.Kind != dlq.BulkRetry || b.Outcomes != nil && b.Outcomes.Final {
 		return b
 	}
 	ctx, cancel := context.WithTimeout(ctx, outcomesTimeout)
 	defer cancel()
-	if current, err := dlq.New(st).CountOutcomes(ctx, b.ID); err == nil {
+	if current, err := bulk.CountOutcomes(ctx, pgdb.Of(st), b.ID); err == nil {
 		b.Outcomes = current.Outcomes
 	}
 	return b
 }
 
 // writeDetached prints the commands that control a bulk operation in the background.
-func writeDetached(a *app.App, id store.BulkID) {
+func writeDetached(a *app.App, id dlqtype.BulkID) {
 	a.Hint(`bulk %[1]d continues in the background if a reaper is running
   watch   coppice bulk watch %[1]d
   pause   coppice bulk pause %[1]d
@@ -188,9 +190,9 @@ func writeDetached(a *app.App, id store.BulkID) {
 
 // bulkWatcher prints the progress of a bulk operation.
 type bulkWatcher struct {
-	filter   *store.DeadFilter // as it may be printed
-	live     *store.JobBulk    // likewise
-	rerun    *store.RerunBulk  // likewise
+	filter   *deadletter.DeadFilter // as it may be printed
+	live     *dlqtype.JobBulk       // likewise
+	rerun    *bulk.RerunBulk        // likewise
 	app      *app.App
 	progress *term.Progress // nil: none
 
@@ -199,7 +201,7 @@ type bulkWatcher struct {
 	err   error  // write errors
 }
 
-func (w *bulkWatcher) update(b store.Bulk) {
+func (w *bulkWatcher) update(b bulk.Bulk) {
 	label := bulkLabel(&b)
 	if w.progress != nil {
 		if label != w.label && !b.State.Ended() {
@@ -216,7 +218,7 @@ func (w *bulkWatcher) update(b store.Bulk) {
 }
 
 // writeJSON prints a line if the operation has changed.
-func (w *bulkWatcher) writeJSON(b store.Bulk) {
+func (w *bulkWatcher) writeJSON(b bulk.Bulk) {
 	state := fmt.Sprint(bulkLabel(&b), b.Done, b.Jobs, b.Died, b.State.Ended() && b.Err() != nil)
 	if b.Outcomes != nil {
 		state += describeOutcomes(b.Outcomes)
@@ -234,7 +236,7 @@ func (w *bulkWatcher) writeJSON(b store.Bulk) {
 }
 
 // bulkLabel returns the label of the progress bar: the state, or "waiting". All labels have the same length.
-func bulkLabel(b *dlq.Bulk) string {
+func bulkLabel(b *bulk.Bulk) string {
 	if b.Why != "" && !b.State.Ended() { // waiting for locks; the locked trees vary, so the label omits them
 		return "waiting"
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,7 +21,7 @@ const maxPlanLines = 20
 
 // runDownstream is "tree rerun --downstream".
 func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []string, request ops.Rerun) error {
-	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
+	if err := f.bulk.Check(cmd, deadletter.RestoreOptions{}); err != nil {
 		return err
 	}
 	if cmd.Flags().Changed("canary") {

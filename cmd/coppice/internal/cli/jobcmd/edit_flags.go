@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
 	"github.com/coppicehq/coppice/tree"
@@ -62,7 +62,7 @@ func AddEditSelection(cmd, selection *cobra.Command) {
 }
 
 // Read returns the edit for all selected jobs, and the complete edits of those that have values of their own.
-func (f *EditFlags) Read(cmd *cobra.Command) (common dlq.Edit, own map[tree.ID]dlq.Edit, err error) {
+func (f *EditFlags) Read(cmd *cobra.Command) (common deadletter.Edit, own map[tree.ID]deadletter.Edit, err error) {
 	if common, err = f.readCommon(cmd); err != nil {
 		return common, nil, err
 	}
@@ -74,7 +74,7 @@ func (f *EditFlags) Read(cmd *cobra.Command) (common dlq.Edit, own map[tree.ID]d
 	if err != nil {
 		return common, nil, err
 	}
-	common.Fields, own = fields[0], map[tree.ID]dlq.Edit{}
+	common.Fields, own = fields[0], map[tree.ID]deadletter.Edit{}
 	addOwn := func(id tree.ID) {
 		edit := common
 		if edit.Fields = slices.Concat(common.Fields, fields[id]); patches[id] != nil {
@@ -96,9 +96,9 @@ func (f *EditFlags) Read(cmd *cobra.Command) (common dlq.Edit, own map[tree.ID]d
 		}
 		return common, nil, app.Usage(cmd, "nothing to edit: pass --set, --unset, --patch, --args, --tag, --priority%s", last)
 	}
-	spec := dlq.EditSpec{Edits: own}
+	spec := deadletter.EditSpec{Edits: own}
 	if len(own) == 0 {
-		spec = dlq.EditSpec{Filter: dlq.Filter{All: true}, Edit: common}
+		spec = deadletter.EditSpec{Filter: deadletter.DeadFilter{All: true}, Edit: common}
 	}
 	if err := spec.Check(); err != nil {
 		return common, nil, app.Usage(cmd, "%s", app.Unprefixed(err))
@@ -107,7 +107,7 @@ func (f *EditFlags) Read(cmd *cobra.Command) (common dlq.Edit, own map[tree.ID]d
 }
 
 // readCommon reads the flags that cannot name a job.
-func (f *EditFlags) readCommon(cmd *cobra.Command) (edit dlq.Edit, err error) {
+func (f *EditFlags) readCommon(cmd *cobra.Command) (edit deadletter.Edit, err error) {
 	isSet := cmd.Flags().Changed
 	for _, flag := range []struct {
 		name, value string
@@ -142,9 +142,9 @@ func (f *EditFlags) readCommon(cmd *cobra.Command) (edit dlq.Edit, err error) {
 }
 
 // readFields reads --unset, --set and --set-json, in that order, by the ID in front of each. Zero is for those without.
-func (f *EditFlags) readFields(cmd *cobra.Command) (map[tree.ID][]dlq.FieldEdit, error) {
+func (f *EditFlags) readFields(cmd *cobra.Command) (map[tree.ID][]deadletter.FieldEdit, error) {
 	syntax := regexp.MustCompile(`(?s)^(?:#?(\d+):)?((?:[^=\\]|\\.)*)(=.*)?$`)
-	fields := map[tree.ID][]dlq.FieldEdit{}
+	fields := map[tree.ID][]deadletter.FieldEdit{}
 	for _, flag := range []struct {
 		name, form string
 		values     []string
@@ -165,7 +165,7 @@ func (f *EditFlags) readFields(cmd *cobra.Command) (map[tree.ID][]dlq.FieldEdit,
 					return nil, err
 				}
 			}
-			field, value := dlq.FieldEdit{Path: parts[2]}, strings.TrimPrefix(parts[3], "=")
+			field, value := deadletter.FieldEdit{Path: parts[2]}, strings.TrimPrefix(parts[3], "=")
 			switch {
 			case flag.name == "set-json":
 				if field.Value, err = input.JSON(value); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -132,7 +133,7 @@ func parseSelection(cmd *cobra.Command, filter ops.Values, args []string) ([]tre
 		id, err := app.ParseID(cmd, args[0])
 		return []tree.ID{id}, err
 	}
-	return app.ParseIDArgs(cmd, args, store.MaxBulkIDs)
+	return app.ParseIDArgs(cmd, args, bulk.MaxIDs)
 }
 
 // confirmAction asks for confirmation. Only a destructive action needs --yes in a script.

@@ -8,9 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -29,7 +30,7 @@ type jobBulkFlags struct {
 
 // runJobBulk counts the selection, asks for confirmation, and starts and watches a bulk operation.
 func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags, ids []tree.ID) error {
-	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
+	if err := f.bulk.Check(cmd, deadletter.RestoreOptions{}); err != nil {
 		return err
 	}
 	s, filter, err := openJobFilter(a, cmd, f.filter)
@@ -74,7 +75,7 @@ func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags,
 		return err
 	}
 	a.Bind(p)
-	return RunBulk(cmd.Context(), a, s.Store, p, f.bulk, func(b store.Bulk) error {
+	return RunBulk(cmd.Context(), a, s.Store, p, f.bulk, func(b bulk.Bulk) error {
 		p.Result.SetBulk(b)
 		return a.WriteJSON(p.Result)
 	})
@@ -126,7 +127,7 @@ func describeJobBulk(change ops.JobChange, r view.JobBulk) string {
 }
 
 // jobBulkSummary summarizes the progress of a bulk operation on live jobs or trees.
-func jobBulkSummary(b *store.Bulk) string {
+func jobBulkSummary(b *bulk.Bulk) string {
 	done := string(b.Kind)
 	for _, action := range ops.JobActions() {
 		if action.Bulk == b.Kind {
@@ -138,7 +139,7 @@ func jobBulkSummary(b *store.Bulk) string {
 	if b.Live.Scope != store.ScopeJob && b.Kind != store.BulkCancel {
 		sum += " (" + human.Plural(b.Jobs, "job") + app.TextIf(b.Live.Scope == store.ScopeBranch, " with descendants") + ")"
 	}
-	if n := b.Done - b.Entries - b.Failed - b.RefusedBy[store.RefusedHasChildren]; n > 0 {
+	if n := b.Done - b.Entries - b.Failed - b.RefusedBy[deadletter.RefusedHasChildren]; n > 0 {
 		sum += fmt.Sprintf("; %s had ended%s or needed no change", human.Count(n), app.TextIf(b.Kind == store.BulkMove, ", were running"))
 	}
 	return sum

@@ -9,13 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestBulkWatcherReportsAWaitOnce(t *testing.T) {
 	t.Parallel()
-	b := &store.Bulk{State: store.BulkRunning, Why: "a tree is locked"}
+	b := &bulk.Bulk{State: dlq.BulkRunning, Why: "a tree is locked"}
 	var stderr strings.Builder
 	watcher := &bulkWatcher{app: &app.App{}}
 	watcher.app.Out, watcher.app.Err, watcher.app.Env = io.Discard, &stderr, func(string) string { return "" }
@@ -31,7 +34,7 @@ func TestBulkWatcherReportsAWaitOnce(t *testing.T) {
 
 func TestRetryOptionsAreDescribed(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "delay 1m, spread 30m", describeOptions(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
+	require.Equal(t, "delay 1m, spread 30m", describeOptions(deadletter.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
 }
 
 func TestTreeExplainSaysWhenItExaminedASample(t *testing.T) {

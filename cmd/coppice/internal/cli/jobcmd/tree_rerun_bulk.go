@@ -12,9 +12,11 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -53,11 +55,11 @@ func (f *rerunBulkFlags) checkOperands(cmd *cobra.Command, args []string) error 
 
 // run plans the bulk rerun, asks for confirmation, and starts and watches it.
 func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) error {
-	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
+	if err := f.bulk.Check(cmd, deadletter.RestoreOptions{}); err != nil {
 		return err
 	}
 	request.Pace = f.bulk.Rate
-	request.Canary = f.bulk.Spec(dlq.Options{}).Canary
+	request.Canary = f.bulk.Spec(deadletter.RestoreOptions{}).Canary
 	request.Progress = planProgress(a)
 	if err := request.Check(); err != nil {
 		return app.AsUsage(cmd, err)
@@ -96,9 +98,9 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, request ops.Rerun) 
 
 // runRerunBulk starts and watches a bulk rerun. With --strict, it fails if a tree was left out in its turn.
 func runRerunBulk[R any](
-	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, end PlanEnd, setBulk func(store.Bulk),
+	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, end PlanEnd, setBulk func(bulk.Bulk),
 ) error {
-	err := RunBulk(ctx, a, st, p, flags, func(b store.Bulk) error {
+	err := RunBulk(ctx, a, st, p, flags, func(b bulk.Bulk) error {
 		setBulk(b)
 		return a.WriteJSON(p.Result)
 	})
@@ -106,7 +108,7 @@ func runRerunBulk[R any](
 		return err
 	}
 	if !flags.NoWait && (a.Flags.Strict || flags.FailOnRefused) {
-		b, err := st.Bulk(ctx, p.Started.ID)
+		b, err := bulk.Get(ctx, pgdb.Of(st), p.Started.ID)
 		if err != nil {
 			return err
 		}
@@ -181,7 +183,7 @@ func describeReruns(r view.Reruns) string {
 }
 
 // rerunBulkSummary summarizes the progress of a bulk rerun. A tree whose rerun has failed or was cancelled does not count as rerun.
-func rerunBulkSummary(b *store.Bulk) string {
+func rerunBulkSummary(b *bulk.Bulk) string {
 	o := b.Rerun.Outcomes
 	return fmt.Sprintf("%s of %s rerun (%s)", human.Count(b.Trees-o.Failed-o.Cancelled), human.Plural(b.Matched, "tree"), human.Plural(b.Jobs, "job")) +
 		app.TextIf(o.Failed > 0, ", "+human.Count(o.Failed)+" failed") + app.TextIf(o.Cancelled > 0, ", "+human.Count(o.Cancelled)+" cancelled") +
@@ -189,14 +191,14 @@ func rerunBulkSummary(b *store.Bulk) string {
 }
 
 // describeRerunOutcomes counts the new trees by outcome.
-func describeRerunOutcomes(r *store.RerunBulk) string {
+func describeRerunOutcomes(r *bulk.RerunBulk) string {
 	o := r.Outcomes
 	return fmt.Sprintf("%s completed, %s failed, %s cancelled", human.Count(o.Completed), human.Count(o.Failed), human.Count(o.Cancelled)) +
 		app.TextIf(o.Live > 0, ", "+human.Count(o.Live)+" still live") + app.TextIf(o.Unknown > 0, ", "+human.Count(o.Unknown)+" not recorded")
 }
 
 // describeRerunOptions lists the options of a bulk rerun by their flag names.
-func describeRerunOptions(r *store.RerunBulk) string {
+func describeRerunOptions(r *bulk.RerunBulk) string {
 	return strings.Join(app.Without([]string{
 		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"), app.TextIf(r.Downstream, "downstream"),
 		app.TextIf(r.RepeatOnceOnly, "repeat once-only"), app.TextIf(r.AllowUndone, "allow undone"), app.TextIf(r.UndoReused, "undo reused"),

@@ -9,11 +9,11 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,7 +49,7 @@ not tolerate its loss.`,
 				return err
 			}
 			err = runRetention(a, cmd, args[0], values)
-			if floor, ok := errors.AsType[*store.FloorError](err); ok {
+			if floor, ok := errors.AsType[*dlqtype.FloorError](err); ok {
 				return fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
 					args[0], human.Retention(floor.Floor), human.Retention(floor.Keep))
 			}
@@ -97,7 +97,7 @@ func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error
 		}
 	}
 	_, err := ops.ParseRetention("", values, storetype.Retention{})
-	if floor, ok := errors.AsType[*store.FloorError](err); ok {
+	if floor, ok := errors.AsType[*dlqtype.FloorError](err); ok {
 		return nil, app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Retention(floor.Keep), human.Retention(floor.Floor))
 	}
 	if field, ok := errors.AsType[*input.FieldError](err); ok && errors.Is(err, ops.ErrTooShort) {

@@ -17,6 +17,7 @@ import (
 	webconsole "github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -216,7 +217,7 @@ func continueBulks(ctx context.Context, site *Site, logger *slog.Logger) {
 		return true
 	}
 	retry := func(f func() error) { _ = backoff.Retry(ctx, time.Second, time.Minute, retryable, f) } // retryable logs the errors
-	var ids []dlq.BulkID
+	var ids []dlqtype.BulkID
 	retry(func() (err error) {
 		ids, err = bulk.ListOpen(ctx, pgdb.Of(site.Store), dlq.DefaultPage)
 		return err
@@ -225,7 +226,7 @@ func continueBulks(ctx context.Context, site *Site, logger *slog.Logger) {
 	for _, id := range ids {
 		running.Go(func() {
 			retry(func() error {
-				_, err := site.Store.RunBulk(ctx, id, nil)
+				_, err := bulk.Run(ctx, pgdb.Of(site.Store), id, nil)
 				return err
 			})
 		})

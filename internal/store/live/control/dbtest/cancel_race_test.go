@@ -40,7 +40,7 @@ func TestCancelStopsJobRestoredAndClaimedMeanwhile(t *testing.T) {
 
 	first := k.MustClaim(worker, tree.DefaultQueue, 1)
 	k.MustSettle(worker, storetest.Dead(&first[0]))
-	_, err = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{leaf}, store.RestoreOptions{}, storetest.Actor())
+	_, err = deadletter.Restore(ctx, pgdb.Of(k), []tree.ID{leaf}, deadletter.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	claiming := k.Lock(`SELECT pg_advisory_xact_lock(42)`)
 	claimed := make(chan error, 1)

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -106,7 +107,7 @@ func TestHandoverStartsOnlyWhatAClaimWould(t *testing.T) { //nolint:tparallel //
 		"a restored job": func(l *line) {
 			dead := l.MustInsert(l.job())
 			l.Kill(l.worker, l.name, 1)
-			l.start(l.job(), l.job()).MustRestore(store.RestoreOptions{}, dead...)
+			l.start(l.job(), l.job()).MustRestore(deadletter.RestoreOptions{}, dead...)
 			l.requireNext(dead[0])
 		},
 		"a job released from a hold": func(l *line) {

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -60,6 +61,6 @@ func TestEveryEndOfAnAttemptRecordsItsWorkersVersion(t *testing.T) {
 	k.MustRescue(10)
 	require.Equal(t, "7.31/7.31", versions(retried))
 	require.Equal(t, "7.31/7.31", versions(dead))
-	k.MustRestore(store.RestoreOptions{}, dead.ID)
+	k.MustRestore(deadletter.RestoreOptions{}, dead.ID)
 	require.Equal(t, "/7.31", versions(dead))
 }

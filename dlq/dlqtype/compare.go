@@ -1,11 +1,4 @@
-package dlq
-
-import (
-	"context"
-
-	"github.com/coppicehq/coppice/internal/store/base/where"
-	"github.com/coppicehq/coppice/internal/store/recovery/causes"
-)
+package dlqtype
 
 // Comparison says what distinguishes dead letters from completed jobs of their kind.
 type Comparison struct {
@@ -46,39 +39,9 @@ type UsualValue struct {
 	Completed int    `json:"completed" doc:"Completed jobs that have it."`
 }
 
-// TraitFilter is the condition of a [Filter] that selects a [Trait]. At most one field is set.
+// TraitFilter is the condition of a dlq.Filter that selects a [Trait]. At most one field is set.
 type TraitFilter struct {
 	Args  string `json:"args,omitempty" doc:"JSON that the args contain."`
 	Tag   string `json:"tag,omitempty" doc:"A tag."`
 	Where string `json:"where,omitempty" doc:"A condition, such as version=7.31."`
-}
-
-// Compare finds the fields of args, tags, workers and versions that distinguish the matches of f from completed jobs of their
-// kind. Those come from the given queues, or from all if that is nil. It reads at most 2,000 jobs on each side, and never
-// decrypts. A redacted store leaves out hidden queues. Errors: [ErrBadFilter].
-func (l *Letters) Compare(ctx context.Context, f Filter, queues []string) (Comparison, error) {
-	got, err := causes.Compare(ctx, l.db, f, queues)
-	out := Comparison{Kinds: []KindComparison{}, MoreKinds: got.MoreKinds, Hidden: got.Hidden, Sampled: got.Sampled}
-	for _, k := range got.Kinds {
-		kind := KindComparison{k.Kind, k.Dead, k.Completed, k.Encrypted, []Trait{}}
-		for _, t := range k.Traits {
-			trait := Trait{
-				Type: t.Type, Field: t.Field, Value: t.Value, Absent: t.Absent, Dead: t.Dead, DeadShare: t.DeadShare,
-				Completed: t.Completed, CompletedShare: t.CompletedShare, Usual: []UsualValue{}, Filter: TraitFilter{Args: string(t.Args)},
-				Unusual: k.Completed > 0 && t.Completed == 0 && (t.Type == "arg" || t.Type == "tag"),
-			}
-			if t.Type == "tag" && !t.Absent {
-				trait.Filter.Tag = t.Value
-			}
-			if t.Type == "version" {
-				trait.Filter.Where = where.Format("version", where.Equal, t.Value)
-			}
-			for _, u := range t.Usual {
-				trait.Usual = append(trait.Usual, UsualValue(u))
-			}
-			kind.Traits = append(kind.Traits, trait)
-		}
-		out.Kinds = append(out.Kinds, kind)
-	}
-	return out, err
 }
