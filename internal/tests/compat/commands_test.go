@@ -14,23 +14,20 @@ import (
 
 // The facts of a command line, as in commands.txt:
 //
-//	coppice dlq keep: command
-//	coppice dlq hold: alias of coppice dlq keep
+//	coppice signal send: command
+//	coppice signal approve: alias of coppice signal send
 //	coppice dlq list --limit: value, default 50
 //	coppice --version: switch, shorthand -v
 
 // helpFlag matches the line of a flag in a help text: shorthand, name, type and description.
 const helpFlag = `(?m)^ +(?:(-\w), )?(--[\w-]+)( \S+)?  +(.*)$`
 
-// olderFlag ends the fact of a flag or a command that the help lists only for older scripts.
-const olderFlag = ", older"
-
 // describeCommands reads the facts of a release from its help texts. Flags are listed where they are declared.
 func describeCommands(t testing.TB, run runner) facts {
 	t.Helper()
 	f := facts{}
-	var visit func(command, mark string) // mark is olderFlag for an older command, and all below it
-	visit = func(command, mark string) {
+	var visit func(command string)
+	visit = func(command string) {
 		words := strings.Fields(command)[1:]
 		help := run(t, slices.Concat(words, []string{"--help"})...)
 		require.Zero(t, help.code, "%s --help: %s", command, help.stderr)
@@ -39,7 +36,7 @@ func describeCommands(t testing.TB, run runner) facts {
 			text, _, _ = strings.Cut(text, "\n\n")
 			return text
 		}
-		f[command] = "command" + mark
+		f[command] = "command"
 		for alias := range strings.FieldsSeq(strings.ReplaceAll(section("Aliases"), ",", " ")) {
 			if name := parentOf(command) + " " + alias; name != command {
 				f[name] = "alias of " + command
@@ -56,24 +53,17 @@ func describeCommands(t testing.TB, run runner) facts {
 				fact += ", shorthand " + m[1]
 			}
 			fact += defaultOf(m[2], m[4])
-			if mark != "" || strings.Contains(section("Older Flags (still supported)"), m[0]) {
-				fact += olderFlag
-			}
 			f[command+" "+m[2]] = fact
 		}
 		if command == "coppice" || strings.Contains(section("Usage"), "\n  "+command+" [command]") {
 			for line := range strings.Lines(run(t, slices.Concat([]string{"__complete"}, words, []string{""})...).stdout) {
 				if name, _, ok := strings.Cut(line, "\t"); ok {
-					below := mark
-					if strings.Contains("\n"+section("Older Commands"), "\n  "+name+" ") {
-						below = olderFlag
-					}
-					visit(command+" "+name, below)
+					visit(command + " " + name)
 				}
 			}
 		}
 	}
-	visit("coppice", "")
+	visit("coppice")
 	return f
 }
 
@@ -103,7 +93,7 @@ func defaultOf(flag, description string) string {
 
 // commandBreaks lists the released facts that the current ones lack or have changed.
 func commandBreaks(released, current facts) []string {
-	return breaks(released, current, func(was, is string) bool { return was+olderFlag == is })
+	return breaks(released, current, func(string, string) bool { return false })
 }
 
 // sampleCommand runs a small command line, after edit has changed its only subcommand.

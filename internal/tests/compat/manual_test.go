@@ -20,7 +20,7 @@ type manual struct {
 	examples  string            // the code of the examples, in all languages
 }
 
-// commandReference is generated, and also lists the flags and commands that only older scripts use.
+// commandReference is generated, and also lists aliases.
 const commandReference = "docs/reference/commands.md"
 
 // isPage leaves out the page on upgrading, which shows the names of earlier releases.
@@ -152,20 +152,15 @@ func (m manual) topNames(packages []*types.Package, anywhere map[string]bool) fa
 	return tops
 }
 
-// commands selects what the command reference lists. An alias, an older flag or an older command must be on another page too.
+// commands selects what the command reference lists. An alias must be on another page too.
 func (m manual) commands(all facts) facts {
 	others := maps.Clone(m.pages)
 	delete(others, commandReference)
 	taught := manual{pages: others}.code()
 	shown := facts{}
 	for name, fact := range all {
-		fact, isOlder := strings.CutSuffix(fact, olderFlag)
-		command, flag, _ := strings.Cut(name, " --")
-		pattern := regexp.QuoteMeta(strings.TrimPrefix(command, "coppice ")) + `\b`
-		if flag != "" {
-			pattern += `.* --` + flag + "[ `\n]"
-		}
-		if isCurrent := !isOlder && !strings.HasPrefix(fact, "alias"); isCurrent || regexp.MustCompile(pattern).MatchString(taught) {
+		pattern := regexp.QuoteMeta(strings.TrimPrefix(name, "coppice ")) + `\b`
+		if !strings.HasPrefix(fact, "alias") || regexp.MustCompile(pattern).MatchString(taught) {
 			shown[name] = fact
 		}
 	}
@@ -191,7 +186,7 @@ func TestOnlyWhatTheManualShowsIsRecorded(t *testing.T) {
 	m := manual{
 		pages: map[string]string{
 			"README.md":      "`Count` the jobs with a `dlq.Filter` that has a `Queue`. Use `coppice dlq list --text a` and `Worker.run`.",
-			commandReference: "`coppice dlq list --roots`",
+			commandReference: "`coppice dlq ls`",
 		},
 		overviews: map[string]string{"store": "// See [Job.Get] and [MaxPage]."},
 	}
@@ -207,7 +202,7 @@ func TestOnlyWhatTheManualShowsIsRecorded(t *testing.T) {
 	assert.Empty(t, apiBreaks(shown, compile(t, moved, smaller, "type Filter = impl.Filter")))
 
 	assert.Equal(t, facts{"coppice dlq list --text": "value", "coppice dlq list --json": "switch"}, m.commands(facts{
-		"coppice dlq list --text": "value" + olderFlag, "coppice dlq list --roots": "switch" + olderFlag, "coppice dlq list --json": "switch",
+		"coppice dlq list --text": "value", "coppice dlq list --json": "switch",
 		"coppice dlq ls": "alias of coppice dlq list",
 	}))
 	assert.Equal(t, []string{"Worker.__init__ (required)", "Worker.run"},

@@ -23,7 +23,7 @@ func TestNoCommandPrintsANegativeAge(t *testing.T) {
 		UPDATE {s}.audit SET at = at + '1h';
 		UPDATE {s}.workers SET beat_at = beat_at + '1 minute'`)
 	for _, command := range []string{
-		"dlq groups", "dlq groups --text file", "dlq list",
+		"dlq causes --by-fingerprint", "dlq causes --by-fingerprint --text file", "dlq list",
 		"dlq show 4", "job list", "job show 6", "tree list", "audit", "worker list",
 	} {
 		require.NotRegexp(t, `\s-[<\d]`, f.run(strings.Fields(command)...).ok(), command)

@@ -118,7 +118,7 @@ func TestClusterReadsDeadLettersAsOneServerWould(t *testing.T) {
 	require.Equal(t, incomplete, view.List(readJSON[view.Status](c.run("status", "--json")).IncompleteRoots, tree.ID.String))
 	same("causes", "--limit", "2")
 	same("causes", "--text", "disk")
-	same("groups", "--text", "upstream")
+	same("causes", "--by-fingerprint", "--text", "upstream")
 	require.Contains(t, same("compare", "--text", "alice"), "region", "the completed jobs are on another node")
 	for _, order := range []string{"--oldest=true", "--oldest=false"} {
 		for page := listed(order, "--limit", "8"); page.Next != ""; {
@@ -142,8 +142,8 @@ func TestClusterReadsDeadLettersAsOneServerWould(t *testing.T) {
 	require.Len(t, parseJSON[view.DismissedLetters](t, c.call(200, "/dead-letters/dismissed", "")).Letters, 2)
 
 	c.cluster.Nodes[0].Kill()
-	for _, command := range []string{"causes", "list", "groups", "compare", "export"} {
-		got := c.run("dlq", command)
+	for _, command := range []string{"causes", "list", "causes --by-fingerprint", "compare", "export"} {
+		got := c.run(strings.Fields("dlq " + command)...)
 		got.fails(exitDatabase, "cannot reach node 1")
 		require.Equal(t, command == "export", got.out == "", command)
 		require.Contains(t, c.call(503, strings.TrimSuffix("/dead-letters/"+command, "/list"), ""), "node 1")

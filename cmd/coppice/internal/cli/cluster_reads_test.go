@@ -158,7 +158,7 @@ func TestClusterListsAreInOrderAndHaveEachRowOnce(t *testing.T) {
 	}{
 		{"job list --kind task", "/jobs?kind=task&", "id", oldest},
 		{"job search --kind task", "/jobs/search?kind=task&", "id", newest},
-		{"tree list --newer-than 1h", "/trees?", "id", newest},
+		{"tree list --where created>now-1h", "/trees?", "id", newest},
 		{"audit --action hold", "/audit?action=hold&", "tree", newest},
 		{"", "/signals?", "tree", oldest},
 	} {

@@ -30,10 +30,10 @@ func TestCommandsWorkWithAnotherDateStyle(t *testing.T) {
 	assert.Contains(t, f.run("dlq", "show", "5", "--json").out, `"2020-02-01T12:00:00Z"`)
 	for _, command := range []string{
 		"tree list", "tree show 1", "tree explain 1", "job list", "job show 2", "job explain 2", "worker list", "queue list",
-		"dlq list", "dlq list --parent 1", "dlq groups", "dlq show 4", "dlq keep 5",
+		"dlq list", "dlq list --where parent=1", "dlq causes --by-fingerprint", "dlq show 4", "dlq keep 5",
 		"dlq unkeep 5 --yes", `dlq edit 5 --args {"a":1} --yes`,
 		"dlq retry --text refused --dry-run", "dlq retry 4 --yes", "dlq delete 5 --yes", "dlq retry --text refused --rate 1000 --yes",
-		"dlq bulk list", "dlq bulk show 1", "limit set mail --rate 5", "limit list",
+		"bulk list", "bulk show 1", "limit set mail --rate 5", "limit list",
 		"limit delete mail --yes", "queue pause q", "queue resume q",
 		"queue limit q --max 3", "queue retention q --dead 90d --yes", "queue retention q",
 		"job hold 2", "job release 2", "job priority 2 5",

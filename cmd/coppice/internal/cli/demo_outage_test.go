@@ -156,7 +156,7 @@ func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	interruptDemo(t, f, outageFolder(t), "disk failure")
-	f.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", "coppice demo").ok()
+	f.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--no-wait", "--yes", "--actor", "coppice demo").ok()
 	got := readJSON[democmd.Result](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)

@@ -98,7 +98,7 @@ func TestRetryOfRepeatedFailuresRequiresAgain(t *testing.T) {
 	refused = f.run("dlq", "retry", "--tree", "10")
 	require.Equal(t, exitFailed, refused.code, "no bulk operation is started for what would all be refused")
 	require.Contains(t, refused.out, "0 jobs in 0 trees restored\n3 refused: died again after 5 retries (use --again)\n")
-	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
+	require.Contains(t, f.run("bulk", "list").err, "no bulk operations found")
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail", "--again", "--yes").ok(), "6 dead letters restored in 2 trees")
 }
 
@@ -107,10 +107,10 @@ func TestRetryByFilterStartsABulkOperation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
-	started := f.run("dlq", "retry", "--tree", "10", "--rate", "500", "--leave", "--yes")
+	started := f.run("dlq", "retry", "--tree", "10", "--rate", "500", "--no-wait", "--yes")
 	require.Equal(t, "bulk 1 of 3 dead letters started\n", started.ok())
 	require.Contains(t, started.err, "coppice bulk watch 1")
-	require.Contains(t, f.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
+	require.Contains(t, f.run("bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
 	got := readJSON[view.Retry](f.run("dlq", "retry", "--all", "--yes", "--json"))
 	require.Equal(t, [...]int{1, 1, 3}, [...]int{got.Entries, got.Trees, got.Jobs})
 	require.Equal(t, map[deadletter.RefusedBecause]int{deadletter.RefusedGone: 1}, got.Refused)
@@ -127,10 +127,9 @@ func TestRetryByFilterStartsABulkOperation(t *testing.T) {
 		"the stop condition's share 20 must be at least 0 and less than 1 (20% is 0.2)")
 	f.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: invalid rate "fast"`)
 	f.run("dlq", "retry", "--all", "--delay", "-5m").fails(exitUsage, "the delay -5m0s is outside")
-	require.Equal(t, "no dead letters match; no changes made\n", f.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())
+	require.Equal(t, "no dead letters match; no changes made\n", f.run("dlq", "retry", "--queue", "mial", "--yes").ok())
 	require.Zero(t, readJSON[view.Retry](f.run("dlq", "retry", "--queue", "mial", "--json")).Jobs)
-	require.Len(t, readJSON[[]view.Bulk](f.run("dlq", "bulk", "list", "--json")), 2, "an empty selection starts no operation")
-	f.run("dlq", "retry", "31", "--matching").fails(exitUsage, "IDs and filter flags cannot be used together")
+	require.Len(t, readJSON[[]view.Bulk](f.run("bulk", "list", "--json")), 2, "an empty selection starts no operation")
 	stop := readJSON[view.Retry](f.run("dlq", "retry", "31", "--detach", "--stop", "0", "--json")).Bulk.Stop
 	require.NotNil(t, stop, "0 is the strictest threshold, not an absent one")
 }
@@ -144,20 +143,15 @@ func TestDeadLetterActionsRequireAValidSelection(t *testing.T) {
 		f.run("dlq", command).fails(exitUsage, "no dead letters selected: pass IDs, a filter such as --queue or --tree, or --all")
 		f.run("dlq", command, "10", "--queue", "mail").fails(exitUsage, "IDs and filter flags cannot be used together")
 		f.run("dlq", command, "x").fails(exitUsage, `invalid ID "x"`)
-		f.run("dlq", command, "--after", "yesterday").fails(exitUsage, `--after: ambiguous time "yesterday"`)
-		f.run("dlq", command, "--queue", "mail", "--max-attempts", "0").fails(exitUsage, "--max-attempts: must be 1 or more")
-		f.run("dlq", command, "--after", "1h", "--before", "2h").fails(exitUsage, "--after: empty time range")
-		f.run("dlq", command, "--min-attempts", "5", "--max-attempts",
-			"2").fails(exitUsage, "--min-attempts: 5 is more than the maximum, 2")
+		f.run("dlq", command, "--since", "yesterday").fails(exitUsage, `--since: ambiguous time "yesterday"`)
+		f.run("dlq", command, "--since", "1h", "--until", "2h").fails(exitUsage, "--since: empty time range")
 		f.run("dlq", command, "--queue", "mail", "--reason", "smtp is back").fails(exitUsage,
 			"; to give a reason for the audit log, use --why")
 		f.run("dlq", command, "--args", "{").fails(exitUsage, "invalid JSON")
 		for _, flag := range []string{"queue", "kind", "reason", "fingerprint", "text", "tag"} {
 			f.run("dlq", command, "--"+flag, "").fails(exitUsage, "--"+flag+": empty value (is a shell variable unset?)")
 		}
-		f.run("dlq", command, "--roots=false").fails(exitUsage, map[bool]string{
-			true: "--roots=false is not supported", false: "no dead letters selected",
-		}[command == "delete" || command == "unkeep"])
+		f.run("dlq", command, "--orphans=false").fails(exitUsage, "--orphans=false is not supported")
 		f.run("dlq", command, "--id", "").fails(exitUsage, `--id: invalid ID list "": no IDs found`)
 	}
 }
@@ -201,7 +195,7 @@ func TestDeleteWarnsAboutHeldEntriesAndOrphans(t *testing.T) {
 	f.run("dlq", "keep", "10", "11").ok()
 	require.Equal(t, "2 dead letters would be deleted; 1 of them is exempt from retention; "+
 		"4 dead letters below them become orphans; no changes made\n",
-		f.run("dlq", "delete", "--queue", "mail", "--roots", "--dry-run").ok())
+		f.run("dlq", "delete", "--queue", "mail", "--where", "parent=null", "--dry-run").ok())
 	f.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "permanently delete 6 dead letters; 2 of them are exempt from retention.")
 }
 
@@ -273,7 +267,7 @@ func TestZeroTimeIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
-	for _, flag := range []string{"--before", "--after"} {
+	for _, flag := range []string{"--until", "--since"} {
 		for _, zero := range []string{"0001-01-01", "0001-01-01T00:00:00Z", "0001-01-01T01:00:00+01:00"} {
 			f.run("dlq", "delete", "--queue", "mail", flag, zero, "--yes").fails(exitUsage, flag+`: invalid time "`+zero+`"`)
 		}
@@ -287,9 +281,9 @@ func TestAgesCanBeInDays(t *testing.T) {
 		f.insert("dead_jobs", row{"id": i + 1})
 		f.exec(fmt.Sprintf(`UPDATE {s}.dead_jobs SET failed_at = now() - interval '%s' WHERE id = %d`, ago, i+1))
 	}
-	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--before", "30d", "--dry-run").ok())
-	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--after", "29d12h", "--dry-run").ok())
-	f.run("dlq", "list", "--after", "0d").fails(exitUsage, "invalid time")
+	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--until", "30d", "--dry-run").ok())
+	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--since", "29d12h", "--dry-run").ok())
+	f.run("dlq", "list", "--since", "0d").fails(exitUsage, "invalid time")
 }
 
 func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
@@ -302,7 +296,7 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 	for _, command := range [][]string{
 		{"retry"},
 		{"retry", "--rate", "1"},
-		{"retry", "--canary", "1", "--leave"},
+		{"retry", "--canary", "1", "--no-wait"},
 		{"delete", "--yes"},
 		{"keep"},
 		{"unkeep"},
@@ -313,7 +307,7 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 		require.Equal(t, exitFailed, f.run(append(append([]string{"dlq"}, command...), "4711", "--json")...).code, command)
 	}
 	require.Contains(t, f.run("dlq", "retry", "99").out, "job 99 is not in the dead-letter queue: it is ready (see coppice job show 99)\n")
-	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
+	require.Contains(t, f.run("bulk", "list").err, "no bulk operations found")
 	require.Equal(t, "1 dead letter exempted from retention\nrefused: 1"+unknown, f.run("dlq", "keep", "10", "4711").ok())
 	require.Equal(t, "0 dead letters exempted from retention\nrefused: 1"+unknown,
 		f.run("dlq", "keep", "10", "4711").ok(), "repeating it is not an error")
@@ -364,7 +358,7 @@ func TestReadOnlyDatabaseAllowsQueriesAndRejectsChanges(t *testing.T) {
 	config := f.Pool.Config().ConnConfig.Copy()
 	f.exec(fmt.Sprintf(`ALTER DATABASE %q SET default_transaction_read_only = on`, config.Database))
 	for _, query := range []string{
-		"dlq list", "dlq groups", "dlq show 11", "dlq retry --all --dry-run", "dlq bulk list",
+		"dlq list", "dlq causes --by-fingerprint", "dlq show 11", "dlq retry --all --dry-run", "bulk list",
 		"audit", "queue list", "tree list", "tree show 10", "job explain 11",
 	} {
 		f.run(strings.Fields(query)...).ok()
@@ -417,16 +411,16 @@ func TestDeleteFailsIfEverythingIsRefused(t *testing.T) {
 	f.run("dlq", "delete", "--queue", "none", "--yes").ok()
 }
 
-func TestReasonIsAnAliasForWhyUnlessItIsAFilter(t *testing.T) {
+func TestWhyIsRecordedInTheAuditLog(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("jobs", row{"id": 1})
 	f.insert("dead_jobs", row{"id": 2})
-	f.run("tree", "hold", "1", "--yes", "--reason", "a").ok()
-	f.run("job", "release", "1", "--yes", "--reason", "b").ok()
-	f.run("queue", "pause", "q", "--yes", "--reason", "c").ok()
-	require.Equal(t, "1 dead letter exempted from retention\n", f.run("dlq", "hold", "--reason", "fatal", "--why", "d").ok())
-	require.Equal(t, "1 dead letter no longer kept\n", f.run("dlq", "release", "2", "--why", "e").ok())
+	f.run("tree", "hold", "1", "--yes", "--why", "a").ok()
+	f.run("job", "release", "1", "--yes", "--why", "b").ok()
+	f.run("queue", "pause", "q", "--yes", "--why", "c").ok()
+	require.Equal(t, "1 dead letter exempted from retention\n", f.run("dlq", "keep", "--reason", "fatal", "--why", "d").ok())
+	require.Equal(t, "1 dead letter no longer kept\n", f.run("dlq", "unkeep", "2", "--why", "e").ok())
 	var reasons string
 	require.NoError(t, f.Pool.QueryRow(t.Context(), `SELECT string_agg(reason, '' ORDER BY id) FROM coppice.audit`).Scan(&reasons))
 	require.Equal(t, "abcde", reasons)
@@ -437,8 +431,8 @@ func TestRetryByFilterShowsASampleAndAcceptsRateAndCanary(t *testing.T) {
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1})
 	f.insert("dead_jobs", row{"id": 2})
-	require.Contains(t, f.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  for example: 1 2\n")
-	got := readJSON[view.Retry](f.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
+	require.Contains(t, f.run("dlq", "retry", "--queue", "q", "--dry-run").ok(), "\n  for example: 1 2\n")
+	got := readJSON[view.Retry](f.run("dlq", "retry", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
 	require.Equal(t, 2, got.Jobs)
 	require.Len(t, got.Bulk.Canary.Restored, 2)
 }

@@ -33,22 +33,22 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
-	require.Equal(t, "[]\n", f.run("dlq", "bulk", "list", "--json").ok())
+	require.Contains(t, f.run("bulk", "list").err, "no bulk operations found")
+	require.Equal(t, "[]\n", f.run("bulk", "list", "--json").ok())
 	f.startBulk(1500, bulk.Spec{
 		Kind: dlq.BulkRetry, Pace: 0.01, Canary: &bulk.Canary{Trees: 5, Share: 0.5}, Stop: &bulk.Stop{Share: 0.2},
 		Options: deadletter.RestoreOptions{Only: true, Again: true, Priority: new(3)},
 	})
-	got := lines(f.run("dlq", "bulk", "list").ok())
+	got := lines(f.run("bulk", "list").ok())
 	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +DURATION +ACTOR$`, got[0])
 	require.Regexp(t, `^ *1 +retry +canary +1,500 +1,500 +0 +0 +0\+ +\S+ +ann$`, got[1])
 
-	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
-	require.Equal(t, "bulk 1 unchanged: paused\n", f.run("dlq", "bulk", "pause", "1").ok())
-	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "resume", "1").ok())
+	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", f.run("bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
+	require.Equal(t, "bulk 1 unchanged: paused\n", f.run("bulk", "pause", "1").ok())
+	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", f.run("bulk", "resume", "1").ok())
 	_, err := bulk.Step(t.Context(), pgdb.Of(f.store), 1)
 	require.NoError(t, err)
-	shown := f.run("dlq", "bulk", "show", "1").ok()
+	shown := f.run("bulk", "show", "1").ok()
 	for _, words := range []string{
 		"bulk      1 (retry)", "state     canary", `filter    {"queue":"q"}`,
 		"options   only, again, priority 3", "actor     ann", "reason    storm",
@@ -57,28 +57,28 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	} {
 		require.Contains(t, shown, words)
 	}
-	b := readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json"))
+	b := readJSON[view.Bulk](f.run("bulk", "show", "1", "--json"))
 	require.Equal(t, dlq.BulkCanary, b.State)
 	require.EqualValues(t, 1, b.Jobs)
 	require.Len(t, b.Canary.Restored, 1)
 	require.Equal(t, "q", b.Filter.Queue)
-	f.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
+	f.run("bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
 	ended := readJSON[struct {
 		Changed bool      `json:"changed"`
 		Bulk    view.Bulk `json:"bulk"`
-	}](f.run("dlq", "bulk", "cancel", "1", "--yes", "--json"))
+	}](f.run("bulk", "cancel", "1", "--yes", "--json"))
 	require.True(t, ended.Changed)
 	require.Equal(t, dlq.BulkCancelled, ended.Bulk.State)
-	got = lines(f.run("dlq", "bulk", "watch", "1").out)
+	got = lines(f.run("bulk", "watch", "1").out)
 	require.Equal(t, []string{
 		"bulk 1 cancelled: 1 dead letter restored in 1 tree", "outcomes: 0 completed, 0 died again, 0 cancelled, 1 still live (provisional)",
 	}, got)
 
-	f.run("dlq", "bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
-	f.run("dlq", "bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")
-	f.run("dlq", "bulk", "watch", "9").fails(exitFailed, "bulk operation 9 not found")
-	f.run("dlq", "bulk", "show", "x").fails(exitUsage, `invalid ID "x"`)
-	f.run("dlq", "bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
+	f.run("bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("bulk", "watch", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("bulk", "show", "x").fails(exitUsage, `invalid ID "x"`)
+	f.run("bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
 }
 
 func TestBulkWatchRunsTheOperationToCompletion(t *testing.T) {
@@ -88,21 +88,21 @@ func TestBulkWatchRunsTheOperationToCompletion(t *testing.T) {
 	f.exec(`INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args) VALUES (9001, 9000, 9000, 'dead', 'k', 'q', 'fatal', '1')`)
 	f.startBulk(2499, bulk.Spec{Kind: dlq.BulkDelete})
 	var done []int64
-	out := f.run("dlq", "bulk", "watch", "1", "--json").ok()
+	out := f.run("bulk", "watch", "1", "--json").ok()
 	for _, line := range lines(out) {
 		done = append(done, parseJSON[view.Bulk](t, line).Done)
 	}
 	require.Equal(t, []int64{1000, 2500}, done, "each step may take twice as many as the one before")
 	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer resumed"},
-		lines(f.run("dlq", "bulk", "watch", "1").ok()))
+		lines(f.run("bulk", "watch", "1").ok()))
 }
 
 func TestDeleteCanBeABulkOperation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
-	require.Equal(t, "bulk 1 of 4 dead letters started\n", f.run("dlq", "delete", "--text", "IS FULL", "--leave", "--yes").out)
-	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", f.run("dlq", "bulk", "watch", "1").out)
+	require.Equal(t, "bulk 1 of 4 dead letters started\n", f.run("dlq", "delete", "--text", "IS FULL", "--no-wait", "--yes").out)
+	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", f.run("bulk", "watch", "1").out)
 	got := readJSON[view.Delete](f.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
 	require.Equal(t, 3, got.Deleted)
 	require.Equal(t, dlq.BulkDelete, got.Bulk.Kind)
@@ -132,7 +132,7 @@ func TestBulkRetryFailsIfNothingIsRestored(t *testing.T) {
 	require.Contains(t, got.out, "bulk 1 done: 0 dead letters restored")
 	got = f.run("dlq", "retry", "--queue", "mail", "--yes", "--json")
 	require.Equal(t, exitFailed, got.code, got.out)
-	require.Equal(t, 5, readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
+	require.Equal(t, 5, readJSON[view.Bulk](f.run("bulk", "show", "1", "--json")).Stop.After)
 	f.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after requires --stop")
 }
 
@@ -147,7 +147,7 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 	_, err = lock.Exec(t.Context(), `SELECT FROM `+f.Schema+`.dead_jobs WHERE id IN (2, 3) FOR UPDATE`)
 	require.NoError(t, err)
 	done := make(chan result, 1)
-	go func() { done <- f.run("dlq", "bulk", "watch", "1", "--json") }()
+	go func() { done <- f.run("bulk", "watch", "1", "--json") }()
 	require.Eventually(t, func() bool {
 		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Why != ""
@@ -167,7 +167,7 @@ func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {
 	f := newFixture(t)
 	id := f.startBulk(1000, bulk.Spec{Kind: dlq.BulkRetry, Pace: 10})
 	done := make(chan result)
-	go func() { done <- f.run("dlq", "bulk", "watch", "1") }()
+	go func() { done <- f.run("bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
 		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Done >= 2
@@ -192,7 +192,7 @@ func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	f.env["NO_COLOR"] = "1"
 	ctx, interrupt := context.WithCancel(t.Context())
 	done := make(chan result)
-	go func() { done <- f.runUntil(ctx, "dlq", "bulk", "watch", "1") }()
+	go func() { done <- f.runUntil(ctx, "bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
 		b, err := bulk.Get(t.Context(), pgdb.Of(f.store), id)
 		return err == nil && b.Done >= 2

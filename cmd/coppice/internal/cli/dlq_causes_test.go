@@ -26,7 +26,7 @@ func TestCausesOfAnOutage(t *testing.T) {
 	require.LessOrEqual(t, len(list.Causes), 15)
 	require.Equal(t, []int64{int64(in.Size.DeadLetters()), 0}, []int64{list.Total, list.Other})
 	f.terminal, f.columns, f.env["NO_COLOR"] = true, 80, "1"
-	table := f.run("dlq", "groups").ok()
+	table := f.run("dlq", "causes", "--expand").ok()
 	for line := range strings.Lines(table) {
 		require.LessOrEqual(t, utf8.RuneCountInString(line), 80+len("\n"))
 	}
@@ -36,7 +36,7 @@ func TestCausesOfAnOutage(t *testing.T) {
 		statuses[c.Status] = true
 		require.Regexp(t, `(?m)^`+c.ID+` .* `+strings.Join(c.Kinds, ",")+`\n  \S`, table)
 		var selected int64
-		for _, g := range readJSON[view.DeadGroups](f.run("dlq", "groups", "--json", "--limit", "1000", "--cause", c.ID)).Groups {
+		for _, g := range readJSON[view.DeadGroups](f.run("dlq", "causes", "--by-fingerprint", "--json", "--limit", "1000", "--cause", c.ID)).Groups {
 			selected += g.Count
 		}
 		require.Equal(t, c.Count, selected, c.Template)

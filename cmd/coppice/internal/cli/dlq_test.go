@@ -72,22 +72,21 @@ func TestEveryDeadLetterFilterHasAFlag(t *testing.T) {
 		{[]tree.ID{1, 2, 3, 4, 5}, []string{"--reason", "attempts_spent"}},
 		{[]tree.ID{11}, []string{"--tree", "10"}},
 		{[]tree.ID{11}, []string{"--tree", "11"}}, // by any job of it, as in "tree show"
-		{[]tree.ID{11}, []string{"--parent", "10"}},
-		{[]tree.ID{6, 1}, []string{"--roots", "--limit", "2"}},
+		{[]tree.ID{11}, []string{"--where", "parent=10"}},
+		{[]tree.ID{6, 1}, []string{"--limit", "2", "--where", "parent=null"}},
 		{[]tree.ID{1, 2, 3, 4, 5}, []string{"--fingerprint", fingerprint}},
 		{[]tree.ID{6}, []string{"--text", "MAILBOX"}},
 		{[]tree.ID{4}, []string{"--args", `{"user": {"id": 4}}`}},
 		{[]tree.ID{1, 2, 3, 4, 5}, []string{"--tag", "eu"}},
 		{nil, []string{"--tag", "eu", "--tag", "us"}},
-		{[]tree.ID{11, 6, 1, 2}, []string{"--after", "150m"}},
-		{[]tree.ID{3, 4, 5}, []string{"--before", "150m"}},
-		{nil, []string{"--before", "2020-01-31"}},
-		{nil, []string{"--before", "2020-12-22 16:08:13 UTC"}}, // as "dlq show" prints it
-		{nil, []string{"--after", "2999-01-31T15:04:05+01:00"}},
-		{[]tree.ID{2, 3}, []string{"--min-attempts", "2", "--max-attempts", "3"}},
-		{[]tree.ID{6}, []string{"--held"}},
+		{[]tree.ID{11, 6, 1, 2}, []string{"--since", "150m"}},
+		{[]tree.ID{3, 4, 5}, []string{"--until", "150m"}},
+		{nil, []string{"--until", "2020-01-31"}},
+		{nil, []string{"--until", "2020-12-22 16:08:13 UTC"}}, // as "dlq show" prints it
+		{nil, []string{"--since", "2999-01-31T15:04:05+01:00"}},
+		{[]tree.ID{2, 3}, []string{"--where", "attempts>=2", "--where", "attempts<=3"}},
 		{[]tree.ID{6}, []string{"--kept"}},
-		{[]tree.ID{11}, []string{"--held=false", "--queue", "q"}},
+		{[]tree.ID{11}, []string{"--kept=false", "--queue", "q"}},
 		{[]tree.ID{6, 2}, []string{"--id", "2,6", "--id", "999"}},
 	} {
 		got := readJSON[view.DeadLetters](f.run(append([]string{"dlq", "list", "--json"}, c.flags...)...))
@@ -96,12 +95,12 @@ func TestEveryDeadLetterFilterHasAFlag(t *testing.T) {
 			ids = append(ids, l.ID)
 		}
 		require.ElementsMatch(t, c.want, ids, c.flags)
-		groups := readJSON[view.DeadGroups](f.run(append([]string{"dlq", "groups", "--json"}, c.flags...)...))
+		groups := readJSON[view.DeadGroups](f.run(append([]string{"dlq", "causes", "--by-fingerprint", "--json"}, c.flags...)...))
 		var count int64
 		for _, g := range groups.Groups {
 			count += g.Count
 		}
-		if c.flags[0] != "--roots" { // its --limit counts groups here
+		if c.flags[0] != "--limit" { // which counts groups here
 			require.EqualValues(t, len(ids), count, c.flags)
 		}
 	}
@@ -110,16 +109,16 @@ func TestEveryDeadLetterFilterHasAFlag(t *testing.T) {
 func TestDeadLettersAreGroupedByError(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	require.Contains(t, f.run("dlq", "groups", "--by-fingerprint").err, "no dead letters found")
+	require.Contains(t, f.run("dlq", "causes", "--by-fingerprint").err, "no dead letters found")
 	f.addDeadLetters()
-	output := f.run("dlq", "groups", "--by-fingerprint").ok()
+	output := f.run("dlq", "causes", "--by-fingerprint").ok()
 	require.Regexp(t, `(?m)^COUNT +QUEUE +KIND +REASON +FINGERPRINT +LAST +FIRST +SAMPLE +ERROR$`, output)
 	require.Regexp(t,
 		`(?m)^ *5 +mail +mail.send +attempts_spent +[0-9a-f]{16} +1h +5h +1 +dial tcp #:#: connect: connection refused$`, output)
-	few := f.run("dlq", "groups", "--by-fingerprint", "--limit", "1")
+	few := f.run("dlq", "causes", "--by-fingerprint", "--limit", "1")
 	require.NotContains(t, few.ok(), "mailbox")
 	require.Contains(t, few.err, "more groups exist: raise --limit (up to 1,000)")
-	got := readJSON[view.DeadGroups](f.run("dlq", "groups", "--by-fingerprint", "--json"))
+	got := readJSON[view.DeadGroups](f.run("dlq", "causes", "--by-fingerprint", "--json"))
 	require.Len(t, got.Groups, 3)
 	require.Equal(t, "dial tcp #:#: connect: connection refused", got.Groups[0].Folded)
 }

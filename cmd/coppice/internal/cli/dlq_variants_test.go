@@ -46,7 +46,7 @@ func TestListsShowTheEndOfALongTraceback(t *testing.T) {
 	f.addAlbumTree()
 	trace := "Traceback (most recent call last):\n" + strings.Repeat("  File \"/app/a.py\", line 7, in f\n    f(x)\n", 30) + "KeyError: 9"
 	f.exec(`UPDATE {s}.dead_jobs SET error = '` + trace + `'`)
-	for _, command := range []string{"dlq list", "dlq causes", "dlq groups --by-fingerprint", "tree show 1", "job explain 4", "job search --state dead"} {
+	for _, command := range []string{"dlq list", "dlq causes", "dlq causes --by-fingerprint", "tree show 1", "job explain 4", "job search --state dead"} {
 		out := f.run(strings.Fields(command)...).out
 		require.Contains(t, out, "KeyError: ", command)
 		require.NotContains(t, out, "Traceback", command)

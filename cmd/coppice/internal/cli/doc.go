@@ -13,7 +13,7 @@
 //     Give it a Short, a Long that opens with one sentence and fits one screen, an Example and Args.
 //  2. Declare its flags with pflag; app/flags.go gives them their parsers. Add the common ones with App.AddJSONFlag,
 //     or with App.AddChangeFlags if the command changes anything. If it has more than eight flags, name the usual ones
-//     with app.UsualFlags. When a new flag replaces a released one, mark the old one with app.OlderFlag.
+//     with app.UsualFlags.
 //  3. In RunE, reject invalid input with app.Usage, then call App.SessionOfAll; with nothing to reject, use App.WithAll.
 //     Call App.Confirm before a destructive change.
 //  4. Define the JSON shape and its constructor in package view.

@@ -21,7 +21,7 @@ func TestInvisibleCharactersAreEscaped(t *testing.T) {
 	_, err := f.Pool.Exec(t.Context(), "UPDATE "+f.Schema+`.dead_jobs SET error = $1, args = to_json($1::text) WHERE id = 1`, text)
 	require.NoError(t, err)
 	for _, line := range []string{
-		"dlq show 1 --json", "dlq list --json", "dlq groups --json",
+		"dlq show 1 --json", "dlq list --json", "dlq causes --by-fingerprint --json",
 		"dlq show 1", "dlq list", "job show 1", "job explain 1",
 	} {
 		got := f.run(strings.Fields(line)...)

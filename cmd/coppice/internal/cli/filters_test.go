@@ -54,12 +54,11 @@ func TestRepeatedFilterFlagsCombine(t *testing.T) {
 		"--reason fatal --reason lost":                                  {1, 2},
 		"--tree 1 --tree 8":                                             {1, 8},
 		`--args {"a":1} --args {"b":2}`:                                 {1},
-		"--after 2020-12-26T07:30 --after 2020-01-01":                   {8, 10},
-		"--before 2020-12-26T07:30 --before 1m":                         {1, 2},
-		"--min-attempts 3 --min-attempts 1":                             {8, 10},
-		"--max-attempts 2 --max-attempts 9":                             {1, 2},
-		"--queue a,b":                                                   {10},
-		"--limit 1 --limit 2":                                           {1, 2},
+		"--since 2020-12-26T07:30 --since 2020-01-01":                   {8, 10},
+		"--until 2020-12-26T07:30 --until 1m":                           {1, 2},
+		"--where attempts>=3 --where attempts>=1":                       {8, 10},
+		"--queue a,b":         {10},
+		"--limit 1 --limit 2": {1, 2},
 	} {
 		assert.Equal(t, want, f.listed(strings.Fields(flags)...), flags)
 	}
@@ -108,17 +107,16 @@ func TestContradictoryFiltersAreRejected(t *testing.T) {
 	t.Parallel()
 	f := newFilterFixture(t)
 	for line, want := range map[string]string{
-		"dlq delete --kept --held=false --yes":     "have different values",
-		"dlq delete --held --held=false --yes":     "--held: given more than once",
-		"dlq delete --roots --roots=false --all":   "--roots: given more than once",
-		"reaper status --pass purge --pass rescue": "--pass: given more than once",
-		"dlq delete --id 1,000 --yes":              "ambiguous",
-		"dlq delete --id 1,024 --yes":              "ambiguous",
-		"dlq delete 1,234 --yes":                   "ambiguous",
-		"dlq list --limit 1,000":                   "ambiguous",
-		"dlq delete --before 01/02/2026":           "ambiguous",
-		"dlq delete - --yes":                       "no IDs",
-		"dlq delete --id - --all --yes":            "no IDs",
+		"dlq delete --kept --kept=false --yes":       "--kept: given more than once",
+		"dlq delete --orphans --orphans=false --all": "--orphans: given more than once",
+		"reaper status --pass purge --pass rescue":   "--pass: given more than once",
+		"dlq delete --id 1,000 --yes":                "ambiguous",
+		"dlq delete --id 1,024 --yes":                "ambiguous",
+		"dlq delete 1,234 --yes":                     "ambiguous",
+		"dlq list --limit 1,000":                     "ambiguous",
+		"dlq delete --until 01/02/2026":              "ambiguous",
+		"dlq delete - --yes":                         "no IDs",
+		"dlq delete --id - --all --yes":              "no IDs",
 	} {
 		got := f.run(strings.Fields(line)...)
 		assert.Equal(t, exitUsage, got.code, line)
@@ -152,18 +150,17 @@ func TestUnknownNamesGetAHint(t *testing.T) {
 	f := newFilterFixture(t)
 	f.exec(`INSERT INTO {s}.limits (key, max_running) VALUES ('api.example.com', 1)`)
 	for line, want := range map[string]string{
-		"dlq list --queue mial":                        `no queue named "mial"; did you mean "mail"?`,
-		"dlq list --queue media --queue mial":          `no queue named "mial"`,
-		"dlq groups --queue mail,media":                "--queue mail --queue media",
-		"dlq retry --kind media.*":                     `patterns are not supported; did you mean "media.resize"?`,
-		"dlq delete --tag RED":                         `no tag named "RED"; did you mean "red"?`,
-		"dlq keep --fingerprint abc3000000000000":      `no dead letter has the fingerprint "abc3000000000000"`,
-		"dlq list --roots --parent 1":                  "--roots and --parent",
-		"job list --kind mail.sned":                    `did you mean "mail.send"?`,
-		"audit --queue medai":                          `did you mean "media"?`,
-		"queue pause mali":                             `did you mean "mail"?`,
-		"limit delete api.exmaple.com --yes":           `no limit key named "api.exmaple.com"; did you mean "api.example.com"?`,
-		"limit set api.example.org --max 1 --why typo": `did you mean "api.example.com"?`,
+		"dlq list --queue mial":                          `no queue named "mial"; did you mean "mail"?`,
+		"dlq list --queue media --queue mial":            `no queue named "mial"`,
+		"dlq causes --by-fingerprint --queue mail,media": "--queue mail --queue media",
+		"dlq retry --kind media.*":                       `patterns are not supported; did you mean "media.resize"?`,
+		"dlq delete --tag RED":                           `no tag named "RED"; did you mean "red"?`,
+		"dlq keep --fingerprint abc3000000000000":        `no dead letter has the fingerprint "abc3000000000000"`,
+		"job list --kind mail.sned":                      `did you mean "mail.send"?`,
+		"audit --queue medai":                            `did you mean "media"?`,
+		"queue pause mali":                               `did you mean "mail"?`,
+		"limit delete api.exmaple.com --yes":             `no limit key named "api.exmaple.com"; did you mean "api.example.com"?`,
+		"limit set api.example.org --max 1 --why typo":   `did you mean "api.example.com"?`,
 	} {
 		got := f.run(append(strings.Fields(line), "--json")...)
 		assert.Equal(t, exitOK, got.code, line)
@@ -203,7 +200,7 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		assert.Contains(t, got.out, want, "%s: %s", line, got.err)
 	}
 	b := readJSON[view.Retry](f.run(strings.Fields("dlq retry --all --rate 500/s --canary 1 --canary-share 80% --canary-within " +
-		"1d --stop 10% --leave --yes --json")...)).Bulk
+		"1d --stop 10% --no-wait --yes --json")...)).Bulk
 	assert.Equal(t, "500 0.8 86400 0.1", fmt.Sprint(b.Pace, b.Canary.Share, b.Canary.WithinSeconds, b.Stop.Share))
 }
 
@@ -221,6 +218,7 @@ func TestAReaperRunCanKeepForever(t *testing.T) {
 	t.Parallel()
 	f := newFilterFixture(t)
 	f.exec(`INSERT INTO {s}.audit (at, action, actor) VALUES (now() - interval '11 years', 'hold', 'ann')`)
-	f.run("reaper", "run", "--keep-audit", "forever").ok()
+	f.run("reaper", "retention", "--keep-audit", "forever").ok()
+	f.run("reaper", "run").ok()
 	assert.Contains(t, f.run("audit").ok(), "ann")
 }

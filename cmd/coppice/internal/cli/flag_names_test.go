@@ -25,20 +25,19 @@ func TestTheHelpShowsEachFlagNameWithOneMeaning(t *testing.T) {
 	}
 }
 
-func TestRenamedFilterFlagsWorkUnderBothNames(t *testing.T) {
+func TestDeadLettersAreSelectedByTimeAndByWhetherTheyAreKept(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1, "failed_at": "2026-01-01"})
 	f.insert("dead_jobs", row{"id": 2, "failed_at": "2026-03-01"})
 	f.run("dlq", "keep", "1", "--yes").ok()
-	for _, flags := range []string{"--kept", "--held", "--kept --held", "--until 2026-02-01", "--before 2026-02-01"} {
+	for _, flags := range []string{"--kept", "--until 2026-02-01"} {
 		require.Regexp(t, `^.*\n +1 .*\n$`, f.run(strings.Fields("dlq list "+flags)...).ok(), flags)
 	}
-	for _, flags := range []string{"--kept=false", "--since 2026-02-01", "--after 2026-02-01", "--after 2025-01-01 --since 2026-02-01"} {
+	for _, flags := range []string{"--kept=false", "--since 2026-02-01", "--since 2025-01-01 --since 2026-02-01"} {
 		require.Regexp(t, `^.*\n +2 .*\n$`, f.run(strings.Fields("dlq list "+flags)...).ok(), flags)
 	}
-	f.run("dlq", "list", "--kept", "--held=false").fails(exitUsage, "--kept and its former name --held")
 	f.run("dlq", "list", "--since", "yesterday").fails(exitUsage, "--since: ambiguous time")
 	f.run("dlq", "list", "--until", "yesterday").fails(exitUsage, "--until: ambiguous time")
 }

@@ -47,11 +47,11 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 func TestTighterOfRepeatedCursorsWins(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"tree list --after 5 --after 9":        "5",
-		"tree list --after 5 --after 0":        "5",
-		"worker list --after 9 --after 5":      "9",
-		"queue list --after b --after a":       "b",
-		"dlq bulk list --before 5 --before #9": "5",
+		"tree list --after 5 --after 9":    "5",
+		"tree list --after 5 --after 0":    "5",
+		"worker list --after 9 --after 5":  "9",
+		"queue list --after b --after a":   "b",
+		"bulk list --before 5 --before #9": "5",
 	} {
 		cmd, flags, err := newRoot().Find(strings.Fields(line))
 		require.NoError(t, err)
@@ -106,7 +106,7 @@ func TestPrintedValuesCanBeParsedBack(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprint(rate), fmt.Sprint(parsed))
 	})
-	keep := findCommand("reaper run").Flag("keep-audit").Value
+	keep := findCommand("reaper retention").Flag("keep-audit").Value
 	require.NoError(t, keep.Set("forever"))
 	require.Equal(t, "forever", keep.String())
 }

@@ -48,14 +48,13 @@ func TestHelpGroupsFlagsByPurpose(t *testing.T) {
 	help := newConsole(t).run("dlq", "retry", "--help").ok()
 	for heading, flag := range map[string]string{
 		app.FilterGroup: "--queue", app.RetryGroup: "--reopen", app.BulkGroup: "--no-wait", "Other Flags": "-y, --yes",
-		"Usual Flags": "--canary", app.OlderHeading: "--text", "Global Flags": "--schema",
+		"Usual Flags": "--canary", "Global Flags": "--schema",
 	} {
 		_, section, _ := strings.Cut(help, "\n"+heading+":\n")
 		section, _, _ = strings.Cut(section, "\n\n")
 		require.Regexp(t, " "+flag+`[ \[]`, section, heading) // newer versions of pflag add [=true|false]
 	}
 	require.Contains(t, help, "\n\n"+app.FilterHelp+"\n\n"+app.RetryGroup, "the rules for filters follow their flags")
-	require.NotContains(t, help, "--leave")
 	require.Contains(t, findCommand("dlq edit").UsageString(), app.FilterHelp)
 	require.Contains(t, findCommand("job edit").UsageString(), app.JobFilterHelp)
 }
@@ -71,71 +70,48 @@ func TestEveryCommandWithManyFlagsNamesItsUsualOnes(t *testing.T) {
 		assert.LessOrEqual(t, len(usual), few, path)
 		for _, name := range usual {
 			flag := cmd.Flags().Lookup(name)
-			assert.True(t, flag != nil && !flag.Hidden && !app.IsOlderFlag(flag), "%s has no current flag --%s", path, name)
+			assert.True(t, flag != nil, "%s has no flag --%s", path, name)
 		}
 	}
 }
 
 // The compatibility tests read a release's flags and defaults from these lines, so no flag may be missing.
-func TestHelpListsEachFlagOnceWithTheUsualFirstAndTheOlderLast(t *testing.T) {
+func TestHelpListsEachFlagOnceWithTheUsualFirst(t *testing.T) {
 	t.Parallel()
 	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([\w-]+)(?:[ \[]\S+)?  `)
 	for _, cmd := range commands(newRoot()) {
-		var listed, all, older []string
+		var listed, all []string
 		own, _, _ := strings.Cut(cmd.UsageString(), "\nGlobal Flags:\n")
 		for _, match := range flagLine.FindAllStringSubmatch(own, -1) {
 			listed = append(listed, match[1])
 		}
 		for _, flag := range visibleFlags(cmd.LocalFlags()) {
 			all = append(all, flag.Name)
-			if app.IsOlderFlag(flag) {
-				older = append(older, flag.Name)
-			}
 		}
 		path, usual := cmd.CommandPath(), app.UsualFlagsOf(cmd)
 		require.ElementsMatch(t, all, listed, path)
 		assert.True(t, slices.Equal(usual, listed[:len(usual)]), "%s lists %v", path, listed)
-		assert.ElementsMatch(t, older, listed[len(listed)-len(older):], path)
 	}
 }
 
-func TestOlderCommandsAreListedLastAndStillComplete(t *testing.T) {
-	t.Parallel()
-	require.Regexp(t, `\n  unkeep .*\n\nOlder Commands:\n  bulk .*\n  groups .*\n\n`, newConsole(t).run("dlq", "--help").ok())
-	require.Contains(t, newConsole(t).run("__complete", "dlq", "g").ok(), "groups\t")
-}
-
-func TestExamplesUseCurrentCommandsAndFlags(t *testing.T) {
+func TestExamplesUseExistingCommandsAndFlags(t *testing.T) {
 	t.Parallel()
 	root := newRoot()
 	invocation := regexp.MustCompile(`coppice ([^|)\n]*)`)
 	for _, cmd := range commands(root)[1:] {
-		if isOlder(cmd) {
-			continue
-		}
 		for _, match := range invocation.FindAllStringSubmatch(cmd.Example, -1) {
 			line, _, _ := strings.Cut(match[1], " -- ")
 			target, args, err := root.Find(strings.Fields(line))
 			require.NoError(t, err, line)
-			assert.False(t, target.HasSubCommands() || isOlder(target), "%s: not a current command", line)
+			assert.False(t, target.HasSubCommands(), "%s: not a command", line)
 			for _, arg := range args {
 				if name, ok := strings.CutPrefix(arg, "--"); ok {
 					name, _, _ = strings.Cut(name, "=")
 					flag := target.Flag(name)
-					assert.True(t, flag != nil && !flag.Hidden && !app.IsOlderFlag(flag), "%s: --%s is not a current flag", line, name)
+					assert.True(t, flag != nil, "%s: --%s is not a flag", line, name)
 				}
 			}
 		}
-	}
-}
-
-func TestNoWaitAndLeaveBothStartABulkOperation(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	for i, flag := range []string{"--no-wait", "--leave"} {
-		id := strconv.Itoa(i + 1)
-		f.insert("dead_jobs", row{"id": i + 1})
-		require.Equal(t, "bulk "+id+" of 1 dead letter started\n", f.run("dlq", "delete", id, flag, "-y").ok())
 	}
 }
 

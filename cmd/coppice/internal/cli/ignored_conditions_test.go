@@ -48,7 +48,7 @@ func TestAnActionThatDestroysRefusesWhatItWouldIgnore(t *testing.T) {
 		{"--exclude-cause 0badc0de", `"exclude_cause": "0badc0de"`, "would spare nothing"},
 		{"--exclude-cause " + cause + " --exclude-cause 0badc0de", `"exclude_cause": ["` + cause + `", "0badc0de"]`, "0badc0de"},
 		{"--orphans=false", `"orphans": false`, "omit it"},
-		{"--roots=false", `"roots": false`, "omit it"},
+		{"--orphans=false", `"roots": false`, "omit it"},
 		{"--args {}", `"args": {}`, "omit it"},
 		{"--where fingerprint!=" + fingerprint[:8], `"where": "fingerprint!=` + fingerprint[:8] + `"`, "not a whole fingerprint"},
 		{"--where fingerprint!=" + cause, `"where": "fingerprint!=` + cause + `"`, "not a whole fingerprint"},
@@ -102,7 +102,7 @@ func TestConditionsThatSpareOrOnlyNarrowAreAccepted(t *testing.T) {
 	}
 	f.runWords("dlq list --until 6m --exclude-cause 0badc0de").ok()
 	f.runWords("dlq retry --dry-run --until 6m --exclude-cause 0badc0de --where queue!=mial").ok()
-	f.runWords("job cancel --older-than 30m --dry-run").ok()
+	f.runWords("job cancel --where created<now-30m --dry-run").ok()
 
 	f.runWords("dlq delete --yes --exclude-cause " + cause).ok()
 	assert.Contains(t, f.runWords("dlq list").ok(), "mailbox full")

@@ -33,7 +33,7 @@ func TestSuggestedCommandsKeepTheDatabaseAndSchemaOfTheCommandLine(t *testing.T)
 	}{
 		{[]string{"dlq", "show", "20"}, "coppice dlq edit 20 --step-done 'coppice job x'" + flags + "\n"},
 		{[]string{"dlq", "retry", "20", "--dry-run"}, "coppice dlq edit 20 --step-done 'coppice job x'" + flags + "\n"},
-		{[]string{"dlq", "delete", "--id", "20", "--leave", "--yes"}, "coppice bulk cancel 1" + flags + "\n"},
+		{[]string{"dlq", "delete", "--id", "20", "--no-wait", "--yes"}, "coppice bulk cancel 1" + flags + "\n"},
 		{[]string{"dlq", "show", "5"}, "(see coppice job show 5" + flags + ")"},
 		{[]string{"dlq", "retry", "5"}, "(see coppice job show 5" + flags + ")"},
 		{[]string{"job", "hold", "20", "--yes"}, "coppice dlq show 20" + flags},

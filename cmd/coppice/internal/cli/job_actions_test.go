@@ -209,7 +209,7 @@ func TestInvalidActorOrReasonIsAUsageError(t *testing.T) {
 	for _, command := range []string{
 		"tree cancel 1", "job hold 1 --dry-run", "queue pause q", "queue retention q --dead 1h",
 		"limit set k --max 1", "dlq retry 1", "dlq delete 1", "dlq keep 1",
-		"dlq edit 1 --priority 1", "dlq bulk pause 1", "doctor --repair",
+		"dlq edit 1 --priority 1", "bulk pause 1", "doctor --repair",
 	} {
 		f.run(append(strings.Fields(command), "--actor", "")...).fails(exitUsage, "the audit needs an actor")
 		f.run(append(strings.Fields(command), "--why", long)...).fails(exitUsage, "the reason is longer than 2048 bytes")

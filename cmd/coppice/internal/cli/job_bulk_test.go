@@ -29,7 +29,7 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 	require.Zero(t, held())
 	require.Contains(t, f.run("tree", "release", "--held").ok(), "no live trees match")
 
-	got := readJSON[view.JobBulk](f.run("job", "priority", "--queue", "media", "--newer-than", "1h", "--json", "--", "-3"))
+	got := readJSON[view.JobBulk](f.run("job", "priority", "--queue", "media", "--where", "created>now-1h", "--json", "--", "-3"))
 	require.Equal(t, []int64{13, 13}, []int64{got.Matched, got.Bulk.Jobs})
 	require.Equal(t, -3, *got.Bulk.Live.Priority)
 	require.Contains(t, f.run("job", "run-now", "--tree", "101").ok(), "0 of 2 jobs due now; 2 had ended or needed no change")
@@ -37,7 +37,7 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 	require.Equal(t, "bulk 5 of 26 jobs started\n", f.run("job", "hold", "--all", "--rate", "1/h", "--no-wait").ok())
 	require.Contains(t, f.run("bulk", "pause", "5").ok(), "26 of 26 left")
 	require.Contains(t, f.run("bulk", "show", "5").ok(), "5 (job hold)")
-	require.Contains(t, f.run("dlq", "bulk", "list").ok(), "tree release")
+	require.Contains(t, f.run("bulk", "list").ok(), "tree release")
 	f.run("bulk", "cancel", "5", "-y").ok()
 
 	for line, want := range map[string]string{
@@ -46,7 +46,7 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 		"job cancel --all --queue=":         "--queue",
 		"job cancel --all --held=false":     "--held=false",
 		"job cancel --all --tree 0":         "--tree: invalid ID",
-		"job cancel --older-than soon":      "--older-than",
+		"job cancel --where created<soon":   "--where",
 		"job cancel 1 --queue top":          "cannot be used together",
 		"job cancel --all -y":               "13 selected jobs have live children",
 		"job priority --all":                "missing argument PRIORITY",

@@ -39,7 +39,8 @@ func TestPurgedImportIsNotTakenForASuccess(t *testing.T) {
 	c.do("tree cancel %d --yes", second.ID)
 	c.exec(`DELETE FROM {s}.history; DELETE FROM {s}.audit`)
 	c.run(c.args("--wait")...).fails(exitFailed, "--new")
-	c.do("reaper run --keep-audit 1h")
+	c.do("reaper retention --yes --keep-audit 1h")
+	c.do("reaper run")
 	c.run(c.args()...).fails(exitFailed, "--new")
 }
 
@@ -116,7 +117,8 @@ func TestSignalOfALiveTreeIsRememberedPastTheAuditRetention(t *testing.T) {
 	id := f.insertApproval()
 	f.do("signal send %s ok", id)
 	f.exec(`UPDATE {s}.audit SET at = at - interval '2 hours'`)
-	f.do("reaper run --keep-audit 1h")
+	f.do("reaper retention --yes --keep-audit 1h")
+	f.do("reaper run")
 	f.do("signal send %s ok", id)
 }
 

@@ -28,23 +28,21 @@ func TestQueueRetentionIsShownAndSet(t *testing.T) {
 		"must keep dead letters for at least 30d; 29d is below that floor (see --dead-floor)")
 	require.InDelta(t, 1, *set("--dead", "1s", "--dead-floor", "none").DeadSeconds, 0)
 	require.Contains(t, f.run("queue", "retention", "mail", "--dead-floor", "2h").ok(), "dead letters  2h (raised to the floor)")
-	require.Zero(t, set("--history-none").HistorySeconds)
-	require.True(t, set("--history-default", "--dead-forever").HistoryDefault)
+	require.Zero(t, set("--history=none").HistorySeconds)
+	require.True(t, set("--history=default", "--dead=forever").HistoryDefault)
 	require.Nil(t, set().DeadSeconds)
 	for args, want := range map[[2]string]string{
-		{"--dead", "0"}:                    "use --dead forever",
-		{"--dead=-5m", ""}:                 "use --dead forever",
-		{"--dead", "0d"}:                   "use --dead forever",
-		{"--dead-floor", "0s"}:             "use --dead-floor none",
-		{"--dead-floor", "soon"}:           `--dead-floor: invalid duration "soon"`,
-		{"--history", "-1d"}:               "use --history none",
-		{"--history", "0"}:                 "use --history none",
-		{"--history", "week"}:              `invalid duration "week"`,
-		{"--history", "1d-2h"}:             "invalid duration",
-		{"--history", "999999999d"}:        "out of range",
-		{"--dead=1h", "--dead-forever"}:    "cannot be used together",
-		{"--history=1h", "--history-none"}: "cannot be used together",
-		{"--dead=1h", "--dead-floor=2h"}:   "less than the floor",
+		{"--dead", "0"}:                  "use --dead forever",
+		{"--dead=-5m", ""}:               "use --dead forever",
+		{"--dead", "0d"}:                 "use --dead forever",
+		{"--dead-floor", "0s"}:           "use --dead-floor none",
+		{"--dead-floor", "soon"}:         `--dead-floor: invalid duration "soon"`,
+		{"--history", "-1d"}:             "use --history none",
+		{"--history", "0"}:               "use --history none",
+		{"--history", "week"}:            `invalid duration "week"`,
+		{"--history", "1d-2h"}:           "invalid duration",
+		{"--history", "999999999d"}:      "out of range",
+		{"--dead=1h", "--dead-floor=2h"}: "less than the floor",
 	} {
 		list := []string{"queue", "retention", "mail"}
 		for _, arg := range args {
@@ -82,14 +80,14 @@ func TestRetentionThatWouldPurgeRowsNeedsConfirmation(t *testing.T) {
 	f.run("queue", "retention", "mail", "--dead-floor", "3h").ok()
 	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitFailed, "must keep dead letters for at least 3h") // without a prompt
 
-	for _, shorter := range []string{"--history=6d", "--history-none"} {
+	for _, shorter := range []string{"--history=6d", "--history=none"} {
 		f.run("queue", "retention", "mail", shorter).fails(exitUsage, "finished jobs of queue mail, with their results,")
 	}
 	f.run("queue", "retention", "mail", "--history", "8d").ok()
-	f.run("queue", "retention", "mail", "--history-default").fails(exitUsage,
+	f.run("queue", "retention", "mail", "--history=default").fails(exitUsage,
 		"would be permanently deleted, starting with the next reaper pass.")
-	f.run("queue", "retention", "mail", "--history-default", "--yes").ok()
-	f.run("queue", "retention", "mail", "--history-default").ok()
+	f.run("queue", "retention", "mail", "--history=default", "--yes").ok()
+	f.run("queue", "retention", "mail", "--history=default").ok()
 
 	f.run("dlq", "keep", "7").ok()
 	f.run("queue", "retention", "mail", "--dead", "3h").ok()

@@ -47,7 +47,8 @@ func TestAnExpiredLocalRunIsAbandonedAndCanRunAgain(t *testing.T) {
 	d := failInRow(t)
 	const left = `SELECT ((SELECT count(*) FROM coppice.jobs) + (SELECT count(*) FROM coppice.dead_jobs) + (SELECT count(*) FROM coppice.queues))::text`
 	before := d.text(left)
-	d.run("reaper", "run", "--keep-local-runs", "1d").ok()
+	d.run("reaper", "retention", "--yes", "--keep-local-runs", "1d").ok()
+	d.run("reaper", "run").ok()
 	require.Equal(t, before, d.text(left))
 	d.exec(`UPDATE {s}.retentions SET keep = '1 microsecond'`)
 	d.run("reaper", "run").ok()

@@ -67,11 +67,13 @@ func TestOldErrorsAndAuditRowsArePurgedOnlyWithKeepFlags(t *testing.T) {
 	require.NoError(t, demos.Drain(t.Context(), reaper.DrainOptions{}))
 	f.run("reaper", "run", "--drain").ok()
 	require.Equal(t, [2]int{1, 1}, left())
-	f.run("reaper", "run", "--drain", "--keep-errors", "30d", "--keep-audit", "600d").ok()
+	f.run("reaper", "retention", "--yes", "--keep-errors", "30d", "--keep-audit", "600d").ok()
+	f.run("reaper", "run", "--drain").ok()
 	require.Equal(t, [2]int{0, 1}, left())
-	f.run("reaper", "run", "--keep-audit", "400d", "--keep-idle", "30d").ok()
+	f.run("reaper", "retention", "--yes", "--keep-audit", "400d", "--keep-idle", "30d").ok()
+	f.run("reaper", "run").ok()
 	require.Equal(t, [2]int{0, 0}, left())
-	f.run("reaper", "run", "--keep-audit", "0").fails(exitUsage, "omit it")
+	f.run("reaper", "retention", "--keep-audit", "0").fails(exitUsage, "omit it")
 }
 
 func TestADryRunOfTheReaperOnlyCounts(t *testing.T) {

@@ -14,7 +14,7 @@ func TestAnAmbiguousRetentionGetsARequestForItsUnit(t *testing.T) {
 	for value, hint := range map[string]string{"30": "write 30d for days", "6m": "write 6min or 180d"} {
 		for _, command := range []string{
 			"queue retention q --yes --dead", "queue retention q --yes --dead-floor", "queue retention q --yes --history",
-			"reaper retention --yes --keep-audit", "reaper run --keep-errors", "job insert --kind k --keep-for",
+			"reaper retention --yes --keep-audit", "job insert --kind k --keep-for",
 		} {
 			f.runWords(command+" "+value).fails(exitUsage, hint)
 		}
@@ -81,7 +81,7 @@ func TestAShorterRetentionOfRecordsIsCountedFirst(t *testing.T) {
 
 	const counted = "audit rows and ended bulk operations after 5d (3 rows at once)"
 	f.runWords("reaper retention --keep-audit 5d").fails(exitUsage, counted)
-	f.runWords("reaper run --keep-audit 5d --dry-run").fails(exitOK, counted)
+	f.runWords("reaper retention --keep-audit 5d --dry-run").fails(exitOK, counted)
 	f.runWords("reaper retention --keep-held-history 5d").fails(exitUsage, "(about 1 row at once)")
 	assert.Contains(t, f.callAPI("/reaper/retention", `{"keep_audit": "5d"}`)["detail"], counted)
 	require.NotContains(t, f.runWords("reaper retention").ok(), "5d")
@@ -89,7 +89,6 @@ func TestAShorterRetentionOfRecordsIsCountedFirst(t *testing.T) {
 	harmless := f.callAPI("/reaper/retention", `{"keep_audit": "20d", "keep_errors": "20d", "keep_idle": "20d", "keep_dismissed": "20d",
 		"keep_tokens": "20d", "keep_local_runs": "20d", "keep_held_history": "20d", "keep_periods": "20d"}`)
 	assert.Len(t, harmless["shortened"], 8, harmless)
-	f.runWords("reaper run --keep-audit 15d").ok()
+	f.runWords("reaper retention --yes --keep-audit 15d").ok()
 	assert.Equal(t, []any{counted}, f.callAPI("/reaper/retention", `{"keep_audit": "5d", "confirm": true}`)["shortened"])
-	f.runWords("reaper run --keep-audit 5d").ok()
 }

@@ -26,8 +26,8 @@ func newRoleFixture(t *testing.T, grants string) *fixture {
 	f.insert("dead_jobs", row{"id": 20, "args": `{"a":1}`, "error": "boom"})
 	f.insert("history", row{"id": 19, "round": 1, "dead": 1, "on_dead": "proceed"})
 	f.insert("dead_jobs", row{"id": 21, "root_id": 19, "parent_id": 19})
-	f.run("dlq", "retry", "--id", "20", "--rate", "0.001", "--leave", "--yes").ok()
-	f.run("dlq", "bulk", "cancel", "1", "--yes").ok()
+	f.run("dlq", "retry", "--id", "20", "--rate", "0.001", "--no-wait", "--yes").ok()
+	f.run("bulk", "cancel", "1", "--yes").ok()
 	f.env[app.DatabaseEnv] = url
 	return f
 }
@@ -50,9 +50,9 @@ func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
 		"audit", "migrate status", "worker list", "limit list", "queue list", "queue shares media", "queue retention media", "reaper status",
 		"job list", "job show 6", "job show 2", "job explain 5", "job explain 7",
 		"tree list", "tree list --finished", "tree list --stalled", "tree show 1", "tree explain 1", "tree watch 19",
-		"dlq list", "dlq list --text boom", "dlq list --parent 1", `dlq list --args {"a":1}`,
-		"dlq groups", "dlq groups --text boom", "dlq show 4",
-		"dlq bulk list", "dlq bulk show 1",
+		"dlq list", "dlq list --text boom", "dlq list --where parent=1", `dlq list --args {"a":1}`,
+		"dlq causes --by-fingerprint", "dlq causes --by-fingerprint --text boom", "dlq show 4",
+		"bulk list", "bulk show 1",
 		"dlq retry 4 --dry-run", "dlq retry 21 --reopen --dry-run",
 		"dlq retry --queue media --dry-run", "dlq delete --queue media --dry-run",
 		"doctor", "doctor --history",

@@ -112,7 +112,7 @@ func testScheduleActions(t *testing.T, f *fixture) {
 	t.Helper()
 	f.stdin = `{"kind": "report", "children": [{"kind": "part", "queue": "parts"}]}`
 	f.schedule("create report --job @- --start 2090-01-01 --cron @daily").ok()
-	require.Equal(t, "schedule report paused\n", f.schedule("pause report --actor ann --note migrating").ok())
+	require.Equal(t, "schedule report paused\n", f.schedule("pause report --actor ann --why migrating").ok())
 	require.Regexp(t, `paused .* by ann\npause note +migrating`, f.schedule("show report").ok())
 
 	first := readJSON[view.ScheduleTrigger](f.schedule("trigger report --json")).Run

@@ -115,7 +115,7 @@ func TestBrokenPipeInterruptsTheCommand(t *testing.T) {
 	_, err := bulk.Start(t.Context(), pgdb.Of(f.store),
 		bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
 	require.NoError(t, err)
-	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))
+	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"bulk", "watch", "1", "--json"}))
 	require.Contains(t, output.String(), "bulk 1 continues in the background if a reaper is running")
 }
 

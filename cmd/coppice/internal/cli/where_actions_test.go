@@ -141,7 +141,7 @@ func TestWhereAppliesToSummariesAndExports(t *testing.T) {
 
 	causes := readJSON[view.DeadCauses](run("dlq causes --json"))
 	assert.Equal(t, []int64{2, 2}, []int64{causes.Total, causes.Unevaluated})
-	groups := readJSON[view.DeadGroups](run("dlq groups --queue q --json"))
+	groups := readJSON[view.DeadGroups](run("dlq causes --by-fingerprint --queue q --json"))
 	assert.Equal(t, []int64{2, 1}, []int64{groups.Groups[0].Count, groups.Unevaluated})
 	assert.Equal(t, 2, readJSON[dlqtype.Comparison](run("dlq compare --json")).Kinds[0].Dead)
 	exported := run("dlq export")

@@ -22,7 +22,7 @@ func TestEveryCommandWarnsOfAConditionThatDoesNotFitTheJobs(t *testing.T) {
 	const warning = "no job has the key args.evn"
 	for _, command := range []string{
 		"dlq retry --dry-run", "dlq keep --dry-run", "dlq edit --priority 1 --dry-run",
-		"dlq list", "dlq groups", "dlq causes", "dlq list --count-by kind", "job list", "job search", "job hold --below --dry-run",
+		"dlq list", "dlq causes --by-fingerprint", "dlq causes", "dlq list --count-by kind", "job list", "job search", "job hold --below --dry-run",
 		"job edit --priority 1 --dry-run", "tree list", "tree hold --dry-run", "tree rerun --dry-run",
 	} {
 		got := f.runWords(command + " --json --where args.evn!=prod")

@@ -52,14 +52,11 @@ func (a *App) AddYesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&a.Flags.Yes, "yes", "y", false, "do not ask for confirmation")
 }
 
-// AddAuditFlags adds --json, --actor and --why. --reason is the former name of --why, unless the command has it as a filter.
+// AddAuditFlags adds --json, --actor and --why.
 func (a *App) AddAuditFlags(cmd *cobra.Command) {
 	a.AddJSONFlag(cmd)
 	cmd.Flags().StringVar(&a.Flags.By.Actor, "actor", DefaultActor(), "name to record in the audit log")
 	cmd.Flags().StringVar(&a.Flags.By.Reason, "why", "", "reason to record in the audit log")
-	if cmd.Flags().Lookup("reason") == nil {
-		AddFormerName(cmd, "why", "reason")
-	}
 }
 
 // AddChangeFlags adds the flags of a command that confirms and audits a change.

@@ -102,8 +102,8 @@ func canonically[T any](parse func(string) (T, error)) func(string) (string, err
 // isSelector reports whether a flag of this name chooses what a command lists or changes.
 func isSelector(name string) bool {
 	switch name {
-	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume",
-		"held", "kept", "orphans", "roots", "stalled", "finished", "all", "step-done", "signal", "text", "missing", "search":
+	case "queue", "kind", "state", "action", "fingerprint", "tree", "job", "pass", "resume",
+		"held", "kept", "orphans", "stalled", "finished", "all", "step-done", "signal", "text", "missing", "search":
 		return true
 	}
 	return false
@@ -162,13 +162,6 @@ func (r *repeated) Type() string { return r.typeName }
 func (r *repeated) Set(text string) error {
 	*r.values = append(*r.values, text)
 	return nil
-}
-
-// AddFormerName lets a flag be set under the name that it had in an earlier release, which the help does not list.
-func AddFormerName(cmd *cobra.Command, name, former string) {
-	flag := *cmd.Flags().Lookup(name)
-	flag.Name, flag.Shorthand, flag.Hidden = former, "", true
-	cmd.Flags().AddFlag(&flag)
 }
 
 // Without removes unset, the value that means "any" in list commands. It returns nil if no value is left.

@@ -17,13 +17,9 @@ func writeUsage(cmd *cobra.Command) error {
 	}
 	use := "  " + cmd.UseLine()
 	commands := map[string]string{} // by group
-	older := ""
 	for _, sub := range cmd.Commands() {
-		line := fmt.Sprintf("  %-*s  %s\n", sub.NamePadding(), sub.Name(), sub.Short)
-		if IsOlderCommand(sub) {
-			older += line
-		} else if sub.IsAvailableCommand() {
-			commands[sub.GroupID] += line
+		if sub.IsAvailableCommand() {
+			commands[sub.GroupID] += fmt.Sprintf("  %-*s  %s\n", sub.NamePadding(), sub.Name(), sub.Short)
 		}
 	}
 	if !cmd.HasParent() {
@@ -42,7 +38,6 @@ func writeUsage(cmd *cobra.Command) error {
 		ungrouped = "Other Commands"
 	}
 	add(ungrouped, commands[""])
-	add("Older Commands", older)
 	for _, section := range flagSections(cmd) {
 		add(section.heading, section.text)
 	}
@@ -54,23 +49,15 @@ func writeUsage(cmd *cobra.Command) error {
 	return err
 }
 
-// OlderCommand marks a command that a newer one replaces, so that the help lists it last. Its Short should name the newer one.
-func OlderCommand(cmd *cobra.Command) *cobra.Command {
-	annotate(cmd, olderAnnotation, "true")
-	return cmd
-}
-
-// IsOlderCommand reports whether [OlderCommand] has marked cmd.
-func IsOlderCommand(cmd *cobra.Command) bool { return cmd.Annotations[olderAnnotation] != "" }
-
 // WhereHelp explains --where, below the flags that select dead letters, jobs or trees.
 const WhereHelp = `--where takes FIELD OP VALUE, with =, !=, <, <=, >, >=, ~ (contains) or !~. Fields include args.KEY,
 root.args.KEY, error, log, version, created and attempts; docs/reference/selecting.md lists all.`
 
 // FilterHelp follows the filter flags in the help.
 const FilterHelp = `A dead letter must match every filter flag. If you give several causes, queues, kinds, reasons,
-subjects, origins, impacts, fingerprints, trees, parents or IDs, any of them may match.
+subjects, origins, impacts, fingerprints, trees or IDs, any of them may match.
 If you repeat another flag, all of its values must match. Names match exactly, without patterns.
+Unlike --where, --text and --args also search the data of hidden queues.
 
 A time is 2026-01-31, "2026-01-31 15:04" (UTC), 2026-01-31T15:04+01:00, or an age such as 90m, 30d
 or "2h ago". Job IDs can be listed as 4711,4712, or read from standard input with "-".`

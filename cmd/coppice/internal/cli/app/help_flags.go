@@ -23,17 +23,13 @@ const (
 	otherGroup     = "Flags" // for flags without a group
 )
 
-// The first and last headings. A flag that is listed there still belongs to its group, on which commands may act:
+// usualHeading comes first. A flag that is listed there still belongs to its group, on which commands may act:
 // any flag of [BulkGroup] starts a bulk operation, for example.
-const (
-	usualHeading = "Usual Flags"
-	OlderHeading = "Older Flags (still supported)"
-)
+const usualHeading = "Usual Flags"
 
 // The annotations that arrange the help.
 const (
 	groupAnnotation = "coppice_group" // of a flag: its heading
-	olderAnnotation = "coppice_older" // of a flag or a command: present if a newer way replaces it
 	usualAnnotation = "coppice_usual" // of a command: the names of its usual flags, separated by spaces
 	noteAnnotation  = "coppice_note:" // of a command, followed by a heading: the text below those flags
 )
@@ -72,18 +68,6 @@ func UsualFlagsOf(cmd *cobra.Command) []string {
 	return strings.Fields(cmd.Annotations[usualAnnotation])
 }
 
-// OlderFlag marks a flag that a newer way replaces. The flag works as before, but the help lists it last, with a
-// description that should name the newer way. For a flag that was only renamed, use [AddFormerName].
-func OlderFlag(cmd *cobra.Command, name, description string) {
-	if err := cmd.Flags().SetAnnotation(name, olderAnnotation, []string{"true"}); err != nil {
-		panic(err)
-	}
-	cmd.Flags().Lookup(name).Usage = description
-}
-
-// IsOlderFlag reports whether [OlderFlag] has marked a flag.
-func IsOlderFlag(flag *pflag.Flag) bool { return flag.Annotations[olderAnnotation] != nil }
-
 // ExplainFlags sets the paragraphs that follow the flags under a heading.
 func ExplainFlags(cmd *cobra.Command, heading string, paragraphs ...string) {
 	annotate(cmd, noteAnnotation+heading, strings.Join(paragraphs, "\n\n"))
@@ -101,7 +85,7 @@ func CopyExplanations(cmd, from *cobra.Command) {
 // section is a part of the help. Its text is empty if the command has nothing to list there.
 type section struct{ heading, text string }
 
-// flagSections lists each of a command's own flags once: the usual ones, then the others by group, then the older ones.
+// flagSections lists each of a command's own flags once: the usual ones, and then the others by group.
 func flagSections(cmd *cobra.Command) (sections []section) {
 	usual := UsualFlagsOf(cmd)
 	byHeading := map[string][]*pflag.Flag{}
@@ -109,15 +93,13 @@ func flagSections(cmd *cobra.Command) (sections []section) {
 		byHeading[usualHeading] = append(byHeading[usualHeading], cmd.Flag(name))
 	}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if IsOlderFlag(flag) {
-			byHeading[OlderHeading] = append(byHeading[OlderHeading], flag)
-		} else if !slices.Contains(usual, flag.Name) {
+		if !slices.Contains(usual, flag.Name) {
 			byHeading[GroupOf(flag)] = append(byHeading[GroupOf(flag)], flag)
 		}
 	})
 	for _, heading := range []string{
 		usualHeading, FilterGroup, JobFilterGroup, EditGroup, RetryGroup, BulkGroup, OptionGroup,
-		ImportGroup, FormatGroup, ChildGroup, ParentGroup, otherGroup, OlderHeading,
+		ImportGroup, FormatGroup, ChildGroup, ParentGroup, otherGroup,
 	} {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		flags.SortFlags = false

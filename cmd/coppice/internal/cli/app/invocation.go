@@ -69,7 +69,7 @@ func (in Invocation) Command(args ...string) string {
 // ends where a flag may follow.
 var suggestion = regexp.MustCompile("(^|[\\s\"`(])coppice " + `((?:[a-z-]+ )*--help|(?:bench|db) [a-z]+|` +
 	`((?:encryption|limit|queue|schedule|token|worker) [a-z][a-z-]*|` + // a name may follow, which may begin with digits
-	`(?:audit|doctor|status|demo --resume|(?:bulk|cluster|dlq bulk|dlq|job|migrate|reaper|signal|tree) [a-z][a-z-]*)\b(?: \d+)?))`)
+	`(?:audit|doctor|status|demo --resume|(?:bulk|cluster|dlq|job|migrate|reaper|signal|tree) [a-z][a-z-]*)\b(?: \d+)?))`)
 
 // Rewrite adapts the commands in a message, which are written as "coppice ...", to this invocation. Without the flags,
 // a pasted command would act on the same ID in another database. A flag that the message already has is not repeated.

@@ -5,7 +5,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 )
 
 // Command returns "coppice dlq".
@@ -24,7 +23,6 @@ dead letters that should never run.`,
   coppice dlq retry --cause 37f06acd --canary 20 --why "smtp is back"`,
 		dlqCauses(a),
 		dlqCompare(a),
-		app.OlderCommand(dlqGroups(a)),
 		dlqList(a),
 		dlqShow(a),
 		dlqExport(a),
@@ -37,6 +35,5 @@ dead letters that should never run.`,
 		dlqKeep(a, true),
 		dlqKeep(a, false),
 		dlqDelete(a),
-		app.OlderCommand(jobcmd.DLQBulkCommand(a)),
 	)
 }

@@ -15,8 +15,9 @@ import (
 
 func dlqCauses(a *app.App) *cobra.Command {
 	var (
-		limit int
-		flags *filterFlags
+		limit         int
+		byFingerprint bool
+		flags         *filterFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "causes",
@@ -40,7 +41,10 @@ Columns:
   KINDS   their kinds, most frequent first
   ERROR   what the errors have in common; below the row if the terminal is narrow
 
---json adds the queues, the reasons, the sample's ID and a template of the error.`,
+--json adds the queues, the reasons, the sample's ID and a template of the error.
+
+--by-fingerprint counts exactly, for each queue, kind, reason and fingerprint. Errors that differ
+only in numbers, IDs, addresses and quoted names share a fingerprint.`,
 		Example: `  coppice dlq causes
   coppice dlq causes --queue mail --since 24h
   coppice dlq retry --cause 3fa9c2d1-503 --cause 71c0a9f4 --dry-run`,
@@ -50,12 +54,16 @@ Columns:
 			if err != nil {
 				return err
 			}
+			if byFingerprint {
+				return listFingerprints(a, cmd, s, flags, sel, limit)
+			}
 			return listCauses(a, cmd, s, flags, sel, limit)
 		},
 	}
 	flags = newFilterFlags(cmd, "all")
 	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxCauses, "maximum number of causes")
 	cmd.Flags().Bool("expand", false, "list each of the related causes, and all variants")
+	cmd.Flags().BoolVar(&byFingerprint, "by-fingerprint", false, "group by queue, kind, reason and fingerprint instead")
 	a.AddJSONFlag(cmd)
 	app.UsualFlags(cmd, "queue", "kind", "since", "where", "expand")
 	return cmd
@@ -77,8 +85,8 @@ func listCauses(a *app.App, cmd *cobra.Command, s *ops.Session, flags *filterFla
 		a.Hint(noDeadLetters)
 		return nil
 	}
-	expand, err := cmd.Flags().GetBool("expand") // "dlq groups" lacks the flag, and lists every cause
-	if err := WriteCauses(a, breakdown, expand || err != nil || sel.Filter.Causes != nil); err != nil {
+	expand, _ := cmd.Flags().GetBool("expand")
+	if err := WriteCauses(a, breakdown, expand || sel.Filter.Causes != nil); err != nil {
 		return err
 	}
 	switch other := human.Plural(list.Other, "dead letter"); {

@@ -39,7 +39,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 	selection := newTargetFlags(cmd)
 	cmd.Flags().Bool("dry-run", false, "show what would be deleted, without changing anything")
 	cmd.Flags().BoolVar(&selection.dismissed, "dismissed", false, "delete dismissed entries instead")
-	bulkFlags.AddCommon(cmd.Flags())
+	bulkFlags.AddRate(cmd.Flags(), "dead letters")
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()

@@ -12,16 +12,15 @@ import (
 )
 
 func dlqKeep(a *app.App, keep bool) *cobra.Command {
-	name, alias, short, done := "keep", "hold", "Exempt dead letters from retention", "exempted from retention"
+	name, short, done := "keep", "Exempt dead letters from retention", "exempted from retention"
 	prompts := "\n\nThe command never asks for confirmation."
 	if !keep {
-		name, alias, short, done = "unkeep", "release", "Let kept dead letters expire again", "no longer kept"
+		name, short, done = "unkeep", "Let kept dead letters expire again", "no longer kept"
 		prompts = "\n\nThe command asks for confirmation if the next reaper pass would delete any of them."
 	}
 	cmd := &cobra.Command{
-		Use:     name + " [ID ...]",
-		Aliases: []string{alias},
-		Short:   short,
+		Use:   name + " [ID ...]",
+		Short: short,
 		Long: short + `, selected by ID or by filter.
 
 A kept dead letter is never purged, but can still be retried or deleted. Keeping a job does not keep

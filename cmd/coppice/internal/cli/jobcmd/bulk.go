@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,17 +18,6 @@ import (
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 )
-
-// DLQBulkCommand is "coppice bulk" under its earlier name.
-func DLQBulkCommand(a *app.App) *cobra.Command {
-	cmd := BulkCommand(a)
-	cmd.Short = `Manage bulk operations (same as "coppice bulk")`
-	cmd.Long = strings.Replace(cmd.Long, " on dead letters, live jobs and trees.", `, with the same subcommands as "coppice bulk".`, 1)
-	for _, c := range append(cmd.Commands(), cmd) {
-		c.Example = strings.ReplaceAll(c.Example, "coppice bulk", "coppice dlq bulk")
-	}
-	return cmd
-}
 
 // BulkCommand returns "coppice bulk".
 func BulkCommand(a *app.App) *cobra.Command {

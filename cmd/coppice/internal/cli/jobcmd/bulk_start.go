@@ -31,19 +31,11 @@ type BulkFlags struct {
 	FailOnRefused bool // of a rerun
 }
 
-// addRate adds the flags of every bulk operation. unit is what the rate counts.
-func (b *BulkFlags) addRate(flags *pflag.FlagSet, unit string) {
+// AddRate adds the flags of every bulk operation. unit is what the rate counts.
+func (b *BulkFlags) AddRate(flags *pflag.FlagSet, unit string) {
 	flags.Float64Var(&b.Rate, "rate", 0, "maximum "+unit+" per second, or e.g. 30/min (default: no limit)")
 	flags.BoolVar(&b.NoWait, "no-wait", false, "start the operation and exit without watching it")
 	app.GroupFlags(flags, app.BulkGroup, "rate", "no-wait")
-}
-
-// AddCommon adds the flags that retry and delete share.
-func (b *BulkFlags) AddCommon(flags *pflag.FlagSet) {
-	b.addRate(flags, "dead letters")
-	flags.BoolVar(&b.NoWait, "leave", false, "alias for --no-wait")
-	flags.Lookup("leave").Hidden = true
-	app.GroupFlags(flags, app.BulkGroup, "leave")
 }
 
 // addCanary adds the flags of a canary. verb is what the operation does with a tree.
@@ -56,7 +48,7 @@ func (b *BulkFlags) addCanary(flags *pflag.FlagSet, verb string) {
 
 // AddRetry adds all the flags of a bulk retry.
 func (b *BulkFlags) AddRetry(flags *pflag.FlagSet) {
-	b.AddCommon(flags)
+	b.AddRate(flags, "dead letters")
 	b.addCanary(flags, "retry")
 	flags.Float64Var(&b.stop.Share, "stop", 0, "stop if more than this share of jobs fails again, e.g. 0.2 or 20%")
 	flags.IntVar(&b.stop.After, "stop-after", bulk.DefaultStopAfter, "minimum number of finished jobs before --stop applies")

@@ -59,7 +59,7 @@ func actionCommand(a *app.App, action ops.JobAction, trees bool) *cobra.Command 
 		cmd.Example += fmt.Sprintf("\n  coppice %s %s %s%s", group, action.Name,
 			app.TextIf(action.Bulk == store.BulkRelease, "--held ")+"--queue mail --where args.customer=17", app.TextIf(action.TakesPriority, " 5"))
 		many.filter = addJobFilter(cmd, trees)
-		many.bulk.addRate(cmd.Flags(), "jobs")
+		many.bulk.AddRate(cmd.Flags(), "jobs")
 		app.UsualFlags(cmd, "queue", "where", "why", "dry-run")
 	}
 	if action.Bulk == store.BulkMove {

@@ -15,14 +15,12 @@ import (
 
 // addJobFilter adds the flags that select live jobs or trees to cmd.
 func addJobFilter(cmd *cobra.Command, trees bool, except ...string) app.Fields {
+	except = append(except, "older-than", "newer-than") // --where says these
 	if trees {
 		except = append(except, "tree")
 	}
 	fields := app.AddFields(cmd, app.JobFilterGroup, ops.JobFields(), except...)
 	app.ExplainFlags(cmd, app.JobFilterGroup, app.WhereHelp, app.JobFilterHelp)
-	app.OlderFlag(cmd, "older-than", "inserted before this time; use --where 'created<now-2h'")
-	app.OlderFlag(cmd, "newer-than", "inserted at or after this time; use --where 'created>=now-2h'")
-	app.ExplainFlags(cmd, app.OlderHeading, `These flags take an age such as 90m or 2d, or a date such as "2026-01-31 15:04".`)
 	return fields
 }
 

@@ -76,8 +76,6 @@ alter gets an apostrophe in front.`,
 	app.Repeatable(cmd, &f.Kinds, "kind", "string", "only jobs of this kind; repeat for any of several")
 	app.Repeatable(cmd, &f.states, "state", "string", "only jobs in this state; repeat for any of several")
 	app.Repeatable(cmd, &f.Tags, "tag", "stringArray", "only jobs with this tag; repeat to require several")
-	cmd.Flags().StringVar(&f.Text, "text", "", "")
-	app.OlderFlag(cmd, "text", "only jobs whose args contain this literal text; use --where 'args~TEXT'")
 	f.fields = AddListFields(a, cmd)
 	cmd.Flags().StringVar((*string)(&f.format), "format", "", "export all matches, with their args and results, as jsonl or csv")
 	app.AddLimitFlag(cmd, &f.Limit, 50)

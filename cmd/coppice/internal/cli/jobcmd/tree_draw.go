@@ -34,7 +34,7 @@ func (d TreeDrawer) Draw(t *view.TreeDetail) []string {
 	}
 	for _, o := range t.Orphans {
 		line := fmt.Sprintf("… %s below removed job %d", human.Plural(o.Dead, "dead letter"), o.ParentID)
-		lines = append(lines, d.Paint(term.Faint, line+d.suggest(": coppice dlq list --parent %d", o.ParentID)))
+		lines = append(lines, d.Paint(term.Faint, line+d.suggest(": coppice dlq list --where parent=%d", o.ParentID)))
 	}
 	lines = append(lines, d.needLines(t.Needs)...)
 	for _, warning := range t.Warnings {

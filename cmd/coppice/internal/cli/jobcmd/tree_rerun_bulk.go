@@ -36,7 +36,7 @@ func (f *rerunBulkFlags) add(cmd *cobra.Command, request *ops.Rerun) {
 	flags.BoolVar(&request.Again, "again", false, "accept trees whose work has been rerun before")
 	app.GroupFlags(flags, app.BulkGroup, "again")
 	AddFailOnRefused(flags, &f.bulk.FailOnRefused)
-	f.bulk.addRate(flags, "trees")
+	f.bulk.AddRate(flags, "trees")
 	f.bulk.addCanary(flags, "rerun")
 }
 

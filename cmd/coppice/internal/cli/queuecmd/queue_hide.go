@@ -18,7 +18,7 @@ func queueHide(a *app.App, hide bool) *cobra.Command {
 
 Every command then prints ` + store.Hidden + ` in their place, for all users. Use this for queues with
 personal data or secrets. Kinds, keys, tags, metadata and fingerprints stay visible. --where does
-not search hidden data, but the older filters --args and --text do. The search terms of bulk
+not search hidden data, but the dead-letter filters --args and --text do. The search terms of bulk
 operations that cover the queue are redacted.
 
 This is not access control: --reveal shows everything, and the data stays readable in the database.

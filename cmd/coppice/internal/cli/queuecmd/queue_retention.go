@@ -57,16 +57,7 @@ not tolerate its loss.`,
 		},
 	}
 	settings = app.AddFields(cmd, "", ops.RetentionFields())
-	flags := cmd.Flags()
-	for name, description := range map[string]string{
-		"dead-forever":    "keep dead letters until they are retried or deleted; use --dead forever",
-		"history-none":    "keep no finished jobs, and purge the existing ones; use --history none",
-		"history-default": "keep finished jobs for " + human.Retention(tree.DefaultHistoryRetention) + "; use --history default",
-	} {
-		flags.Bool(name, false, "")
-		app.OlderFlag(cmd, name, description)
-	}
-	flags.Bool("dry-run", false, "show the new settings and what they purge, without changing anything")
+	cmd.Flags().Bool("dry-run", false, "show the new settings and what they purge, without changing anything")
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "dead", "history", "archive", "dry-run")
 	return cmd
@@ -75,24 +66,11 @@ not tolerate its loss.`,
 // retentionValues returns the settings that the flags give, checked without a database.
 func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error) {
 	values := settings.Values()
-	forever := func(name string) bool {
-		_, is, _ := input.Retention(values[name][len(values[name])-1])
-		return is
-	}
-	for _, flag := range []string{"dead-forever", "history-none", "history-default"} {
-		name, word, _ := strings.Cut(flag, "-")
-		switch on, _ := cmd.Flags().GetBool(flag); {
-		case !on:
-		case values[name] == nil:
-			values[name] = []string{word}
-		case name == "history":
-			return nil, app.Usage(cmd, "--history, --history-none and --history-default cannot be used together")
-		case !forever(name):
-			return nil, app.Usage(cmd, "--dead and --dead-forever cannot be used together")
-		}
-	}
 	for _, name := range []string{"dead-floor", "history"} {
-		if values[name] != nil && forever(name) {
+		if values[name] == nil {
+			continue
+		}
+		if _, forever, _ := input.Retention(values[name][len(values[name])-1]); forever {
 			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Retention(tree.MaxDuration))
 		}
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
-	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -42,7 +41,6 @@ workers, enforce deadlines and apply retention.`,
 
 func reaperRun(a *app.App) *cobra.Command {
 	var drain, dryRun, noSchedules bool
-	var keep app.Fields
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run all reaper passes once",
@@ -63,19 +61,11 @@ has been set with "coppice reaper retention".`,
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			periods, err := ops.ParseReaperRetention(keep.Values())
-			if err != nil {
-				return app.AsUsage(cmd, err)
-			}
 			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
 			st := s.Store
-			s.By.Actor = app.DefaultActor()
-			if err := setRetentionsUnasked(a, cmd, s, periods); err != nil {
-				return err
-			}
 			if dryRun {
 				return previewPurge(cmd.Context(), a, s)
 			}
@@ -110,32 +100,10 @@ has been set with "coppice reaper retention".`,
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the expired dead letters, without changing anything")
 	cmd.Flags().BoolVar(&noSchedules, "no-schedules", false, "do not handle the ticks of schedules")
-	keep = app.AddFields(cmd, "", ops.ReaperRetentionFields())
 	a.AddArchiveFlag(cmd)
 	a.AddJSONFlag(cmd)
 	app.UsualFlags(cmd, "drain", "archive-dir", "dry-run")
-	for name, flag := range keep {
-		app.OlderFlag(cmd, name, flag.Usage)
-	}
-	app.ExplainFlags(cmd, app.OlderHeading, `Use "coppice reaper retention", which has the same flags. In both commands, they set a duration or
-"forever" for all reapers.`)
 	return cmd
-}
-
-// setRetentionsUnasked stores the retentions of "reaper run". That command is a request to purge, so it shows the counts and
-// does not ask.
-func setRetentionsUnasked(a *app.App, cmd *cobra.Command, s *ops.Session, periods retention.Periods) error {
-	if len(periods) == 0 { // a change needs every node
-		return nil
-	}
-	plan, shortened, err := s.PlanReaperRetention(cmd.Context(), periods)
-	if err != nil {
-		return err
-	}
-	if shortened != nil {
-		a.Hint("reapers %s permanently delete %s", map[bool]string{true: "would", false: "will"}[s.DryRun], strings.Join(shortened, ", and "))
-	}
-	return plan.Apply(cmd.Context())
 }
 
 func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {

@@ -50,7 +50,6 @@ A tick that is queued behind a run is skipped too, unless the overlap policy is 
 		}),
 	}
 	a.AddChangeFlags(cmd)
-	app.AddFormerName(cmd, "why", "note")
 	return cmd
 }
 
