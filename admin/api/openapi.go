@@ -26,7 +26,7 @@ const apiDescription = `Inspect and control the jobs, trees, queues and dead let
 
 Each operation lists the roles that may call it as x-roles. Credentials that are limited to queues may call it only if
 x-queue-scoped is true. Lists return the cursor of their next page as "next". Errors are RFC 9457 problems. Later
-releases add operations, parameters, fields and enum values, and remove none.`
+releases add operations, parameters, fields and enum values; the changelog names any that they remove.`
 
 // marshalResponse encodes a response as JSON. One with payloads for a remote worker, or a very long one, encodes itself.
 func marshalResponse(w io.Writer, response any) error {
@@ -138,13 +138,6 @@ func describe(comments map[string]string) ([]byte, error) {
 		addComments(schema, t, comments)
 		correctNulls(schema, t)
 	}
-	// Generated clients name their types after the schemas, so a name that a release has served must stay.
-	// Huma omits a schema to which nothing refers, so the new name refers to the old one.
-	moveTarget := schemas.Map()["MoveTarget"]
-	target := *moveTarget
-	target.Description = "The former name of MoveTarget."
-	schemas.Map()["Target"] = &target
-	moveTarget.Extensions = map[string]any{"x-former-name": &huma.Schema{Ref: "#/components/schemas/Target"}}
 	out, err := json.MarshalIndent(doc, "", "  ")
 	return append(out, '\n'), err
 }

@@ -6,15 +6,13 @@ from coppice._http import Transport
 
 
 class AnnouncedLogsTest(Case):
-    def test_an_outcome_announces_its_log_until_an_older_server_refuses_that(self):
+    def test_an_outcome_announces_its_log(self):
         announced = []
         request = Transport.request
 
-        def older(transport, method, path, *args, **options):
+        def recording(transport, method, path, *args, **options):
             if method == "POST" and path.endswith("/settle"):
                 announced.append(b'"logged":true' in args[0])
-                if announced[-1]:
-                    return {"outcomes": [{"status": "invalid", "error": 'unknown field "logged"'}]}
             return request(transport, method, path, *args, **options)
 
         def handler(job):
@@ -22,8 +20,8 @@ class AnnouncedLogsTest(Case):
                 job.logger.info("paid")
             return job.attempt
 
-        with mock.patch.object(Transport, "request", older):
+        with mock.patch.object(Transport, "request", recording):
             self.start(self.worker(handler))
-            for logs in (False, True, True):
+            for logs in (False, True):
                 self.assertEqual(self.wait(self.insert(args=logs)), 1)
-        self.assertEqual(announced, [False, True, False, False])
+        self.assertEqual(announced, [False, True])

@@ -43,15 +43,13 @@ class WorkerProtocolTest(Case):
         self.start(worker)
         self.assertEqual(self.wait(self.insert("sum", max_attempts=1, children=[self.job(max_attempts=1)])), [1])
 
-    def test_args_that_do_not_fit_are_undecodable_if_the_server_allows(self):
+    def test_args_that_do_not_fit_are_undecodable(self):
         def handler(job: coppice.Job[int]):
             pass
 
-        refusals = [(200, b'{"outcomes":[{"status":"invalid"}]}')]
-        self.start(self.worker(handler, self.behind_proxy(lambda route: route == "settle" and refusals and refusals.pop())))
-        for reason in ("fatal", "undecodable"):
-            dead = self.raised(coppice.JobDeadError, self.wait, self.insert(args="x"))
-            self.assertEqual([dead.reason, dead.error], [reason, "args: expected an integer, got a string"])
+        self.start(self.worker(handler))
+        dead = self.raised(coppice.JobDeadError, self.wait, self.insert(args="x"))
+        self.assertEqual([dead.reason, dead.error], ["undecodable", "args: expected an integer, got a string"])
 
     def test_a_wrong_url_ends_the_run(self):
         self.assertEqual(self.raised(coppice.APIError, self.worker(print, self.behind_proxy(lambda route: (404, b""))).run).status, 404)

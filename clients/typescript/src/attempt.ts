@@ -6,8 +6,7 @@ import { clean, describe, isNotDone, unwrap } from "./failures.js";
 import type { AnyHandler, Finalizer, Job } from "./job.js";
 import { encode } from "./json.js";
 import type { LogStatus } from "./logs.js";
-import { Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze } from "./outcomes.js";
-import { compatibilityOption } from "./policy.js";
+import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
 import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
 import { now } from "./time.js";
@@ -194,9 +193,8 @@ export class Attempt extends Claim {
     const abandon = () => {
       if (this.outcome !== undefined) return;
       this.abandoned = true;
-      const hint = this.#crash || this.policy.mode !== "shared" ? "" : `; ${compatibilityOption} lets handlers finish`;
-      if (!this.mayAbandon()) return this.warn(`ignores its aborted signal, and holds up its group until its handler returns${hint}`);
-      this.warn(`ignores its aborted signal, so the attempt ends without its handler${hint}`);
+      if (!this.mayAbandon()) return this.warn("ignores its aborted signal, and holds up its group until its handler returns");
+      this.warn("ignores its aborted signal, so the attempt ends without its handler");
       this.#end(this.signal.reason, true);
     };
     // If the event loop was blocked meanwhile, the handler first gets the input that has arrived.
@@ -204,8 +202,8 @@ export class Attempt extends Claim {
   }
 
   #warnIfRunning(): void {
-    const hint = this.policy.mode === "legacy" ? "" : "; set a timeout on the job or the worker to have such a handler abandoned";
-    if (this.outcome === undefined) this.warn(`has timed out, but keeps its slot until its handler returns${hint}`);
+    const hint = "set a timeout on the job or the worker to have such a handler abandoned";
+    if (this.outcome === undefined) this.warn(`has timed out, but keeps its slot until its handler returns; ${hint}`);
   }
 
   /** What the signal's listeners throw belongs to this job. */
@@ -232,11 +230,9 @@ export class Attempt extends Claim {
   }
 
   #failure(thrown: unknown, failure?: "panic"): Fields {
-    const isMarked = thrown instanceof NotDone;
-    const error = this.policy.mode === "legacy" && !isMarked ? thrown : unwrap(thrown);
+    const error = unwrap(thrown);
     if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
-    if (error !== thrown && !isMarked && error instanceof Error) this.policy.noteUnwrapped(this.transport.logger, this.label, error);
     if (error instanceof FanOut) {
       const trace = this.#span && activeSpan(); // otherwise the server passes on the job's own context
       return { outcome: "fan_out", children: trace ? traced(error.children, trace) : error.children };

@@ -1,5 +1,4 @@
 import type { Claim } from "./claim.js";
-import { APIError } from "./errors.js";
 import type { Transport } from "./http.js";
 import type { LogStatus } from "./logs.js";
 
@@ -50,24 +49,13 @@ export class LogSender {
       while (n < batchItems && length < batchLength && this.#queue[n]?.worker === worker) length += this.#queue[n++]!.item.length;
       const items = this.#queue.splice(0, n).map(({ item }) => item);
       try {
-        await this.#post(worker, `{"logs":[${items.join(",")}]}`);
+        await this.transport.request("POST", `${worker}/logs`, { body: `{"logs":[${items.join(",")}]}`, retryFor: 60, signal });
       } catch (error) {
-        if (!(error instanceof APIError && error.status === 404)) this.#warn(String(error)); // an older server stores no logs
+        this.#warn(String(error));
       }
       this.#length -= length;
     }
     this.#sending = undefined;
-  }
-
-  async #post(worker: string, body: string): Promise<void> {
-    try {
-      await this.transport.request("POST", `${worker}/logs`, { body, retryFor: 60, signal: this.#abort.signal });
-    } catch (error) {
-      // A 0.3.0 server refuses this status. The text of a log cannot match, because its quotes are escaped.
-      const older = body.replaceAll('"status":"snoozed"', '"status":"ok"');
-      if (!(error instanceof APIError && error.status === 422) || older === body) throw error;
-      await this.#post(worker, older);
-    }
   }
 
   #warn(why: string): void {

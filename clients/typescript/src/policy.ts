@@ -1,18 +1,12 @@
-import type { Logger } from "./job.js";
-
-export const compatibilityOption = 'the worker option compatibility: "0.2"';
-
 const defaultTimeout = 600;
 
-/** How strictly a worker treats its handlers, and when it suggests the behavior of 0.2.0. */
+/** How strictly a worker treats its handlers. */
 export class Policy {
-  #suggested = false;
-
   constructor(
     /** Of jobs without their own, if the program has set it. */
     readonly timeout: number | undefined,
-    /** Whether handlers share the event loop, share it as in 0.2.0, or run in child processes. */
-    readonly mode: "shared" | "legacy" | "isolated",
+    /** Whether handlers share the event loop, or run in child processes. */
+    readonly mode: "shared" | "isolated",
   ) {}
 
   timeoutOf(jobTimeout: number | undefined): number {
@@ -24,13 +18,6 @@ export class Policy {
    * killed, and would run beside its retry. That risk is taken only for a timeout that someone has set.
    */
   enforcesTimeout(jobTimeout: number | undefined): boolean {
-    return this.mode === "isolated" || (this.mode === "shared" && (jobTimeout ?? this.timeout) !== undefined);
-  }
-
-  /** Names the option that restores the behavior of 0.2.0, the first time that a wrapped error decides an outcome. */
-  noteUnwrapped(logger: Logger, label: string, { name }: Error): void {
-    if (this.mode !== "shared" || this.#suggested) return;
-    this.#suggested = true;
-    logger.warn(`coppice: a ${name} inside another error decides the outcome of ${label}; with ${compatibilityOption}, it does not`);
+    return this.mode === "isolated" || (jobTimeout ?? this.timeout) !== undefined;
   }
 }

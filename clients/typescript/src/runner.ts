@@ -7,7 +7,7 @@ import { Batch } from "./batch.js";
 import { Batcher } from "./batcher.js";
 import type { Facts, Fence } from "./claim.js";
 import { catchStrayErrors } from "./context.js";
-import { APIError, CoppiceError, UnavailableError } from "./errors.js";
+import { CoppiceError, UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
 import { encode } from "./json.js";
 import { LogSender } from "./log-sender.js";
@@ -198,19 +198,14 @@ export class Runner {
       finalizer_kinds: kinds(finalizers),
       lease,
       name,
+      version,
       nodes,
       host: hostname(),
       pid: process.pid,
     };
     type Registered = { worker: string; lease: number; heartbeat_interval: number };
     const options = { signal: this.#stopping.signal, expect: "worker", established: this.#registration !== undefined };
-    const post = (body: object) => this.transport.request<Registered>("POST", "/workers", { ...options, body: encode(body) });
-    const response = await post({ ...fields, version }).catch(async (error: unknown) => {
-      if (!(version && error instanceof APIError && error.status === 422)) throw error;
-      const registered = await post(fields);
-      this.#warn("the server is too old to record the application's version");
-      return registered;
-    });
+    const response = await this.transport.request<Registered>("POST", "/workers", { ...options, body: encode(fields) });
     const path = `/workers/${response.worker}`;
     this.#registration = { path, lease: response.lease, interval: response.heartbeat_interval, cursor: "", gone: false };
     this.#keeper.keep(path, response.heartbeat_interval);
@@ -278,7 +273,7 @@ export class Runner {
       refused = attempts.filter((attempt) => !started.has(key(attempt.fence)));
     } catch (error) {
       if (!(error instanceof CoppiceError)) throw error;
-      refused = attempts.filter((attempt) => attempt.facts.unstarted); // a 0.2.0 server sends none, and lacks the route
+      refused = attempts.filter((attempt) => attempt.facts.unstarted);
       if (refused.length > 0) this.#warn(`releasing jobs whose start cannot be recorded: ${error.message}`);
     }
     for (const attempt of refused) attempt.interrupt("cancelled");
@@ -338,7 +333,7 @@ export class Runner {
       return waitForRetries ? idle : !suspects;
     } catch (error) {
       if (!waitForRetries) return true;
-      throw isProblem(error, "no-such-route") ? new CoppiceError("waitForRetries needs a server of version 0.3.0 or later") : error;
+      throw error;
     }
   }
 

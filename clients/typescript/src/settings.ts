@@ -24,7 +24,6 @@ const names = [
   "version",
   "nodes",
   "health",
-  "compatibility",
   "processes",
   ...processOptions,
 ];
@@ -37,7 +36,7 @@ export function readOptions(options: WorkerOptions) {
   const unknown = Object.keys(options).find((key) => !names.includes(key));
   if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of ${names.join(", ")}`);
   const processes = options.processes === true ? availableParallelism() : options.processes === false ? 0 : (options.processes ?? 0);
-  const { queues = "default", concurrency = 10, prefetch = 0, lease = 30, timeout, grace = 10, name, health, compatibility } = options;
+  const { queues = "default", concurrency = 10, prefetch = 0, lease = 30, timeout, grace = 10, name, health } = options;
   const { maxJobsPerProcess = Infinity, maxMemoryPerProcess = Infinity, program } = options;
   const listed = typeof queues === "string" ? [queues] : [...queues];
   if (listed.length === 0) throw new RangeError("queues is empty");
@@ -51,8 +50,6 @@ export function readOptions(options: WorkerOptions) {
     throw new RangeError(`prefetch is a whole number from 0 to 1,000, not ${prefetch}`);
   }
   if (prefetch && processes) throw new TypeError("prefetch cannot be combined with processes");
-  if (![undefined, "0.2"].includes(compatibility)) throw new RangeError(`compatibility is the string "0.2", not ${compatibility}`);
-  if (compatibility && processes) throw new TypeError("compatibility cannot be combined with processes, which 0.2.0 did not have");
   const needless = processOptions.find((key) => !processes && options[key] !== undefined);
   if (needless) throw new TypeError(`${needless} needs processes`);
   if (!(maxJobsPerProcess >= 1 && maxMemoryPerProcess >= 1))
@@ -70,7 +67,7 @@ export function readOptions(options: WorkerOptions) {
     concurrency: processes || concurrency,
     prefetch,
     lease,
-    policy: new Policy(timeout, processes ? "isolated" : compatibility ? "legacy" : "shared"),
+    policy: new Policy(timeout, processes ? "isolated" : "shared"),
     grace,
     name,
     version,

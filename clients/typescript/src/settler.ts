@@ -17,8 +17,6 @@ const maxLength = 1 << 20;
 export class Settler {
   readonly #pending: Attempt[] = [];
   readonly #added = new Trigger();
-  /** True until a server of 0.4.0 or older refuses the field. */
-  #announcesLogs = true;
 
   constructor(
     readonly transport: Transport,
@@ -52,11 +50,10 @@ export class Settler {
 
   /** Returns the outcome, which says whether a log follows, so that the server can tell if that is lost. */
   #item({ outcome, log }: Attempt): string {
-    return this.#announcesLogs && log?.size ? `${outcome!.slice(0, -1)},"logged":true}` : outcome!;
+    return log?.size ? `${outcome!.slice(0, -1)},"logged":true}` : outcome!;
   }
 
   async #send(worker: string, batch: Attempt[]): Promise<void> {
-    const announced = this.#announcesLogs;
     const body = `{"outcomes":[${batch.map((attempt) => this.#item(attempt)).join(",")}]}`;
     let responses: Status[];
     try {
@@ -75,9 +72,6 @@ export class Settler {
     for (const [i, attempt] of batch.entries()) {
       const { status, error } = responses[i]!;
       if (status === "try_again") {
-        this.#pending.push(attempt);
-      } else if (status === "invalid" && announced && error?.includes('unknown field "logged"')) {
-        this.#announcesLogs = false;
         this.#pending.push(attempt);
       } else if (status === "invalid" && !attempt.refused) {
         attempt.refused = true;

@@ -80,9 +80,6 @@ export class SQLInserter {
       if (known) return known;
       throw new UnavailableError(`${error.message}; with schema and allowPlaintext: true, insertTx needs no server`);
     });
-    if (!known && this.#session.encrypts === undefined) {
-      this.transport.logger.warn("coppice: the server is too old to say whether it encrypts args; insertTx stores them as plaintext");
-    }
     this.#readAt = now();
     return this.#session;
   }

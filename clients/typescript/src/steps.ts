@@ -1,7 +1,6 @@
 import type { Claim } from "./claim.js";
-import { APIError, CoppiceError } from "./errors.js";
+import { APIError } from "./errors.js";
 import { isNotDone } from "./failures.js";
-import { isProblem } from "./http.js";
 import { decode, encode } from "./json.js";
 
 /** For how many seconds the end of a step is repeated after the handler was interrupted. */
@@ -53,7 +52,7 @@ export class Steps {
     } catch (error) {
       if (error instanceof APIError) this.#begun.delete(name);
       else await this.#end(name, false).catch(() => {}); // the request may have arrived
-      throw isProblem(error, "no-such-route") ? new CoppiceError("once-only steps need a server of version 0.3.0 or later") : error;
+      throw error;
     }
   }
 

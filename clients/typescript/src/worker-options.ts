@@ -23,8 +23,6 @@ export interface WorkerOptions {
   nodes?: Iterable<number>;
   /** Serves /healthz and /readyz on this port of 127.0.0.1, or at "host:port". */
   health?: number | string;
-  /** Runs handlers as 0.2.0 did: none is abandoned at its timeout, and a `Fatal` or the like inside another error has no effect. */
-  compatibility?: "0.2";
   /**
    * Runs handlers in this many child processes, one job at a time in each; true means one for each core. A child is killed
    * when its job times out. Each runs the program again as far as `run`: see `Worker.isChild`.

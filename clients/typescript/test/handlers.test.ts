@@ -247,17 +247,6 @@ test("a refusal ends the run although a handler hangs", async (t) => {
   await rejects(worker(() => new Promise(() => (started = true)), {}, connect({ url })).run(), { status: 401 });
 });
 
-test("steps and waiting for retries need a new server", async (t) => {
-  const { insert, wait, worker } = setUp(t);
-  const missing = '{"type":"urn:coppice:problem:no-such-route"}';
-  const { url } = await startProxy(t, (route, response) => /^(begin|idle)$/.test(route) && response.writeHead(404).end(missing));
-  const id = await insert({ max_attempts: 1 });
-  const stepper = worker((job) => job.once("pay", () => Promise.reject(new Error("ran"))), {}, connect({ url }));
-  await stepper.run({ untilIdle: true });
-  await rejects(wait(id), { error: /version 0.3.0/ });
-  await rejects(stepper.run({ untilIdle: true, waitForRetries: true }), /version 0.3.0/);
-});
-
 test("a rejection counts although exceptions delay its report", async (t) => {
   const { client, job, launch, wait } = setUpProgram(t);
   const jobs = await client.insertMany(Array.from({ length: 10 }, (_, args) => job({ args, max_attempts: 1 })));

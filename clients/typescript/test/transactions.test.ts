@@ -51,21 +51,18 @@ test("an insert into a named schema needs no server", async (t) => {
   deepEqual((await db.query(`SELECT queue FROM ${db.escapeIdentifier(schema)}.jobs WHERE id = $1`, [id])).rows, [{ queue }]);
 });
 
-test("an older server's schema is used, with one warning, and outlasts an outage", async (t) => {
+test("the server's schema is used, and outlasts an outage", async (t) => {
   const { db, job } = await begin(t);
-  const [schema, warnings] = [process.env.TEST_SCHEMA!, [] as string[]];
+  const schema = process.env.TEST_SCHEMA!;
   let requests = 0;
   const server = createServer((_, response) => response.writeHead(requests++ ? 503 : 200).end(JSON.stringify({ schema })));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
-  const client = connect({
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    logger: { warn: (text) => warnings.push(text) },
-  });
+  const client = connect({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
   let clock = 0;
   t.mock.method(performance, "now", () => clock);
   for (clock of [0, 59_000, 61_000, 62_000]) await client.insertTx(db, job());
-  deepEqual([(await db.query(`SELECT FROM ${db.escapeIdentifier(schema)}.jobs`)).rowCount, requests, warnings.length], [4, 2, 1]);
+  deepEqual([(await db.query(`SELECT FROM ${db.escapeIdentifier(schema)}.jobs`)).rowCount, requests], [4, 2]);
 });
 
 test("a pool, plaintext and invalid jobs are refused", async (t) => {

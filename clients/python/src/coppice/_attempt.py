@@ -103,7 +103,7 @@ class Attempt(Claim):
     async def _await(self, awaitable: Awaitable[object]) -> bytes:
         self.task, self._thread = asyncio.current_task(), threading.get_ident()
         try:
-            if self.reason and self.must_stop and not self.policy.legacy:  # before there was a task to cancel
+            if self.reason and self.must_stop:  # before there was a task to cancel
                 asyncio.ensure_future(awaitable).cancel()
                 raise Interrupted(self.reason)
             value = await awaitable
@@ -111,8 +111,6 @@ class Attempt(Claim):
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.sleep(0)  # if the application is cancelling every task, the worker now learns that it must stop
             self.cancelled = True
-            if self.reason == "timeout" and self.enforces_timeout:
-                self.policy.suggest(f"the coroutine of {self} was cancelled at its timeout", "coroutines are never cancelled")
             return self._end(error)
         except BaseException as error:
             return self._end(error)
@@ -187,11 +185,8 @@ class Attempt(Claim):
         return self.item(outcome="fatal", error=clean(error), failure=self.if_unsent or "error")
 
     def _failure(self, raised: BaseException) -> dict[str, Any]:
-        is_plain = self.policy.legacy and not isinstance(raised, NotDone)
-        errors = [raised] if is_plain else unwrap(raised)
+        errors = unwrap(raised)
         error = errors[0]
-        if error is not raised and not isinstance(raised, NotDone) and isinstance(error, (Cancel, FanOut, Fatal, RetryAfter, Snooze)):
-            self.policy.suggest(f"a {type(error).__name__} in a group of errors decides the outcome of {self}", "a group is retried")
         if _would_drop_another(error, errors):
             error = RuntimeError("a group has several outcomes, of which only one could apply")
             errors.insert(0, error)

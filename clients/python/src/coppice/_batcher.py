@@ -260,7 +260,7 @@ def _confirm(attempts: list[Attempt]) -> None:
         response = last.transport.request("POST", last.worker + "/start", body, timeout=10, retry_for=1)
         started = {(job["id"], job["claim"]) for job in response["started"]}
         refused = [attempt for attempt in attempts if (attempt.facts["id"], attempt.facts["claim"]) not in started]
-    except CoppiceError as error:  # also from a 0.2.0 server
+    except CoppiceError as error:
         if refused := [attempt for attempt in attempts if attempt.facts.get("unstarted")]:
             log.warning("coppice: releasing jobs whose start cannot be recorded: %s", error)
     for attempt in refused:

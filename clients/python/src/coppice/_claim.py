@@ -83,7 +83,7 @@ class Claim:
         if self.must_stop or self.reason == reason:  # a second cancellation would cut the handler's cleanup short
             return
         self.interrupted_at, self.reason = time.monotonic(), reason
-        if (task := self.task) is not None and self.must_stop and not self.policy.legacy:
+        if (task := self.task) is not None and self.must_stop:
             loop, notice = task.get_loop(), TIMEOUT_GRACE / 2 if reason == "timeout" else _NOTICE
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(lambda: loop.call_later(notice, task.cancel) if self.checks else task.cancel())

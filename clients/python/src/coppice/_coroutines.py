@@ -10,13 +10,12 @@ from collections.abc import Awaitable, Callable
 from ._attempt import Attempt
 from ._http import log
 from ._loop import EventLoop
-from ._policy import OPTION
 
 
 class Coroutines:
     """Runs handlers on the shared loop, except those of a kind that has blocked it with job.sleep or Client.wait.
 
-    Such handlers were written for 0.2.0, where each attempt had a loop of its own, and they keep that.
+    Each attempt of such a kind gets a loop of its own, or it could wait forever for a job on the loop that it blocks.
     """
 
     def __init__(self, loop: EventLoop, finish: Callable[[Attempt, bytes], None]) -> None:
@@ -54,8 +53,7 @@ class Coroutines:
     def _note(self, attempt: Attempt) -> None:
         if self._loop.owned and attempt.handler_key not in self._blocking:
             self._blocking.add(attempt.handler_key)
-            hint = f"use asyncio.sleep and AsyncClient, or {OPTION}"
-            log.warning("coppice: %s blocks the event loop, so its kind no longer shares it; %s", attempt, hint)
+            log.warning("coppice: %s blocks the event loop, so its kind no longer shares it; use asyncio.sleep and AsyncClient", attempt)
 
     async def _run_shared(self, attempt: Attempt) -> None:
         if attempt.handler_key in self._blocking:

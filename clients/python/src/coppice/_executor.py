@@ -7,7 +7,7 @@ import contextvars
 import inspect
 import math
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from typing import Protocol
 
 from ._attempt import Attempt
@@ -17,14 +17,13 @@ from ._errors import CoppiceError
 from ._handler_args import adapt
 from ._http import log
 from ._loop import EventLoop
-from ._policy import OPTION, find_thread_local
+from ._policy import find_thread_local
 from ._settings import Settings
 from ._threads import Threads
 
 _MIN_ABANDONED = 100  # handlers that may run on after their timeout, or `concurrency` if that is more
 _MAX_STUCK = 60  # seconds, after which a worker that cannot run jobs gives up
 _BLOCKED = 0.25  # seconds without a response, after which the event loop counts as blocked
-_OWN_THREADS = f"or give each coroutine its own thread with {OPTION}"
 
 Finish = Callable[[Attempt, bytes], None]
 """Takes the item to settle. Only the first call for an attempt counts."""
@@ -60,15 +59,10 @@ class LocalExecutor:
         self.error: Exception | None = None
         self._stuck_since = 0.0
         self._handlers = {key: adapt(function) for key, function in settings.handlers.items()}
-        self._legacy = settings.policy().legacy
-        self._asynchronous = {
-            key for key, function in self._handlers.items() if inspect.iscoroutinefunction(function) and not self._legacy
-        }
+        self._asynchronous = {key for key, function in self._handlers.items() if inspect.iscoroutinefunction(function)}
         for key in self._asynchronous:
             if self.slots > 1 and (name := find_thread_local(settings.handlers[key])):
-                log.warning(
-                    "coppice: async jobs of kind %r share the threading.local %r; use a ContextVar, %s", key[0], name, _OWN_THREADS
-                )
+                log.warning("coppice: async jobs of kind %r share the threading.local %r; use a ContextVar", key[0], name)
         self._loop, self._context = loop, contextvars.copy_context()
         self._max_abandoned = max(self.slots, _MIN_ABANDONED)
         self._threads: Threads[Attempt] = Threads(lambda a: self._context.copy().run(self._call, a), self.slots + self._max_abandoned)
@@ -91,8 +85,6 @@ class LocalExecutor:
         item = attempt.call(self._handlers[attempt.handler_key])
         if isinstance(item, bytes):
             self._finish(attempt, item)
-        elif self._legacy:
-            self._finish(attempt, _run_on_own_loop(attempt, item))
         else:  # a plain function that wraps an async one
             self._coroutines.start({attempt: item})
 
@@ -108,8 +100,8 @@ class LocalExecutor:
                     self._abandon(attempt)
                 elif attempt not in self._late:
                     self._late.add(attempt)
-                    hint = "" if self._legacy else "; set a timeout on the job or the worker to have such a handler abandoned"
-                    log.warning("coppice: %s has timed out, but keeps its slot until its handler returns%s", attempt, hint)
+                    hint = "set a timeout on the job or the worker to have such a handler abandoned"
+                    log.warning("coppice: %s has timed out, but keeps its slot until its handler returns; %s", attempt, hint)
         if len(self._overdue) >= self._max_abandoned or sum(a.weight for a in self._overdue if a.outcome is None) >= self.slots:
             stuck = f"{len(self._overdue)} handlers still run after their timeout"
         if stuck and not self.stuck:
@@ -123,7 +115,7 @@ class LocalExecutor:
         if attempt in self._overdue:
             return
         self._overdue.add(attempt)
-        hint = f"processes can be killed, and {OPTION} lets handlers finish"
+        hint = "with processes, it would be killed"
         if attempt.facts.get("group"):  # the group's next job would run beside it
             log.warning("coppice: %s has timed out, but holds its group until its handler returns; %s", attempt, hint)
         else:
@@ -139,7 +131,7 @@ class LocalExecutor:
         culprit = next((attempt for attempt in attempts if task is not None and attempt.task is task), None)
         problem = f"{culprit or 'a task or callback'} blocks the event loop"
         if (blocked > 1 or (culprit and len(attempts) > 1)) and now - self._warned > 60:
-            log.warning("coppice: %s; move blocking calls to asyncio.to_thread or a plain def handler, %s", problem, _OWN_THREADS)
+            log.warning("coppice: %s; move blocking calls to asyncio.to_thread or a plain def handler", problem)
             self._warned = now
         if culprit is None:
             return problem if attempts & self._overdue else None
@@ -148,10 +140,3 @@ class LocalExecutor:
             if culprit in self._overdue:
                 self._coroutines.release(attempt)
         return problem if culprit in self._overdue else None
-
-
-def _run_on_own_loop(attempt: Attempt, item: Coroutine[None, None, bytes]) -> bytes:
-    try:
-        return asyncio.run(item)
-    except BaseException as error:  # the handler has stopped the loop, or one of its tasks has raised SystemExit
-        return attempt._encode(error)

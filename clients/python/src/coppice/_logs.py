@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Iterable
 
 from ._claim import Claim, current
-from ._errors import APIError, CoppiceError
+from ._errors import CoppiceError
 from ._http import Abort, Transport, log
 from ._log_buffer import lock
 
@@ -112,23 +112,12 @@ class LogSender:
                     items.append(self._queue.popleft()[1])
                     size += len(items[-1])
             try:
-                self._post(worker, b'{"logs":[%b]}' % b",".join(items))
+                self._transport.request("POST", worker + "/logs", b'{"logs":[%b]}' % b",".join(items), retry_for=60, abort=self._abort)
             except CoppiceError as error:
-                if not (isinstance(error, APIError) and error.status == 404):  # an older server stores no logs
-                    self._warn(error)
+                self._warn(error)
             with self._changed:
                 self._bytes -= size
                 self._changed.notify_all()
-
-    def _post(self, worker: str, body: bytes) -> None:
-        try:
-            self._transport.request("POST", worker + "/logs", body, retry_for=60, abort=self._abort)
-        except APIError as error:
-            # A 0.3.0 server refuses this status. The text of a log cannot match, because its quotes are escaped.
-            older = body.replace(b'"status":"snoozed"', b'"status":"ok"')
-            if error.status != 422 or older == body:
-                raise
-            self._post(worker, older)
 
     def _warn(self, why: object) -> None:
         if not self._warned:

@@ -1,17 +1,13 @@
-"""How strictly a worker treats its handlers, and when it suggests the behavior of 0.2.0."""
+"""How strictly a worker treats its handlers."""
 
 from __future__ import annotations
 
 import contextlib
 import inspect
 import threading
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
-
-from ._http import log
-
-OPTION = 'Worker(compatibility="0.2")'
 
 
 class DefaultTimeout(int):
@@ -27,21 +23,13 @@ class Policy:
 
     timeout: float | None = None  # of jobs without their own
     isolated: bool = False  # handlers run in child processes
-    legacy: bool = False  # handlers run as in 0.2.0
-    _suggested: set[str] = field(default_factory=set)
 
     def enforces_timeout(self, facts: dict[str, Any]) -> bool:
         """Returns whether a job's attempt ends at its timeout even if the handler goes on.
 
         A thread cannot be killed, and would run beside its retry. That risk is taken only for a timeout that someone has set.
         """
-        return self.isolated or (not self.legacy and ("timeout" in facts or not isinstance(self.timeout, DefaultTimeout)))
-
-    def suggest(self, symptom: str, remedy: str) -> None:
-        """Names the option that restores the behavior of 0.2.0, once for each remedy."""
-        if not self.isolated and remedy not in self._suggested:
-            self._suggested.add(remedy)
-            log.warning("coppice: %s; with %s, %s", symptom, OPTION, remedy)
+        return self.isolated or "timeout" in facts or not isinstance(self.timeout, DefaultTimeout)
 
 
 def find_thread_local(handler: object) -> str | None:

@@ -234,16 +234,10 @@ class Runner:
         s = self._settings
         kinds, finalizers = ([kind for kind, finalizer in s.handlers if finalizer == wanted] for wanted in (False, True))
         fields = {"queues": s.queues, "kinds": kinds, "finalizer_kinds": finalizers, "lease": s.lease, "name": s.name, "nodes": s.nodes}
+        fields["version"] = s.version
         body = {name: value for name, value in fields.items() if value} | {"host": socket.gethostname(), "pid": os.getpid()}
         transport = self._transport if self._registration else self._unregistered
-        version = {"version": s.version} if s.version else {}
-        try:
-            response = transport.request("POST", "/workers", _json.encode({**body, **version}), abort=self._stopping)
-        except APIError as error:
-            if not version or error.status != 422:
-                raise
-            response = transport.request("POST", "/workers", _json.encode(body), abort=self._stopping)
-            log.warning("coppice: the server is too old to record the application's version")
+        response = transport.request("POST", "/workers", _json.encode(body), abort=self._stopping)
         self._registration = _Registration(
             "/workers/" + response["worker"], response["lease"], response["heartbeat_interval"], time.monotonic()
         )
@@ -309,12 +303,7 @@ class Runner:
                 self._log_warnings(response)
                 return not response.get("suspects")
             return True
-        try:
-            response = self._transport.request("GET", path, abort=self._stopping)
-        except APIError as error:
-            if error.status == 404:
-                raise CoppiceError("wait_for_retries needs a server of version 0.3.0 or later") from error
-            raise
+        response = self._transport.request("GET", path, abort=self._stopping)
         self._log_warnings(response)
         return bool(response.get("idle"))
 

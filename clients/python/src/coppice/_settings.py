@@ -45,7 +45,6 @@ class Settings:
     health: int | str | None
     prefetch: int = 0
     nodes: list[int] | None = None
-    compatibility: str | None = None
     version: str | None = None
     handlers: Handlers = field(default_factory=dict)
     batches: dict[tuple[str, bool], BatchOptions] = field(default_factory=dict)  # of the handlers that take batches
@@ -65,10 +64,6 @@ class Settings:
             raise ValueError(f"prefetch is from 0 to 1,000, not {self.prefetch!r}")
         if self.prefetch and self.processes:
             raise ValueError("prefetch cannot be combined with processes")
-        if self.compatibility not in (None, "0.2"):
-            raise ValueError(f'compatibility is the string "0.2" or None, not {self.compatibility!r}')
-        if self.compatibility and self.processes:
-            raise ValueError("compatibility cannot be combined with processes, which 0.2.0 did not have")
         for name in ("max_jobs_per_process", "max_memory_per_process"):
             limit = getattr(self, name)
             if limit is not None and not limit > 0:
@@ -83,7 +78,7 @@ class Settings:
             self.check_fit(kind, options)
 
     def policy(self) -> Policy:
-        return Policy(self.timeout, isolated=bool(self.processes), legacy=self.compatibility is not None)
+        return Policy(self.timeout, isolated=bool(self.processes))
 
     def check_fit(self, kind: str, options: BatchOptions) -> None:
         if options.size > self.concurrency and not self.processes:

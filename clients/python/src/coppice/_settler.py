@@ -11,7 +11,6 @@ from ._http import Abort, Transport, log
 
 _MAX_ITEMS = 1_000
 _MAX_BYTES = 1 << 20  # a batch ends with the item that exceeds it
-_UNDECODABLE = b',"failure":"undecodable"'  # a 0.2.0 server refuses it
 
 
 class Settler:
@@ -20,7 +19,6 @@ class Settler:
     def __init__(self, transport: Transport, abort: Abort, done: Callable[[list[Attempt]], None]) -> None:
         self._transport, self._abort, self._done = transport, abort, done
         self._pending: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
-        self._announces_logs = True  # until a server of 0.4.0 or older refuses the field
 
     def add(self, attempt: Attempt, outcome: bytes) -> None:
         attempt.outcome = outcome
@@ -48,10 +46,9 @@ class Settler:
     def _item(self, attempt: Attempt) -> bytes:
         """Returns the outcome, which says whether a log follows, so that the server can tell if that is lost."""
         item = attempt.outcome or b""
-        return item[:-1] + b',"logged":true}' if self._announces_logs and attempt.log is not None else item
+        return item[:-1] + b',"logged":true}' if attempt.log is not None else item
 
     def _send(self, batch: list[Attempt]) -> None:
-        announced = self._announces_logs
         body = b'{"outcomes":[' + b",".join(self._item(attempt) for attempt in batch) + b"]}"
         try:
             responses = self._transport.request("POST", batch[0].worker + "/settle", body, abort=self._abort)["outcomes"]
@@ -70,11 +67,6 @@ class Settler:
         for attempt, response in zip(batch, responses):
             if response["status"] == "try_again":
                 self._pending.put(attempt)
-            elif response["status"] == "invalid" and announced and 'unknown field "logged"' in response.get("error", ""):
-                self._announces_logs = False
-                self._pending.put(attempt)
-            elif response["status"] == "invalid" and not attempt.if_unsent and attempt.outcome and _UNDECODABLE in attempt.outcome:
-                self.add(attempt, attempt.outcome.replace(_UNDECODABLE, b""))
             elif response["status"] == "invalid" and not attempt.refused:
                 attempt.refused = True
                 self.add(attempt, attempt.fatal(f"the server refused the outcome: {response.get('error')}"))

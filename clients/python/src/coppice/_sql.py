@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._errors import APIError, CoppiceError, UnavailableError
-from ._http import log
 
 _REFRESH_AFTER = 60
 
@@ -55,8 +54,6 @@ class ServerSettings:
             if not self._session:  # a proxy may respond with any status during an outage
                 raise
         else:
-            if "encrypts" not in session and not self._session:
-                log.warning("coppice: the server is too old to say whether it encrypts args; insert_tx stores them as plaintext")
             self._session, self._read_at = session, time.monotonic()
 
 

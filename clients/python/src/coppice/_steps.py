@@ -69,10 +69,8 @@ class Step:
         except Interrupted:
             self._withdraw()  # a try may have arrived
             raise
-        except APIError as error:
+        except APIError:
             del attempt.steps[self._name]
-            if error.status == 404:
-                raise CoppiceError("once-only steps need a server of version 0.3.0 or later") from error
             raise
         if response["status"] == "done":
             del attempt.steps[self._name]

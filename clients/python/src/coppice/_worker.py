@@ -8,7 +8,7 @@ import os
 import threading
 import time
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Iterator, Mapping
-from typing import Literal, TypeVar, Union
+from typing import TypeVar, Union
 
 from ._async_client import AsyncClient
 from ._batcher import Batcher
@@ -45,8 +45,6 @@ class Worker:
     apply. A process is replaced after `max_jobs_per_process`, or when a job leaves it above `max_memory_per_process` MiB.
 
     Without processes, a handler that ignores its timeout is abandoned only if the job or the worker has set one.
-    `compatibility="0.2"` runs handlers as 0.2.0 did: none is abandoned or cancelled, each coroutine has a thread and an event loop
-    of its own, and a group of errors is an ordinary failure.
     """
 
     def __init__(
@@ -66,7 +64,6 @@ class Worker:
         max_memory_per_process: float | None = None,
         health: int | str | None = None,
         nodes: Iterable[int] = (),
-        compatibility: Literal["0.2"] | None = None,
     ) -> None:
         listed = [queues] if isinstance(queues, str) else list(queues)
         self._client = client
@@ -83,7 +80,6 @@ class Worker:
             health,
             prefetch,
             list(nodes),
-            compatibility,
             version or os.environ.get("COPPICE_APP_VERSION"),
         )
         self._loop: EventLoop | None = None  # kept between runs, since what handlers share is bound to it

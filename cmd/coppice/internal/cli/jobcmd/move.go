@@ -44,7 +44,7 @@ func WarnOfUnknownTarget(cmd *cobra.Command, st *store.Store, to storetype.MoveT
 // noteMovedPipelines says which later jobs of some runs of Go pipelines do not follow a move.
 func noteMovedPipelines(a *app.App, runs int64) {
 	if runs > 0 {
-		a.Hint("note: the jobs that a Go pipeline adds later follow it, except those of a stage that names its queue, is running now, " +
-			"or runs on a worker of release 0.4.0 or older; repeat the move for those")
+		a.Hint("note: the jobs that a Go pipeline adds later follow it, except those of a stage that names its queue or is running now; " +
+			"repeat the move for those")
 	}
 }

@@ -1,12 +1,12 @@
-// Handlers that 0.2.0 and 0.3.0 treated differently, by default and with compatibility: "0.2".
-import { deepEqual, equal, match, rejects, throws } from "node:assert/strict";
+// Handlers that ignore their signal, and errors that reach the worker in unusual ways.
+import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
 import { Cancel, Fatal, type JobDocument, RetryAfter, type WorkerOptions } from "@coppicehq/client";
 import { runHandler } from "@coppicehq/client/testing";
 
 import { setUpProgram } from "./programs.js";
-import { connect, setUp, stored } from "./support.js";
+import { setUp, stored } from "./support.js";
 
 /** Starts a handler that ignores its signal, and moves its program's clock. */
 async function runFor15Minutes(t: TestContext, options: WorkerOptions, fields?: Partial<JobDocument>) {
@@ -32,15 +32,10 @@ test("the default timeout abandons no handler", async (t) => {
   equal(await result(), "timeout");
 });
 
-test("a timeout that was set abandons a handler and names the option", async (t) => {
+test("a timeout that was set abandons a handler", async (t) => {
   const { warning, result } = await runFor15Minutes(t, { timeout: 600 });
-  match(warning, /ends without its handler.*compatibility: "0.2"/);
+  match(warning, /ends without its handler/);
   await rejects(result(), { error: /timed out/ });
-});
-
-test("the option lets a handler outlast its timeout", async (t) => {
-  const { result } = await runFor15Minutes(t, { compatibility: "0.2" }, { timeout: 300 });
-  equal(await result(), "timeout");
 });
 
 test("an error that the program's own listener handles fails no job", async (t) => {
@@ -81,24 +76,13 @@ test("Promise.any is fatal only if every alternative is", async (t) => {
   equal(await wait(await insert({ backoff: { base: "1ms" } })), 2);
 });
 
-test("the option retries an error that wraps a Fatal", async (t) => {
+test("a Fatal inside another error decides the outcome", async (t) => {
   const { insert, worker } = setUp(t);
-  const warnings: string[] = [];
-  const client = connect({ logger: { warn: (line: string) => warnings.push(line) } });
-  for (const compatibility of ["0.2", undefined] as const) {
-    const id = await insert({ backoff: { base: "1h", cap: "1h" } });
-    await worker(() => new Error("outer", { cause: new Fatal() }), { compatibility }, client).run({ untilIdle: true });
-    equal((await stored(id)).state, compatibility ? "scheduled" : "dead");
-    equal(/Fatal inside another error.*compatibility: "0.2"/.test(warnings.join("\n")), !compatibility);
-  }
+  const id = await insert({ backoff: { base: "1h", cap: "1h" } });
+  await worker(() => new Error("outer", { cause: new Fatal() })).run({ untilIdle: true });
+  equal((await stored(id)).state, "dead");
 });
 
 test("a program can attach its own logger to a job", async () => {
   equal((await runHandler((job) => Object.assign(job, { logger: console }).logger === console)).result, true);
-});
-
-test("a bad compatibility option is refused", (t) => {
-  const { worker } = setUp(t);
-  throws(() => worker(() => {}, { compatibility: "0.1" as "0.2" }), /the string "0.2"/);
-  throws(() => worker(() => {}, { compatibility: "0.2", processes: 1 }), /with processes/);
 });

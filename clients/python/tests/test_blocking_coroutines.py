@@ -1,4 +1,4 @@
-"""Handlers that were written for 0.2.0, which gave each coroutine its own loop, never cancelled it, and ignored annotations."""
+"""Coroutines that block or check for interruptions, and handlers with annotations of their own."""
 
 import asyncio
 import threading
@@ -17,7 +17,7 @@ class Job(Generic[T]):
     """The application's own description of a job."""
 
 
-class OlderProgramsTest(Case):
+class BlockingCoroutinesTest(Case):
     def test_async_handlers_sleep_side_by_side(self):
         started = set()
 

@@ -1,4 +1,4 @@
-"""Handlers that 0.2.0 and 0.3.0 treated differently, by default and with compatibility="0.2"."""
+"""Handlers that ignore interruptions, block the event loop, or raise a group of errors."""
 
 import asyncio
 import builtins
@@ -10,11 +10,10 @@ import time
 import unittest
 from unittest import mock
 
-from support import TIMEOUT, Case, admin, eventually
+from support import Case, admin, eventually
 
 import coppice
 
-OPTION = '.*compatibility="0.2"'
 session = threading.local()
 
 
@@ -22,7 +21,7 @@ def current_job():
     return session.job
 
 
-class CompatibilityTest(Case):
+class StubbornHandlersTest(Case):
     def setUp(self):
         super().setUp()
         self.started, self.finish = [], threading.Event()
@@ -67,14 +66,10 @@ class CompatibilityTest(Case):
     def test_the_default_timeout_abandons_no_handler(self):
         self.assert_they_finish(self.run_for_15_minutes({}))
 
-    def test_a_timeout_that_was_set_abandons_handlers_and_names_the_option(self):
+    def test_a_timeout_that_was_set_abandons_handlers(self):
         for id in self.run_for_15_minutes({}, timeout=600):
             self.assertIn("timed out", self.raised(coppice.JobDeadError, self.wait, id).error)
-        self.logged("is left running" + OPTION)
-        self.logged("was cancelled at its timeout" + OPTION)
-
-    def test_the_option_lets_handlers_outlast_their_timeout(self):
-        self.assert_they_finish(self.run_for_15_minutes({"timeout": 300}, compatibility="0.2"))
+        self.logged("is left running")
 
     def test_a_coroutine_can_be_cancelled_after_the_default_timeout(self):
         function, coroutine, batch = self.run_for_15_minutes({})
@@ -83,50 +78,19 @@ class CompatibilityTest(Case):
         self.raised(coppice.JobCancelledError, self.wait, coroutine)
         self.assert_they_finish([function, batch])
 
-    def test_the_option_gives_each_coroutine_a_thread(self):
-        together, lock = threading.Barrier(3), threading.Lock()
-
-        async def handler(job):
-            session.job = job.id
-            together.wait(TIMEOUT)
-            with lock:
-                await asyncio.sleep(0.01)
-            return current_job()
-
-        ids = [self.insert(max_attempts=1) for _ in range(3)]
-        self.start(self.worker(handler, compatibility="0.2"))
-        self.assertEqual([self.wait(id) for id in ids], ids)
-        self.assertNotIn("compatibility", str([record.getMessage() for record in self.records.buffer]))
-
-    def test_an_exit_in_a_task_fails_its_job_with_the_option(self):
-        async def leave():
-            sys.exit(3)
-
-        async def handler(job):
-            await asyncio.create_task(leave())
-
-        self.start(self.worker(handler, compatibility="0.2"))
-        self.assertIn("SystemExit", self.raised(coppice.JobDeadError, self.wait, self.insert(max_attempts=1)).error)
-
-    def test_a_blocked_loop_and_a_thread_local_name_the_option(self):
+    def test_a_blocked_loop_and_a_thread_local_are_reported(self):
         async def handler(job):
             return self.finish.wait() or current_job()
 
         self.client.insert_many([self.job()] * 2)
         self.start(self.worker(handler))
-        self.logged("threading.local 'session'" + OPTION)
-        self.logged("blocks the event loop" + OPTION)
+        self.logged("threading.local 'session'")
+        self.logged("blocks the event loop")
         self.finish.set()
 
     @unittest.skipIf(sys.version_info < (3, 11), "needs ExceptionGroup")
-    def test_the_option_retries_a_group_of_errors(self):
+    def test_a_fatal_error_in_a_group_decides_the_outcome(self):
         group = builtins.ExceptionGroup("both", [coppice.Fatal("gone"), OSError("busy")])
-        for compatibility, state in (("0.2", "scheduled"), (None, "dead")):
-            id = self.insert(backoff={"base": "1h", "cap": "1h"})
-            self.worker(lambda job: group, compatibility=compatibility).run(until_idle=True)
-            self.assertEqual(admin(f"/jobs/{id}")["state"], state)
-        self.logged("Fatal in a group" + OPTION)
-
-    def test_a_bad_option_is_refused(self):
-        self.assertIn('the string "0.2"', str(self.raised(ValueError, self.worker, compatibility=0.2)))
-        self.assertIn("with processes", str(self.raised(ValueError, self.worker, compatibility="0.2", processes=1)))
+        id = self.insert(backoff={"base": "1h", "cap": "1h"})
+        self.worker(lambda job: group).run(until_idle=True)
+        self.assertEqual(admin(f"/jobs/{id}")["state"], "dead")
