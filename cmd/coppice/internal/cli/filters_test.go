@@ -178,10 +178,10 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"2020-12-26 07:00", "2020-12-26 06:59:59.123456+00", "2020-12-26T08:00+01:00",
 		"2020-12-26T07:00Z", "2020-12-26T08:00:00+0100", "2020/12/26 07:00:00",
 	} {
-		assert.Equal(t, []tree.ID{2, 8, 10}, f.listed("--after", at), at)
+		assert.Equal(t, []tree.ID{2, 8, 10}, f.listed("--since", at), at)
 	}
 	for _, ago := range []string{"2h ago", "now-2h", "1w", "30 days", "1.5d", "90min", "1h 30m", "P30D"} {
-		assert.Equal(t, []tree.ID{10}, f.listed("--after", ago), ago)
+		assert.Equal(t, []tree.ID{10}, f.listed("--since", ago), ago)
 	}
 	assert.Equal(t, []tree.ID{2, 8}, f.listed("--id", "#2, 8"))
 	assert.Equal(t, []tree.ID{10}, f.listed("--reason", "Attempts-Spent"))

@@ -98,8 +98,8 @@ function OtherEffects({ plan: { pipelines = 0, runs = [] } }: { plan: Result }) 
       {names.length > 0 && <p class="muted wrap">{`Includes jobs of ${names.join("; ")}`}</p>}
       {pipelines > 0 && (
         <Notice tone="info">
-          The jobs that a Go pipeline adds later follow it, except those of a stage that names its queue or is running now. Repeat the
-          move for those.
+          The jobs that a Go pipeline adds later follow it, except those of a stage that names its queue or is running now. Repeat the move
+          for those.
         </Notice>
       )}
     </>
