@@ -1,12 +1,84 @@
--- Upgrades the schema of 0.6.0, in one transaction.
+-- Upgrades the schema of 0.6.0, in one transaction. It needs a stop: see "Writing a migration" in doc.go.
 
 -- +goose Up
 -- +goose ENVSUB ON
+
+-- Each statement must see what was committed before its lock was granted, and converting a large table may take long.
+SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN ('statement_timeout', 'transaction_timeout');
+
+-- From here to the commit, no worker can register or renew its lease.
+SET LOCAL lock_timeout = '500ms';
+LOCK TABLE "${COPPICE_SCHEMA:-coppice}".workers IN EXCLUSIVE MODE;
+
+-- The check for live workers.
+SELECT set_config('coppice.live_workers', coalesce(
+    string_agg(format('"%s" (host %s, pid %s)', name, host, pid), ', ' ORDER BY n) FILTER (WHERE n <= 20)
+    || CASE WHEN count(*) > 20 THEN format(' and %s more', count(*) - 20) ELSE '' END, ''), true),
+  set_config('coppice.lease_left', ceil(max(seconds_left))::text, true)
+FROM (
+  SELECT name, host, pid, row_number() OVER (ORDER BY id) AS n, extract(epoch FROM expires_at) - extract(epoch FROM clock_timestamp()) AS seconds_left
+  FROM "${COPPICE_SCHEMA:-coppice}".workers WHERE expires_at > clock_timestamp()
+) live;
+-- +goose StatementBegin
+DO $$$$ BEGIN
+  IF current_setting('coppice.live_workers') <> '' THEN
+    RAISE 'workers are running: %. The upgrade to version 152 needs a stop: end all workers, schedulers and servers, and migrate again. '
+      'A worker that was killed counts until its lease expires, in at most % seconds',
+      current_setting('coppice.live_workers'), current_setting('coppice.lease_left') USING ERRCODE = '55W01';
+  END IF;
+END $$$$;
+-- +goose StatementEnd
+-- End of the check.
+
+-- The server cancels an autovacuum only for a session that has waited for deadlock_timeout. This lock blocks no writer meanwhile.
+SET LOCAL lock_timeout = '3s';
+LOCK TABLE
+  "${COPPICE_SCHEMA:-coppice}".jobs, "${COPPICE_SCHEMA:-coppice}".dead_jobs, "${COPPICE_SCHEMA:-coppice}".results,
+  "${COPPICE_SCHEMA:-coppice}".history, "${COPPICE_SCHEMA:-coppice}".job_errors, "${COPPICE_SCHEMA:-coppice}".job_logs,
+  "${COPPICE_SCHEMA:-coppice}".audit, "${COPPICE_SCHEMA:-coppice}".dismissed_jobs, "${COPPICE_SCHEMA:-coppice}".kept_keys,
+  "${COPPICE_SCHEMA:-coppice}".once_work, "${COPPICE_SCHEMA:-coppice}".period_steps
+  IN SHARE UPDATE EXCLUSIVE MODE;
+
+-- All tables are locked now, so that no lock timeout undoes a long conversion. Programs that insert begin with jobs, and wait there.
+SET LOCAL lock_timeout = '500ms';
+LOCK TABLE
+  "${COPPICE_SCHEMA:-coppice}".jobs, "${COPPICE_SCHEMA:-coppice}".dead_jobs, "${COPPICE_SCHEMA:-coppice}".dead_tallies,
+  "${COPPICE_SCHEMA:-coppice}".dead_changes, "${COPPICE_SCHEMA:-coppice}".results, "${COPPICE_SCHEMA:-coppice}".history,
+  "${COPPICE_SCHEMA:-coppice}".history_parts, "${COPPICE_SCHEMA:-coppice}".job_errors, "${COPPICE_SCHEMA:-coppice}".queues,
+  "${COPPICE_SCHEMA:-coppice}".limits, "${COPPICE_SCHEMA:-coppice}".marks, "${COPPICE_SCHEMA:-coppice}".workers, "${COPPICE_SCHEMA:-coppice}".bulks,
+  "${COPPICE_SCHEMA:-coppice}".bulk_children, "${COPPICE_SCHEMA:-coppice}".audit, "${COPPICE_SCHEMA:-coppice}".passes,
+  "${COPPICE_SCHEMA:-coppice}".api_tokens, "${COPPICE_SCHEMA:-coppice}".api_sessions, "${COPPICE_SCHEMA:-coppice}".api_nonces,
+  "${COPPICE_SCHEMA:-coppice}".job_bulks, "${COPPICE_SCHEMA:-coppice}".job_bulk_entries, "${COPPICE_SCHEMA:-coppice}".bulk_outcomes,
+  "${COPPICE_SCHEMA:-coppice}".bulk_deaths, "${COPPICE_SCHEMA:-coppice}".idempotency_keys, "${COPPICE_SCHEMA:-coppice}".queue_stats,
+  "${COPPICE_SCHEMA:-coppice}".schedules, "${COPPICE_SCHEMA:-coppice}".schedule_runs, "${COPPICE_SCHEMA:-coppice}".origins,
+  "${COPPICE_SCHEMA:-coppice}".retentions, "${COPPICE_SCHEMA:-coppice}".schedule_waits, "${COPPICE_SCHEMA:-coppice}".job_logs,
+  "${COPPICE_SCHEMA:-coppice}".failures, "${COPPICE_SCHEMA:-coppice}".dismissed_jobs, "${COPPICE_SCHEMA:-coppice}".dismissed_results,
+  "${COPPICE_SCHEMA:-coppice}".completions, "${COPPICE_SCHEMA:-coppice}".archived_jobs, "${COPPICE_SCHEMA:-coppice}".lifted_deadlines,
+  "${COPPICE_SCHEMA:-coppice}".failure_jobs, "${COPPICE_SCHEMA:-coppice}".reruns, "${COPPICE_SCHEMA:-coppice}".bulk_finalizers,
+  "${COPPICE_SCHEMA:-coppice}".worker_kinds, "${COPPICE_SCHEMA:-coppice}".bulk_superseded, "${COPPICE_SCHEMA:-coppice}".rerun_bulks,
+  "${COPPICE_SCHEMA:-coppice}".kept_keys, "${COPPICE_SCHEMA:-coppice}".expected_logs, "${COPPICE_SCHEMA:-coppice}".periods,
+  "${COPPICE_SCHEMA:-coppice}".period_runs, "${COPPICE_SCHEMA:-coppice}".period_steps, "${COPPICE_SCHEMA:-coppice}".period_changes,
+  "${COPPICE_SCHEMA:-coppice}".rerun_outcomes, "${COPPICE_SCHEMA:-coppice}".need_steps, "${COPPICE_SCHEMA:-coppice}".need_edges,
+  "${COPPICE_SCHEMA:-coppice}".need_repeats, "${COPPICE_SCHEMA:-coppice}".need_checks, "${COPPICE_SCHEMA:-coppice}".waiting_runs,
+  "${COPPICE_SCHEMA:-coppice}".kind_aliases, "${COPPICE_SCHEMA:-coppice}".kind_secrets, "${COPPICE_SCHEMA:-coppice}".once_work;
+
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 152; oldest program version 152';
 SET LOCAL check_function_bodies = off;
 
 -- Generated from schema/ by make generate: the triggers that change or go.
 -- End of the generated part.
+
+-- The remaining workers have died, or are frozen and may wake. Every renewal, claim and settle names the worker's id, so under a new
+-- id none of theirs finds its row. A reaper then rescues their jobs as usual. They cannot register again, for lack of dropped columns.
+WITH renumbered AS MATERIALIZED (
+  SELECT id, nextval('"${COPPICE_SCHEMA:-coppice}".worker_ids') AS new_id FROM "${COPPICE_SCHEMA:-coppice}".workers
+), their_jobs AS (
+  UPDATE "${COPPICE_SCHEMA:-coppice}".jobs j SET worker_id = r.new_id FROM renumbered r WHERE j.state = 'running' AND j.worker_id = r.id
+), their_kinds AS (
+  UPDATE "${COPPICE_SCHEMA:-coppice}".worker_kinds k SET worker_id = r.new_id FROM renumbered r WHERE k.worker_id = r.id
+)
+UPDATE "${COPPICE_SCHEMA:-coppice}".workers w SET id = r.new_id FROM renumbered r WHERE w.id = r.id;
 
 -- The tables that copy another get the columns that they lack.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD skipped_hash bigint;

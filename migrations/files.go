@@ -35,6 +35,7 @@ type FileOptions struct {
 //
 // The migration skips the versions that a database already has, so it can run again after a failure, or after [Migrator.Up].
 // Unlike Up, an upgrade blocks writes to a table while it indexes it, so run Up first if the tables are large.
+// Like Up, it refuses an upgrade that needs a stop while workers are running.
 // Reverting it uninstalls Coppice if no job, schedule or record of once-only work is stored, and otherwise fails.
 //
 // Errors: a wrapped [ErrUnknownTool], [ErrSchemaName] or [ErrUnknownVersion]; the folder has another tool's files, or cannot
@@ -61,7 +62,7 @@ func WriteFiles(folder string, options FileOptions) ([]string, error) {
 		return nil, nil
 	}
 	options.From = max(options.From, 1) // the installation takes the place of the first migration
-	files, err := toolMigration{FileOptions: options, number: found.nextNumber(time.Now())}.render()
+	files, err := toolMigration{FileOptions: options, number: found.nextNumber(time.Now()), previous: found.lastNumber()}.render()
 	if err != nil {
 		return nil, err
 	}

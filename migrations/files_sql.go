@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/citus"
 )
 
-// Every statement for another tool is a DO block. It can therefore skip what the database already has, and wait for locks without
+// Every change for another tool is in a DO block. It can therefore skip what the database already has, and wait for locks without
 // failing, which would leave golang-migrate's version dirty. sqlc ignores such blocks, and generates no models for the tables.
 //
 // Indexes are not built concurrently. Such a build waits for every older statement, including that of a second replica
@@ -81,7 +81,7 @@ BEGIN
     RETURN;
   ELSIF have < {from} THEN
     RAISE 'this file upgrades Coppice''s tables from version {from}, but schema % is at version %: first run %',
-      {schema_name}, have, {up_command};
+      {schema_name}, have, {up_command} || {if_dirty};
   END IF;
   PERFORM setval(s.name, v.id) FROM (SELECT max(id) AS id FROM {versions}) v, pg_get_serial_sequence({versions_name}, 'id') AS s(name)
   WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0);
@@ -129,20 +129,40 @@ BEGIN
 {quote};
     EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
       IF clock_timestamp() > deadline THEN
-        RAISE lock_not_available USING MESSAGE = 'other transactions used Coppice''s tables for longer than lock_timeout: run this file again';
+        RAISE lock_not_available USING MESSAGE = 'other transactions used Coppice''s tables for longer than lock_timeout: run this file again' || {if_dirty};
       END IF;
       RAISE WARNING '{name} is waiting for other transactions to release Coppice''s tables';
       PERFORM pg_sleep(pause);
       pause := least(pause * 2, 5);
     END;
   END LOOP;
-END {block};`
+` + refusedSQL + `END {block};`
+
+// earlyCheckSQL runs {sql}, the check for live workers of {version}, before any earlier version is applied.
+const earlyCheckSQL = `DO {block}
+BEGIN
+  IF to_regclass({job_ids_name}) IS NULL THEN
+    RETURN;
+  ELSIF ` + versionExpr + ` < {version} THEN
+    EXECUTE {quote}
+{sql}{quote};
+  END IF;
+` + refusedSQL + `END {block};`
+
+// refusedSQL adds the way out to a refusal for live workers.
+const refusedSQL = `EXCEPTION WHEN SQLSTATE '` + workersRunningCode + `' THEN
+  RAISE USING ERRCODE = SQLSTATE, MESSAGE = SQLERRM || {if_dirty};
+`
+
+// beforeStopSQL precedes the step of a migration that needs a stop. That makes the same settings, but too late within a DO block.
+const beforeStopSQL = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;\nSET LOCAL statement_timeout = 0;\n"
 
 // toolMigration is one migration in an application's folder.
 type toolMigration struct {
 	FileOptions
 
-	number string // in the application's history
+	number   string // in the application's history
+	previous string // the number before it, as golang-migrate's force takes it
 }
 
 // name returns the name of its files, without their endings.
@@ -151,6 +171,7 @@ func (o toolMigration) name() string { return fmt.Sprintf("%s_coppice_v%d", o.nu
 // statements returns the statements that migrate up, each of which needs a transaction of its own, and the one that reverts them.
 func (o toolMigration) statements() (up []string, down string, err error) {
 	up = []string{o.fill(startSQL), o.fill(installSQL, "{sql}", creationSQL(o.Schema))}
+	var steps []string
 	for _, s := range sources(embedded) {
 		if s.version <= o.From {
 			continue
@@ -161,10 +182,15 @@ func (o toolMigration) statements() (up []string, down string, err error) {
 		}
 		isNext := fmt.Sprintf("%s = %d", versionExpr, s.version-1)
 		record := fmt.Sprintf("\nINSERT INTO {versions} (version_id, is_applied) VALUES (%d, true);", s.version)
-		up = append(up, o.step(s.name, isNext, inTransaction(parsed.up, o.Schema)+o.fill(record)))
+		step := o.step(s.name, isNext, inTransaction(parsed.up, o.Schema)+o.fill(record))
+		if check := parsed.workerCheck(); check != "" {
+			up = append(up, o.fill(earlyCheckSQL, "{version}", strconv.FormatInt(s.version, 10), "{sql}", check))
+			step = beforeStopSQL + step
+		}
+		steps = append(steps, step)
 	}
 	drop, err := dropSQL(embedded, o.Schema, Latest())
-	return up, o.fill(revertSQL, "{sql}", drop, "{way_out}", literal(o.wayOut())), err
+	return append(up, steps...), o.fill(revertSQL, "{sql}", drop, "{way_out}", literal(o.wayOut())), err
 }
 
 // wayOut says what to do after a revert has refused.
@@ -175,6 +201,14 @@ func (o toolMigration) wayOut() string {
 		advice += ". In any case, first clear the dirty version with `migrate force " + o.number + "`"
 	}
 	return advice
+}
+
+// ifDirty is the end of an error of the upgrade, after which golang-migrate applies nothing.
+func (o toolMigration) ifDirty() string {
+	if o.Tool != toolGolangMigrate {
+		return ""
+	}
+	return ". Before you migrate again, clear the dirty version with `migrate force " + o.previous + "`"
 }
 
 // step fills in stepSQL. The condition may have placeholders, but sql is taken literally.
@@ -203,6 +237,7 @@ func (o toolMigration) fill(statement string, pairs ...string) string {
 		"{cluster_name}", literal(citus.Catalog(o.Schema)),
 		"{record_declared}", recordDeclaredSQL(o.Schema),
 		"{up_command}", literal(upCommand(o.Schema)),
+		"{if_dirty}", literal(o.ifDirty()),
 		"{lost}", literal((&LostError{Schema: o.Schema}).Error()),
 		"{taken}", literal((&TakenError{Schema: o.Schema}).Error()),
 		"{coordinator}", literal((&CoordinatorError{Schema: o.Schema}).Error()),

@@ -98,7 +98,8 @@ func (m *Migrator) Schema() string { return m.schema }
 // An empty schema instead gets the result of all migrations in one transaction, which does not wait for other transactions.
 // The package comment describes an upgrade under an advisory lock of the caller.
 //
-// Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
+// Errors: a wrapped [ErrWorkersRunning] if a pending migration needs a stop. Up does not wait for the workers.
+// *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
 // too new for the program, or its version table belongs to another application or is lost.
 // *[CoordinatorError] on a Citus coordinator whose nodes have the schema. Any other error comes from the server.
 func (m *Migrator) Up(ctx context.Context) ([]Applied, error) {
@@ -130,6 +131,11 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		if checkErr == nil || errors.As(checkErr, new(*NewerError)) {
 			return checkErr
 		}
+		if outdated, ok := errors.AsType[*OutdatedError](checkErr); ok {
+			if err := m.checkStopped(ctx, db, outdated.Have, last); err != nil {
+				return err
+			}
+		}
 		if !isEmpty(checkErr) {
 			if err := m.recordDeclared(ctx, db); err != nil {
 				return err
@@ -146,7 +152,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		}
 		later, err := m.upgrade(ctx, db, last)
 		done = append(done, later...)
-		return err
+		return explainRefusal(err)
 	})
 	return done, m.wrap("migrate up", err)
 }

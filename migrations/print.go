@@ -37,12 +37,16 @@ func Print(w io.Writer, schema string) error {
 
 // PrintUpgrade writes the SQL that brings a schema from the given version to [Latest],
 // in the form of [Print]. The SQL fails, and changes nothing, if the schema is at any
-// other version. A migration that does not get its locks in time fails too: print the
-// remaining ones and run them again.
+// other version, or if workers are running and a migration needs a stop. A migration that does not get
+// its locks in time fails too: print the remaining ones and run them again.
 //
 // Errors: a wrapped [ErrSchemaName] or [ErrUnknownVersion], or w's error.
 func PrintUpgrade(w io.Writer, schema string, from int64) error {
 	if err := errors.Join(ValidSchema(schema), checkKnown(embedded, from)); err != nil {
+		return err
+	}
+	check, err := earlyCheck(embedded, schema, from, Latest())
+	if err != nil {
 		return err
 	}
 	p := printer{w: w}
@@ -56,7 +60,7 @@ func PrintUpgrade(w io.Writer, schema string, from int64) error {
     RAISE 'this script upgrades from version %[1]d, but the schema is at version %%', current_setting('coppice.version');
   END IF;
 END $$;`, from)
-	p.line("COMMIT;")
+	p.line("%sCOMMIT;", check)
 	return p.migrations(schema, from)
 }
 

@@ -67,7 +67,7 @@ func (s source) script(schema string) (script, error) {
 	if err != nil {
 		return script{}, fmt.Errorf("parse %s: %w", s.name, err)
 	}
-	return parsed.withSaferLocks(s.name, schema), nil
+	return parsed, nil
 }
 
 // annotation returns what follows "-- +goose" on line, in lower case, or the

@@ -48,7 +48,14 @@ func TestTheRulesCatchAnUnsafeUpgrade(t *testing.T) {
 	t.Parallel()
 	const declared = "COMMENT ON TABLE s.goose_db_version IS 'Coppice schema version 3; oldest program version 2';\n"
 	const concurrently = "CREATE INDEX CONCURRENTLY i ON s.jobs (kind);\n"
+	const dropsColumn = "ALTER TABLE s.jobs DROP a;\nCOMMENT ON TABLE s.goose_db_version IS 'Coppice schema version 3; oldest program version 3';"
+	const lock, check = "LOCK TABLE s.workers IN EXCLUSIVE MODE;\n", "-- The check for live workers.\n"
 	for up, want := range map[string]string{
+		dropsColumn:                "needs a stop",
+		check + dropsColumn:        "needs a stop",
+		dropsColumn + lock + check: "needs a stop",
+		lock + check + dropsColumn: "",
+
 		"SELECT 1;":                                     "declare",
 		strings.Replace(declared, "3", "2", 1):          "declare",
 		strings.Replace(declared, "2", "4", 1):          "declare",
@@ -81,7 +88,7 @@ func TestTheRulesCatchAnUnsafeUpgrade(t *testing.T) {
 	}
 }
 
-// unsafeUpgrade explains why a migration could harm programs that are running, or returns the empty string.
+// unsafeUpgrade explains why a migration could harm programs that are running, or returns the empty string. It either only adds, or needs a stop.
 func unsafeUpgrade(version int64, s script) string {
 	up := regexp.MustCompile(`(?m)--.*$`).ReplaceAllString(s.up, "")
 	has := func(pattern, text string) bool { return regexp.MustCompile(`(?is)` + pattern).MatchString(text) }
@@ -91,8 +98,9 @@ func unsafeUpgrade(version int64, s script) string {
 		return "it must declare its version and the oldest program that can use it"
 	}
 	if oldest == version { // it needs a stop, and may then change anything
-		if s.noTransaction {
-			return "a migration that needs a stop must be one transaction"
+		first, _, checks := strings.Cut(s.up, "-- The check for live workers.")
+		if s.noTransaction || !checks || !has(`\A(\s*(--[^\n]*|(SET|SELECT set_config)[^;]*;))*\s*LOCK TABLE [^,;]*\.workers IN EXCLUSIVE MODE;\s*\z`, first) {
+			return "it needs a stop, so it must be one transaction that begins with the lock and the check for live workers"
 		}
 		return ""
 	}

@@ -496,6 +496,7 @@ func TestEndStatesFromBeforeTheUpgradeAreFound(t *testing.T) {
 	testdb.Rewind(t, e.Pool(), 51) // the schema of 0.3.0
 	e.must(m.Up(t.Context()))
 	e.Pool().Reset()
+	e.w = e.Worker()
 
 	e.retryRefused(undone, dlq.Options{}, dlq.RefusedUndone)
 	e.retryRefused(notUndone, dlq.Options{}, dlq.RefusedUndoFailed)

@@ -30,10 +30,11 @@ BEGIN
       r.sequencename, r.min_value, r.max_value, r.start_value, coalesce(r.last_value + 1, r.start_value));
   END LOOP;
 END $$;
-DROP SCHEMA newer CASCADE`
+DROP SCHEMA newer CASCADE;
+UPDATE coppice.workers SET expires_at = least(expires_at, now())`
 
 // Rewind replaces Coppice's tables with those of an earlier version, which keep the rows and columns that this version has.
-// It lets a test migrate data that the current code has written.
+// It lets a test migrate data that the current code has written. The leases of workers end, as an upgrade requires.
 func Rewind(t testing.TB, pool *pgxpool.Pool, version int64) {
 	t.Helper()
 	const onThisNode = "SET LOCAL citus.enable_ddl_propagation = off; "

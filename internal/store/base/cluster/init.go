@@ -29,7 +29,8 @@ type candidate struct {
 }
 
 // Init creates the catalog, and migrates and numbers every node. Tenants are placed with the rows of the distributed table
-// colocateWith, or if that is empty, as before. Any step may be interrupted and repeated. After an error, it returns the
+// colocateWith, or if that is empty, as before. It first checks all nodes for workers that an upgrade must not meet.
+// Any step may be interrupted and repeated. After an error, it returns the
 // nodes that are done. progress, which may be nil, is told of slow or blocked migrations.
 func Init(ctx context.Context, db *pgdb.DB, colocateWith string, progress func(line string)) (done []Prepared, err error) {
 	if err := checkCoordinator(ctx, db); err != nil {
@@ -44,12 +45,6 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string, progress func(l
 	}
 	defer release()
 	if err := createCatalog(ctx, db, colocateWith); err != nil {
-		return nil, err
-	}
-	if err := installFunctions(ctx, db); err != nil {
-		return nil, err
-	}
-	if err := protect(ctx, db); err != nil {
 		return nil, err
 	}
 	servers, closeAll, err := Servers(ctx, db)
@@ -67,6 +62,15 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string, progress func(l
 	if err := assignNumbers(ctx, db, nodes); err != nil {
 		return nil, err
 	}
+	if err := checkStopped(ctx, nodes); err != nil {
+		return nil, err
+	}
+	if err := installFunctions(ctx, db); err != nil {
+		return nil, err
+	}
+	if err := protect(ctx, db); err != nil {
+		return nil, err
+	}
 	home, err := chooseHome(nodes)
 	if err != nil {
 		return nil, err
@@ -79,6 +83,21 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string, progress func(l
 		done = append(done, p)
 	}
 	return done, directoryOf(db).read(ctx, db)
+}
+
+// checkStopped names the live workers of every node whose upgrade needs a stop. With some nodes migrated, no release could start.
+func checkStopped(ctx context.Context, nodes []candidate) error {
+	var refusals []error
+	for _, n := range nodes {
+		migrator, err := migrations.ForPool(n.DB.Pool(), n.DB.Schema())
+		if err == nil {
+			err = migrator.CheckStopped(ctx)
+		}
+		if err != nil {
+			refusals = append(refusals, fmt.Errorf("node %d (%v): %w", n.number, n.Address, err))
+		}
+	}
+	return errors.Join(refusals...)
 }
 
 // checkCoordinator returns an error unless db is a Citus coordinator with nodes and without the schema. It reads only catalogs.
@@ -138,9 +157,6 @@ func prepare(ctx context.Context, db *pgdb.DB, n candidate, home *pgdb.DB, progr
 		return p, err
 	}
 	p.Migrations = len(applied)
-	if err := restoreFunctions(ctx, n.DB, migrator); err != nil {
-		return p, err
-	}
 	if err := setRanges(ctx, n.DB, n.number); err != nil || n.Group == nil {
 		return p, err
 	}

@@ -119,6 +119,7 @@ func requireEveryState(t *testing.T, pool *pgxpool.Pool) {
 // converted lists the tables, and the columns as TABLE.COLUMN, that a migration drops or rewrites. Other tests check what becomes of them.
 func converted() []string {
 	return strings.Fields(`
+		workers.id worker_kinds.worker_id jobs.worker_id
 		bulks.pace bulks.tokens bulks.withheld_tokens bulks.needs_schema bulks.filter bulks.options
 		job_bulks.pace job_bulks.tokens job_bulks.withheld_tokens job_bulks.needs_schema
 		rerun_bulks.pace rerun_bulks.tokens rerun_bulks.withheld_tokens rerun_bulks.needs_schema

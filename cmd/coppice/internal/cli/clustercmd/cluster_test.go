@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -109,14 +110,8 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "1", value(t, node, `SELECT count(*) FROM coppice.jobs`))
 
-	// An older release's migration also replaces the nodes' functions.
-	node.Exec(`DELETE FROM coppice.jobs; SET citus.enable_ddl_propagation = off;
-		CREATE OR REPLACE FUNCTION coppice.tally_dead() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
-	added := c.AddNode()
+	node.Exec(`DELETE FROM coppice.jobs`)
 	s.run("cluster init", 0)
-	const functions = `SELECT md5(string_agg(pg_get_functiondef(oid), '' ORDER BY proname)) FROM pg_proc
-		WHERE pronamespace = 'coppice'::regnamespace AND proname <> 'not_home'`
-	assert.Equal(t, value(t, added, functions), value(t, node, functions))
 	s.run("doctor", 0, "as a superuser")
 
 	console{t, c.Admin}.run("cluster init", 0)
@@ -130,4 +125,24 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 	assert.Equal(t, "1", value(t, node, `SELECT count(*) FROM coppice.jobs`))
 	c.AddNode()
 	assert.NotContains(t, s.run("cluster init", 0), "superuser")
+}
+
+func TestInitNamesTheWorkersOfAllNodesBeforeItMigratesAny(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	c := testcluster.New(t, 2)
+	s := console{t, c.URL}
+	const version = `SELECT max(version_id) FROM coppice.goose_db_version`
+	for _, node := range c.Nodes {
+		testdb.Rewind(t, node.Pool, 151)
+	}
+	c.Nodes[1].Exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (nextval('coppice.worker_ids'), now() + interval '1 hour', 77, 'mailer', 'app-2', '{}', '{}')`)
+
+	s.run("cluster init", 1, "node 2", `workers are running: "mailer" (host app-2, pid 77)`)
+	assert.Equal(t, "151", value(t, c.Nodes[0], version))
+
+	c.Nodes[1].Exec(`DELETE FROM coppice.workers`)
+	s.run("cluster init", 0, "applied")
+	s.run("doctor", 0)
 }
