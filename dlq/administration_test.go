@@ -162,7 +162,7 @@ func TestLogicalReplicationCopiesEveryChange(t *testing.T) {
 	}
 	st, err := store.New(pools["copy"], migrations.DefaultSchema)
 	require.NoError(t, err)
-	_, err = st.EnsureHistory(ctx) // replication copies no partitions
+	_, err = retention.EnsurePartitions(ctx, pgdb.Of(st)) // replication copies no partitions
 	require.NoError(t, err)
 	c := pools["origin"].Config().ConnConfig
 	for _, step := range [][2]string{

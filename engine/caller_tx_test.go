@@ -17,6 +17,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -168,9 +169,9 @@ func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 	t.Parallel()
 	classes := map[string]func(error) bool{
-		"retryable": store.IsRetryable, "rejected": store.IsRefused, "forbidden": store.IsForbidden, "read-only": store.IsReadOnly,
-		"cancelled": store.IsStatementCancelled, "unencodable": store.IsUnencodable, "locked": store.IsLockedOut,
-		"broken": store.IsBroken, "response": store.IsServerAnswer,
+		"retryable": store.IsRetryable, "rejected": pgdb.IsRejected, "forbidden": pgdb.IsForbidden, "read-only": pgdb.IsReadOnly,
+		"cancelled": pgdb.IsStatementCancelled, "unencodable": pgdb.IsUnencodable, "locked": store.IsLockedOut,
+		"broken": store.IsBroken, "response": pgdb.IsServerResponse,
 	}
 	classify := func(err error) (names []string) {
 		for name, is := range classes {

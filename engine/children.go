@@ -9,7 +9,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -52,14 +51,14 @@ type Result[T any] struct {
 	Value T
 }
 
-// DeadChild is a child that is in the dead-letter queue. Its fields are:
-//
-//	ID     tree.ID
-//	Kind   string
-//	Key    string // the child's key; "": none
-//	Reason tree.Reason
-//	Error  string // the last error
-type DeadChild = store.DeadChild
+// DeadChild is a child that is in the dead-letter queue.
+type DeadChild struct {
+	ID     tree.ID
+	Kind   string
+	Key    string // the child's key; "": none
+	Reason tree.Reason
+	Error  string // the last error
+}
 
 const (
 	// resultsPage is the maximum number of results or dead children in memory at once.
@@ -144,7 +143,7 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 	return func(yield func(DeadChild, error) bool) {
 		var after tree.ID
 		for {
-			var page []DeadChild
+			var page []attempt.DeadChild
 			err := k.runner.retryFenced(ctx, k.fence, func(ctx context.Context) (held bool, err error) {
 				r := k.runner
 				page, held, err = r.store.DeadChildren(ctx, r.ID(), k.fence, k.root, k.Round, after, resultsPage)
@@ -155,7 +154,7 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 				return
 			}
 			for _, d := range page {
-				if !yield(d, nil) {
+				if !yield(DeadChild(d), nil) {
 					return
 				}
 			}

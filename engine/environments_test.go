@@ -17,8 +17,10 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -214,9 +216,9 @@ func invoices(k *fixture) (charges *atomic.Int64) {
 func requireFanOutRestore(t *testing.T, k *fixture) {
 	t.Helper()
 	root := k.insert(tree.New(invoice{})).ID
-	var dead []store.DeadChild
+	var dead []attempt.DeadChild
 	k.eventually(func() bool {
-		dead, _ = k.Store().DeadChildren(t.Context(), root, root, 0, 10)
+		dead, _ = attempt.DeadChildren(t.Context(), pgdb.Of(k.Store()), root, root, 0, 10)
 		return len(dead) == 1
 	}, "the child does not die")
 	_, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store()), []tree.ID{dead[0].ID}, deadletter.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
@@ -301,7 +303,7 @@ func endsOfEveryKind(t *testing.T, k *fixture) {
 	require.NoError(t, err)
 	require.Len(t, kept, 3)
 	require.JSONEq(t, jsonOf(t, mood{Text: awkward}), string(kept[0].Value))
-	dead, err := k.Store().DeadChildren(t.Context(), r.ID, r.ID, 0, 100)
+	dead, err := attempt.DeadChildren(t.Context(), pgdb.Of(k.Store()), r.ID, r.ID, 0, 100)
 	require.NoError(t, err)
 	require.Len(t, dead, 4)
 	failures, err := k.Store().Errors(t.Context(), r.IDs[4], 0)
@@ -336,7 +338,7 @@ func readsOfEveryKind(t *testing.T, k *fixture) {
 	require.Equal(t, [][]string{{"invoice", "leaf", "mood"}, {"invoice", "sum"}}, [][]string{workers[0].Kinds, workers[0].Finalizes})
 	_, err = lease.Rescue(ctx, pgdb.Of(s), 10)
 	require.NoError(t, err)
-	_, err = s.EnsureHistory(ctx)
+	_, err = retention.EnsurePartitions(ctx, pgdb.Of(s))
 	require.NoError(t, err)
 	fatal := []tree.ID{stalled[0].RootID + 2}
 	dead, _, err := deadletter.DeadLetters(ctx, pgdb.Of(s), deadletter.DeadFilter{IDs: fatal}, deadletter.DeadPage{})

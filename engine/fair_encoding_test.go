@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -18,7 +20,7 @@ func TestShareIsReadFromMetadataThatTheDatabaseCannotDecode(t *testing.T) {
 	started := k.starts()
 	k.insert(tree.New(task{1}, tree.Share("menu2028"), tree.Meta("text", "\u2028 \\u2028 \\\u2029")))
 	k.setFair(true)
-	got, err := k.Store().QueueShares(t.Context(), tree.DefaultQueue, 0)
+	got, err := queues.CountShares(t.Context(), pgdb.Of(k.Store()), tree.DefaultQueue, 0)
 	require.NoError(t, err)
 	require.Equal(t, "menu2028", got.Shares[0].Key)
 	k.work(withSlots(1))

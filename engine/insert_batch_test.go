@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -272,7 +272,7 @@ func TestInsertsOfACancelledBatchAreRetriedSeparately(t *testing.T) {
 	var first, others sync.WaitGroup
 	for range 2 {
 		first.Go(func() {
-			if _, err := k.Insert(context.Background(), tree.New(task{})); !store.IsStatementCancelled(err) {
+			if _, err := k.Insert(context.Background(), tree.New(task{})); !pgdb.IsStatementCancelled(err) {
 				t.Errorf("not cancelled: %v", err)
 			}
 		})

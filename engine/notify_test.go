@@ -153,7 +153,7 @@ func TestWakeUpsReachWorkersOfAnySchema(t *testing.T) {
 		require.NoError(t, migrations.ValidSchema(schema))
 		client, err := engine.NewClient(k.db.Pool, engine.ClientConfig{Schema: schema})
 		require.NoError(t, err)
-		channel := client.Store().Channel()
+		channel := notify.WakeChannel(pgdb.Of(client.Store()))
 		require.LessOrEqual(t, len(channel), 63)
 		require.False(t, seen[channel])
 		seen[channel] = true

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -52,7 +53,7 @@ func TestRejectedOutcomeBlocksNoOther(t *testing.T) {
 	report, err := k.Store().Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1)
-	require.Equal(t, store.EarlyResult, report.Findings[0].Invariant)
+	require.Equal(t, integrity.EarlyResult, report.Findings[0].Invariant)
 	require.Equal(t, damaged, report.Findings[0].Rows[0].Job, "the check names the job")
 
 	// The worker can stop, and once the damage is repaired the job runs again.

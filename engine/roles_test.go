@@ -14,6 +14,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testroles"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
@@ -114,7 +116,7 @@ func TestWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	ctx, by, letters := t.Context(), engine.By{Actor: "test"}, dlq.New(k.Store())
 	owner, err := store.New(k.db.Pool, k.db.Schema)
 	require.NoError(t, err)
-	_, err = owner.EnsureHistory(ctx) // partitions that are newer than the grants
+	_, err = retention.EnsurePartitions(ctx, pgdb.Of(owner)) // partitions that are newer than the grants
 	require.NoError(t, err)
 	ok := func(_ any, err error) {
 		t.Helper()

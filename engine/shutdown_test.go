@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,7 +29,7 @@ func (k *fixture) begin(config engine.WorkerConfig) *engine.Worker {
 	require.NoError(k.t, err)
 	k.eventually(func() bool { // a busy machine may exceed a short statement timeout, and a pool may still have a connection to a standby
 		err = w.Start(k.t.Context())
-		return !store.IsStatementCancelled(err) && !store.IsReadOnly(err)
+		return !pgdb.IsStatementCancelled(err) && !pgdb.IsReadOnly(err)
 	}, "it does not start")
 	require.NoError(k.t, err)
 	return w

@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -137,7 +138,7 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		require.NoError(t, err)
 		require.Equal(t, []any{store.BecauseSignal, "ok"}, []any{why.Reasons[0].Because, why.Reasons[0].Key})
 
-		planned, err := k.Store().PlanSignal(t.Context(), root, rejectionOfOK())
+		planned, err := signals.Plan(t.Context(), pgdb.Of(k.Store()), root, rejectionOfOK())
 		require.NoError(t, err)
 		require.Equal(t, step, planned.JobID)
 		first := k.send(t, root, signalOK(7), storetype.SignalDelivered)

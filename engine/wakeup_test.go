@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/notify"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -141,7 +143,7 @@ func TestMeaninglessWakeUpsAreHarmless(t *testing.T) {
 	k.Wake()
 	k.Wake("")
 	for _, payload := range []string{"", "no such queue", "default", "default", "\U0001F333", strings.Repeat("x", 7_999), "{}", "'"} {
-		k.exec(`SELECT pg_notify($1, $2)`, k.Store().Channel(), payload)
+		k.exec(`SELECT pg_notify($1, $2)`, notify.WakeChannel(pgdb.Of(k.Store())), payload)
 	}
 	for i := range 200 {
 		k.Wake(tree.DefaultQueue, "no such queue", tree.DefaultQueue)

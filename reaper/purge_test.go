@@ -113,7 +113,7 @@ func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T)
 		WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
 	require.Greater(t, due, 2000)
 	require.Equal(t, due, free*6)
-	_, err := s.EnsureHistory(t.Context()) // first, because the purges below would exceed its lock timeout
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(s)) // first, because the purges below would exceed its lock timeout
 	require.NoError(t, err)
 	var purged atomic.Int64
 	var wg sync.WaitGroup

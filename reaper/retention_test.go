@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -159,7 +159,7 @@ func TestPassesAreRecordedAndReported(t *testing.T) {
 		require.Equal(t, []string{}, p.Queues)
 	}
 	require.NoError(t, r.Pass(t.Context()))
-	require.Equal(t, store.KeptPasses, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE name = 'purge'`), "no more are kept")
+	require.Equal(t, retention.MaxPasses, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE name = 'purge'`), "no more are kept")
 }
 
 func TestInvalidConfigurationIsRejected(t *testing.T) {

@@ -2,6 +2,9 @@ package store
 
 import (
 	"context"
+	"fmt"
+	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -24,25 +27,37 @@ func (s *Store) Diagnose(ctx context.Context) (storetype.Diagnosis, error) {
 	return integrity.Diagnose(ctx, s.db)
 }
 
-// CheckOptions configure [Store.Check]. The zero value suits a live system. Fields:
-//
-//   - Rows (int): how many offending rows to list per invariant, 1 to [MaxCheckRows]. Zero means [DefaultCheckRows].
-//   - History (bool): also looks for jobs that are in the history twice, which reads an index of every partition in full.
-type CheckOptions = integrity.CheckOptions
+// CheckOptions configure [Store.Check]. The zero value suits a live system.
+type CheckOptions struct {
+	Rows    int  // how many offending rows to list per invariant, 1 to 10,000; zero: 100
+	History bool // also look for jobs that are in the history twice, which reads an index of every partition in full
+}
 
-// The number of offending rows that [Store.Check] lists per invariant.
-const (
-	DefaultCheckRows = integrity.DefaultCheckRows // 100
-	MaxCheckRows     = integrity.MaxCheckRows     // 10,000
-)
+// Report is the result of [Store.Check].
+type Report struct {
+	At       time.Time             // when the check began, by the database clock
+	Checked  int                   // the number of invariants checked
+	Findings []storetype.Violation // the violated ones
+}
 
-// Report is the result of [Store.Check]. Its OK method reports whether every invariant holds, and its String method
-// formats the findings. Fields:
-//
-//   - At (time.Time): when the check began, by the database clock.
-//   - Checked (int): the number of invariants checked.
-//   - Findings ([]Finding): the violated ones.
-type Report = integrity.Report
+// OK reports whether every invariant holds.
+func (r Report) OK() bool { return len(r.Findings) == 0 }
+
+// String formats the report as a summary line, followed by a line for each finding and each listed row.
+func (r Report) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d of %d invariants are broken\n", len(r.Findings), r.Checked)
+	for _, f := range r.Findings {
+		fmt.Fprintf(&b, "%s: %s Violating rows: %d.\n", f.Invariant, f.Rule, f.Total)
+		for _, o := range f.Rows {
+			fmt.Fprintf(&b, "  job %d of tree %d: %s\n", o.Job, o.RootID, o.Detail)
+		}
+		if more := f.Total - int64(len(f.Rows)); more > 0 {
+			fmt.Fprintf(&b, "  and %d more\n", more)
+		}
+	}
+	return b.String()
+}
 
 // Check searches the whole schema for rows that violate an [storetype.Invariant]. It reads one snapshot, so concurrent work is
 // neither blocked nor seen half done. It changes nothing, and its locks conflict only with DDL.
@@ -51,43 +66,9 @@ type Report = integrity.Report
 // probes every history partition for each live or dead job. Only ctx limits its duration. An error means that the check
 // could not be completed, never that it found a violation.
 func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
-	return integrity.Check(ctx, s.db, opts)
+	report, err := integrity.Check(ctx, s.db, integrity.CheckOptions(opts))
+	return Report(report), err
 }
-
-// The invariants that [Store.Check] verifies. Existing names never change their meaning.
-const (
-	PendingCount   = integrity.PendingCount   // pending is the number of live children
-	DeadCount      = integrity.DeadCount      // dead is the number of dead children
-	MissingChild   = integrity.MissingChild   // no finalizer runs without a child that it requires
-	ClosedGate     = integrity.ClosedGate     // no finalizer runs before its children are settled
-	StuckFinalizer = integrity.StuckFinalizer // no finalizer waits for nothing
-	MissingParent  = integrity.MissingParent  // no live job without its parent
-	StrayResult    = integrity.StrayResult    // no result without its parent
-	EarlyResult    = integrity.EarlyResult    // no result of a job that has not completed
-	TwoPlaces      = integrity.TwoPlaces      // no job in two tables
-	HistoryTwice   = integrity.HistoryTwice   // no job in the history twice
-	RunningWorker  = integrity.RunningWorker  // running jobs, and no others, name a worker
-	MissingWorker  = integrity.MissingWorker  // a running job's worker is registered
-	DeadDedupKey   = integrity.DeadDedupKey   // no dead letter holds a dedup key
-	Lineage        = integrity.Lineage        // root and parent links agree
-	NegativeCount  = integrity.NegativeCount  // no counter is negative
-	WaitingLeaf    = integrity.WaitingLeaf    // only finalizers wait
-	ClosingState   = integrity.ClosingState   // only waiting and running jobs are terminating
-	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
-	StuckDependent = integrity.StuckDependent // a blocked job waits for a live or dead job
-	EarlyDependent = integrity.EarlyDependent // a job is blocked while a dependency is live or dead
-	DismissedJob   = integrity.DismissedJob   // a dismissed job is neither live nor dead
-	UndoneTree     = integrity.UndoneTree     // a tree whose work is undone is not live
-	SignalStep     = integrity.SignalStep     // a step that waits for a signal is open
-	StrayEffect    = integrity.StrayEffect    // only a running job is in a once-only effect
-	TallyCount     = integrity.TallyCount     // the stored counts match the dead letters of each group
-	HistoryDefault = integrity.HistoryDefault // the history has a default partition
-	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
-	ScheduleRuns   = integrity.ScheduleRuns   // a schedule handles each tick once
-	PeriodRecord   = integrity.PeriodRecord   // the record of a period agrees with its tree
-	StepNeeds      = integrity.StepNeeds      // a step is blocked until its needs are met, and no longer
-	RemoteQueue    = integrity.RemoteQueue    // a remote worker runs only jobs of its queues
-)
 
 // Repair corrects rows that violate an invariant, where the correct values follow from other rows, in one transaction.
 // It returns what it changed, which is empty if nothing was broken.
@@ -106,19 +87,6 @@ const (
 // finish the work.
 func (s *Store) Repair(ctx context.Context, by By) ([]storetype.Repaired, error) {
 	return integrity.Repair(ctx, s.db, by)
-}
-
-// LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids. Fields:
-//
-//   - Sequence (string): its name, as SQL.
-//   - Taken (int64): the highest id in use.
-type LaggingSequence = integrity.LaggingSequence
-
-// LaggingSequences lists the sequences that are below the ids in use, including those of identity columns. This happens
-// when rows are copied without their sequences, as in logical replication; new rows would then get duplicate ids. It
-// skips sequences that the role cannot read.
-func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error) {
-	return integrity.LaggingSequences(ctx, s.db)
 }
 
 // RepairSequences advances the lagging sequences that the role owns to the highest id in use. It never moves a sequence

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -52,7 +54,7 @@ func TestNotableChildrenAreOrderedByRelevance(t *testing.T) {
 	require.Equal(t, "no such file", children[0].LastError)
 	require.Equal(t, "first try", children[4].LastError)
 
-	states, err := f.LiveStates(t.Context(), 1, 1, 1_000)
+	states, err := browse.LiveStates(t.Context(), pgdb.Of(f), 1, 1, 1_000)
 	require.NoError(t, err)
 	require.Equal(t, map[tree.State]int64{tree.Scheduled: 1, tree.Ready: 3, tree.Running: 1, tree.Waiting: 2}, states)
 }

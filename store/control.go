@@ -23,18 +23,22 @@ const (
 // NotLiveError is returned by an operation on a job or tree that has ended or does not exist.
 type NotLiveError = storetype.NotLiveError
 
-// Reach counts the live jobs in a scope. Fields:
-//
-//   - RootID (tree.ID): their tree.
-//   - Ready, Scheduled, Running, Waiting (int): the jobs in each state.
-//   - Jobs (int): the total of these.
-//   - Held (int): the jobs on hold, in any state.
-type Reach = control.ScopeCounts
+// Reach counts the live jobs in a scope.
+type Reach struct {
+	RootID    tree.ID `json:"root_id"` // their tree
+	Jobs      int     `json:"jobs"`    // the total of the next four
+	Ready     int     `json:"ready"`
+	Scheduled int     `json:"scheduled"`
+	Running   int     `json:"running"`
+	Waiting   int     `json:"waiting"`
+	Held      int     `json:"held"` // jobs on hold, in any state
+}
 
 // Reach counts the jobs that an operation with this scope would affect now. It changes nothing, and its cost is
 // proportional to their number. Errors: [*NotLiveError].
 func (s *Store) Reach(ctx context.Context, id tree.ID, scope Scope) (Reach, error) {
-	return control.CountScope(ctx, s.db, id, scope)
+	counts, err := control.CountScope(ctx, s.db, id, scope)
+	return Reach(counts), err
 }
 
 // Cancel cancels a job and its descendants. Jobs that are not running go to the history as cancelled. Running jobs are
@@ -48,16 +52,12 @@ func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (sto
 	return control.Cancel(ctx, s.db, id, scope, by, nil)
 }
 
-// CancelWithProgress is like [Store.Cancel], but calls progress, if not nil, with the running totals after each commit.
-// If ctx ends after the first call, reapers finish the cancellation. If it ends earlier, nothing was cancelled, unless
-// the connection broke during the first commit.
-func (s *Store) CancelWithProgress(ctx context.Context, id tree.ID, scope Scope, by By, progress func(storetype.Swept)) (storetype.Cancelled, error) {
-	return control.Cancel(ctx, s.db, id, scope, by, progress)
-}
-
 // DeadLetter sends a job and its descendants to the dead-letter queue, with [tree.ReasonByHand] as the reason and by's
 // reason as the error. Running jobs follow when their handlers return, unless they complete. Parents outside the scope
-// count a dead child. Scopes, progress and errors are as for [Store.CancelWithProgress].
+// count a dead child. Scopes and errors are as for [Store.Cancel].
+//
+// It calls progress, if not nil, with the running totals after each commit. If ctx ends after the first call, reapers finish the
+// work. If it ends earlier, nothing has changed, unless the connection broke during the first commit.
 func (s *Store) DeadLetter(ctx context.Context, id tree.ID, scope Scope, by By, progress func(storetype.Swept)) (storetype.Cancelled, error) {
 	return control.DeadLetter(ctx, s.db, id, scope, by, progress)
 }
@@ -90,23 +90,21 @@ func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priori
 	return control.SetPriority(ctx, s.db, id, scope, priority, by)
 }
 
-// Sealed is the result of [Store.SealJob]. Fields:
-//
-//   - Changed (bool): whether the job was open.
-//   - GivesUp (bool): whether it fails, because more of its children had died than it tolerates.
-//   - Swept (embedded [storetype.Swept]): the jobs that ended as a result, and the queues to wake.
-type Sealed = enqueue.SealResult
+// Sealed is the result of [Store.SealJob].
+type Sealed struct {
+	Changed         bool // the job was open
+	GivesUp         bool // it fails, because more of its children had died than it tolerates
+	storetype.Swept      // the jobs that ended as a result, and the queues to wake
+}
 
 // SealJob declares that a job inserted with [tree.Open] gets no more children. Use it if the job's producer is gone. The
 // job becomes ready once its children have settled. If more have died than [tree.TolerateRatio] allows and the policy
 // is [tree.Fail], it fails and its descendants are stopped. Sealing a sealed or completed job does nothing and is not
 // audited. Errors: [*storetype.NotOpenError].
 func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) {
-	return enqueue.SealJob(ctx, s.db, id, by)
+	sealed, err := enqueue.SealJob(ctx, s.db, id, by)
+	return Sealed(sealed), err
 }
-
-// SuspectAfter is how many workers (3) must die while running a job before a [storetype.Rescued] lists it among the Suspects.
-const SuspectAfter = lease.SuspectAfter
 
 // RescueJob takes a running job from its worker, as a reaper would if the worker had died. Use it for a handler that
 // never returns. The attempt counts as lost, any later outcome is discarded, and the handler's context is cancelled

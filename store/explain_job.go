@@ -258,7 +258,7 @@ func (x *explainer) jobsAhead() {
 	}
 	peers := all
 	var share int64
-	var r ShareRow
+	var r queues.ShareRow
 	if x.queryRow([]any{&share, &r.Type, &r.Key, &r.RootID, &r.BulkID}, `SELECT s.share, `+queues.ShareIdentity+`
 		FROM {s}.jobs j CROSS JOIN LATERAL (SELECT `+jobsql.Share+` AS share) s WHERE j.id = $1::bigint
 		AND `+queues.IsFair("j.queue"), int64(j.ID)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -191,7 +192,7 @@ func TestAMillionChildrenAreExplainedQuickly(t *testing.T) {
 		"explain the tree":      func() error { _, err := k.ExplainTree(t.Context(), 1, 20); return err },
 		"explain one in groups": func() error { _, err := k.ExplainTree(t.Context(), 3_000_000, 20); return err },
 		"children":              func() error { _, err := k.NotableChildren(t.Context(), 1, 1, 10); return err },
-		"live states":           func() error { _, err := k.LiveStates(t.Context(), 1, 1, 2_000); return err },
+		"live states":           func() error { _, err := browse.LiveStates(t.Context(), pgdb.Of(k), 1, 1, 2_000); return err },
 		"list of trees":         func() error { _, _, err := k.Trees(t.Context(), store.TreeFilter{}); return err },
 		"explain one that runs": func() error { _, err := k.Explain(t.Context(), 2); return err },
 		"counts of a tree":      func() error { _, err := k.TreeCounts(t.Context(), 1); return err },

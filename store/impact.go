@@ -4,19 +4,21 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/inspect/impact"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// SubjectImpact is how a subject ([tree.Subject]) is affected by its live and dead jobs. Fields:
-//
-//   - Impact (tree.Impact): the worst of those jobs' impacts, or tree.ImpactNone if there are no jobs.
-//   - Origins ([]OriginImpact): the jobs by origin, worst first. At most 100 origins are listed.
-type SubjectImpact = impact.Subject
+// SubjectImpact is how a subject ([tree.Subject]) is affected by its live and dead jobs.
+type SubjectImpact struct {
+	Impact  tree.Impact              // the worst of those jobs' impacts, or [tree.ImpactNone] if there are no jobs
+	Origins []storetype.OriginImpact // the jobs by origin, worst first; at most 100
+}
 
 // SubjectImpact returns how a subject is affected by its live and dead jobs. It runs one indexed statement, whose cost
 // grows with the subject's origins and not with its jobs.
 func (s *Store) SubjectImpact(ctx context.Context, subject string) (SubjectImpact, error) {
-	return impact.OfSubject(ctx, s.db, subject)
+	found, err := impact.OfSubject(ctx, s.db, subject)
+	return SubjectImpact(found), err
 }
 
 // SetImpacts maps origins ([tree.Origin]) to impacts, with immediate effect on all their jobs. Other origins keep theirs.

@@ -37,6 +37,6 @@ func (s *Store) InsertWith(ctx context.Context, plan *tree.Plan, o InsertOptions
 	if o.Strict {
 		insert = enqueue.InsertStrict
 	}
-	r.Jobs, err = insert(ctx, s.db, plan)
+	r.Jobs, err = inserted(insert(ctx, s.db, plan))
 	return r, err
 }

@@ -31,23 +31,10 @@ func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) (out []storet
 	return jobsql.ReadErrors(ctx, s.db, id, limit)
 }
 
-// JobAndErrors runs [Store.Job] and [Store.Errors] in one snapshot, so that their results are consistent.
-func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *JobRow, failed []storetype.AttemptError, err error) {
-	return jobsql.ReadJobAndErrors(ctx, s.db, id, limit)
-}
-
 // Results lists up to limit results of a parent's children with ids above after, in id order. round selects the
 // children of one round, or of all rounds if it is 0.
 func (s *Store) Results(ctx context.Context, parent tree.ID, round int, after tree.ID, limit int) ([]storetype.ResultRow, error) {
 	return attempt.Results(ctx, s.db, parent, round, after, limit)
-}
-
-// DeadChild is a child in the dead-letter queue. For the fields, see [github.com/coppicehq/coppice/engine.DeadChild].
-type DeadChild = attempt.DeadChild
-
-// DeadChildren lists up to limit dead children of a parent with ids above after, in id order.
-func (s *Store) DeadChildren(ctx context.Context, root, parent, after tree.ID, limit int) ([]DeadChild, error) {
-	return attempt.DeadChildren(ctx, s.db, root, parent, after, limit)
 }
 
 // LiveFilter selects the live jobs to list. The zero value selects all.

@@ -7,30 +7,21 @@ import (
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
-// Limit restricts the jobs that share a limit key ([tree.Limit]), across all processes and queues. Its Check method
-// validates it, and its WithDefaults method fills in Burst. Fields:
-//
-//   - MaxRunning (int): the maximum number of concurrent jobs, up to [MaxLimitRunning]. Zero means no limit.
-//   - Rate (float64): the maximum average starts per second, from one per day to [MaxLimitRate]. Zero means no limit.
-//   - Burst (float64): how many jobs may start at once after an idle period, at least 1. Zero means max(1, Rate).
-type Limit = claim.Limit
+// Limit restricts the jobs that share a limit key ([tree.Limit]), across all processes and queues.
+type Limit struct {
+	MaxRunning int     // the maximum number of concurrent jobs, up to 1,000,000; zero: no limit
+	Rate       float64 // the maximum average starts per second, from one per day to 1,000,000; zero: no limit
+	Burst      float64 // how many jobs may start at once after an idle period, at least 1; zero: max(1, Rate)
+}
 
-// Bounds of a [Limit].
-const (
-	MaxLimitRunning = claim.MaxLimitRunning // 1,000,000 jobs
-	MaxLimitRate    = claim.MaxLimitRate    // 1,000,000 starts per second
-)
+// Check reports what is wrong with the limit, or nil.
+func (l Limit) Check() error { return claim.Limit(l).Check() }
 
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
 // starts full. Setting the same limit again changes nothing. If workers have claimed more than the new limit allows, it
 // takes 100 ms longer, after which their prefetched jobs no longer start.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
-	return claim.SetLimit(ctx, s.db, key, limit, by)
-}
-
-// LimitOf returns a key's limit, or the zero value if it has none.
-func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
-	return claim.LimitOf(ctx, s.db, key)
+	return claim.SetLimit(ctx, s.db, key, claim.Limit(limit), by)
 }
 
 // DeleteLimit removes a key's limit. It returns false if there was none.
@@ -42,11 +33,6 @@ func (s *Store) DeleteLimit(ctx context.Context, key string, by By) (bool, error
 // Running jobs are unaffected. It returns false if nothing changed. Lowering a limit waits as [Store.SetLimit] does.
 func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by By) (bool, error) {
 	return claim.LimitQueue(ctx, s.db, name, maxRunning, by)
-}
-
-// LimitUse counts a key's jobs as [storetype.LimitRow] does, whether or not the key has a limit.
-func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
-	return claim.LimitUse(ctx, s.db, key)
 }
 
 // Limits lists the limits with keys greater than after, in key order; "" starts at the first. limit is 1 to [MaxPage],

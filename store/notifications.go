@@ -18,9 +18,3 @@ func (s *Store) Notify(ctx context.Context, queues []string) error {
 func (s *Store) NotifyEnded(ctx context.Context, ids []tree.ID) error {
 	return notify.JobsEnded(ctx, s.db, ids)
 }
-
-// Channel returns the PostgreSQL channel that [Store.Notify] uses. The payload is a queue name, optionally followed by a
-// tab and the sender. PostgreSQL limits channel names to 63 bytes, so a long schema name is replaced by its hash.
-func (s *Store) Channel() string {
-	return notify.WakeChannel(s.db)
-}

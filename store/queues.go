@@ -124,12 +124,6 @@ func (s *Store) SetHidden(ctx context.Context, queue string, hidden bool, by By)
 	return queues.SetHidden(ctx, s.db, queue, hidden, by)
 }
 
-// ForgetQueue removes a queue that is no longer used from [Store.Queues]. A queue with live jobs, dead letters or
-// settings is kept, which is not an error. The next worker that starts on the queue registers it again.
-func (s *Store) ForgetQueue(ctx context.Context, name string) error {
-	return queues.Remove(ctx, s.db, name)
-}
-
 // The states of a circuit that is not closed.
 const (
 	CircuitOpen = storetype.CircuitOpen // its jobs are postponed

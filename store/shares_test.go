@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -20,7 +22,7 @@ func makeFair(k *storetest.Fixture, queue string) {
 }
 
 // usage returns "NAME RUNNING READY" for each share.
-func usage(q store.QueueShares) (lines []string) {
+func usage(q queues.QueueShares) (lines []string) {
 	for _, r := range q.Shares {
 		lines = append(lines, fmt.Sprint(r.Name(), " ", r.Running, r.Ready, map[bool]string{true: "+"}[r.AtLeast]))
 	}
@@ -48,11 +50,11 @@ func TestQueueSharesCountsEveryTypeOfShare(t *testing.T) {
 	want := []string{`key "acme" 2 4`, fmt.Sprintf("tree %d 1 3", root), fmt.Sprintf("bulk retry %d 0 7", bulk), "standalone jobs 0 2"}
 	for _, fair := range []bool{false, true} {
 		for _, limit := range []int{1, 4} {
-			got, err := k.QueueShares(t.Context(), queue, limit)
+			got, err := queues.CountShares(t.Context(), pgdb.Of(k), queue, limit)
 			require.NoError(t, err)
 			assert.Equal(t, want[:limit], usage(got))
 			assert.Positive(t, got.Shares[0].OldestReady)
-			assert.Equal(t, store.QueueShares{Fair: fair, Shares: got.Shares, Running: 3, Total: 4}, got)
+			assert.Equal(t, queues.QueueShares{Fair: fair, Shares: got.Shares, Running: 3, Total: 4}, got)
 		}
 		makeFair(k, queue)
 	}
@@ -69,8 +71,8 @@ func TestQueueSharesReadsABoundedPartOfABacklog(t *testing.T) {
 			FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, $2::integer)) n`, queue, n)
 	}
 	st, recorder := k.WithRecorder()
-	read := func() store.QueueShares {
-		got, err := st.QueueShares(t.Context(), queue, 3)
+	read := func() queues.QueueShares {
+		got, err := queues.CountShares(t.Context(), pgdb.Of(st), queue, 3)
 		require.NoError(t, err)
 		rows := 0
 		require.NoError(t, pgx.BeginFunc(t.Context(), k.Pool(), func(tx pgx.Tx) error {

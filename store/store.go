@@ -1,14 +1,10 @@
 package store
 
 import (
-	"context"
-	"time"
-
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -62,11 +58,6 @@ func (s *Store) Schema() string {
 // Pool returns the store's connection pool.
 func (s *Store) Pool() *pgxpool.Pool {
 	return s.db.Pool()
-}
-
-// Now returns the database's current time, which is the clock of all due times, leases and ages.
-func (s *Store) Now(ctx context.Context) (now time.Time, err error) {
-	return deadletter.Now(ctx, s.db)
 }
 
 // By identifies the actor of a change and the reason for it, for the audit log.

@@ -41,7 +41,7 @@ func (s *Store) UnevaluatedTrees(ctx context.Context, f TreeFilter) (n int64, mo
 
 // UnevaluatedSignals is [Store.UnevaluatedJobs] for [Store.WaitingSignals].
 func (s *Store) UnevaluatedSignals(ctx context.Context, f SignalFilter) (int64, error) {
-	return signals.CountUnevaluated(ctx, s.db, f)
+	return signals.CountUnevaluated(ctx, s.db, signals.Filter(f))
 }
 
 // countRows counts the rows of some queries in one snapshot. It takes no locks.

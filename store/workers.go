@@ -92,9 +92,6 @@ func (s *Store) Unserved(ctx context.Context) ([]Unserved, error) {
 	return out, nil
 }
 
-// KeptPasses is how many passes of each name (1,000) are kept.
-const KeptPasses = retention.MaxPasses
-
 // Passes lists the latest reaper passes with the given name, or with any name if it is empty, newest first. limit is 1
 // to [MaxPage]. Errors: [ErrBadFilter].
 func (s *Store) Passes(ctx context.Context, name string, limit int) ([]storetype.Pass, error) {

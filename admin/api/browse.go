@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,7 +39,7 @@ type listJobChildrenInput struct {
 }
 
 func listJobChildren(ctx context.Context, c *call, in *listJobChildrenInput) (out view.ChildPage, err error) {
-	f := store.ChildFilter{Position: in.Position, Limit: in.Size()}
+	f := browse.ChildFilter{Position: in.Position, Limit: in.Size()}
 	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err
 	}
@@ -51,8 +51,12 @@ func listJobChildren(ctx context.Context, c *call, in *listJobChildrenInput) (ou
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	page, err := c.store.ChildrenAt(ctx, in.ID, f)
-	return view.NewChildPage(page), err
+	page, err := browse.Children(ctx, c.db, in.ID, f)
+	if err != nil {
+		return out, err
+	}
+	children, err := c.store.Summaries(ctx, page.IDs)
+	return view.NewChildPage(page, children), err
 }
 
 func getJobPath(ctx context.Context, c *call, in *param.JobPath) (out view.Path, err error) {
@@ -72,11 +76,7 @@ func getNextDeadJob(ctx context.Context, c *call, in *getNextDeadJobInput) (out 
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	find := c.store.NextDead
-	if in.Previous {
-		find = c.store.PreviousDead
-	}
-	id, err := find(ctx, in.ID)
+	id, err := browse.NextDead(ctx, c.db, in.ID, in.Previous)
 	if err != nil || id == 0 {
 		return view.NewPath(nil), err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/store"
 )
 
 // How long a request waits for a count of outcomes, and how long the count may continue without it.
@@ -56,7 +55,7 @@ func (s *server) startCount() <-chan struct{} {
 		_, err := ops.Each(ctx, &ops.Session{Store: s.config.Store}, func(node *ops.Session) (struct{}, error) {
 			return struct{}{}, bulk.CountDueOutcomes(ctx, pgdb.Of(node.Store))
 		})
-		if err != nil && s.config.Context.Err() == nil && !store.IsPoolClosed(err) && !pgdb.IsReadOnly(err) && !pgdb.IsPermissionDenied(err) {
+		if err != nil && s.config.Context.Err() == nil && !pgdb.IsPoolClosed(err) && !pgdb.IsReadOnly(err) && !pgdb.IsPermissionDenied(err) {
 			s.config.Logger.WarnContext(ctx, "cannot count the outcomes of bulk retries", "error", err)
 		}
 		c.mu.Lock()

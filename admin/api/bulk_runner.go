@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/backoff"
-	"github.com/coppicehq/coppice/store"
 )
 
 // bulkRetryWait is the pause after a step of a bulk operation has failed.
@@ -64,7 +63,7 @@ func (s *server) stepUntilIdle(id dlqtype.BulkID) {
 				stop()
 			}
 		})
-		if err == nil || ctx.Err() != nil || store.IsPoolClosed(err) || errors.Is(err, dlq.ErrNoBulk) {
+		if err == nil || ctx.Err() != nil || pgdb.IsPoolClosed(err) || errors.Is(err, dlq.ErrNoBulk) {
 			return
 		}
 		s.config.Logger.WarnContext(ctx, "bulk operation failed; retrying", "bulk", id, "error", err)

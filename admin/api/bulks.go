@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -103,7 +104,7 @@ func (c *call) bulkViews(ctx context.Context, bulks ...bulk.Bulk) ([]view.Bulk, 
 		if err != nil || len(passes) == 0 {
 			return false, err
 		}
-		now, err := node.Store.Now(ctx)
+		now, err := deadletter.Now(ctx, pgdb.Of(node.Store))
 		return now.Sub(passes[0].StartedAt) < reaperSilence, err
 	})
 	if err != nil || !slices.Contains(reaped, false) {

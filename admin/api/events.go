@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/changes"
-	"github.com/coppicehq/coppice/store"
 )
 
 const (
@@ -136,7 +135,7 @@ func (s *server) pollChanges(ctx context.Context) {
 		switch {
 		case err == nil:
 			s.events.publish(ctx, versions)
-		case store.IsPoolClosed(err), ctx.Err() != nil:
+		case pgdb.IsPoolClosed(err), ctx.Err() != nil:
 			return
 		case !failing:
 			s.config.Logger.WarnContext(ctx, "cannot look for changes; retrying", "error", err)

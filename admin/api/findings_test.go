@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
@@ -43,5 +44,5 @@ func TestFindingsOfAnInsertRevealOnlyWhatItsCallerMayRead(t *testing.T) {
 	limited := f.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT ALL ON ALL TABLES IN SCHEMA coppice TO {role};
 		GRANT ALL ON ALL SEQUENCES IN SCHEMA coppice TO {role}; REVOKE ALL ON coppice.dismissed_jobs FROM {role}`)
 	require.NoError(t, storetest.ErrorOf(limited.InsertWith(t.Context(), plan, store.InsertOptions{})))
-	require.True(t, store.IsForbidden(storetest.ErrorOf(limited.InsertWith(t.Context(), plan, store.InsertOptions{Strict: true}))))
+	require.True(t, pgdb.IsForbidden(storetest.ErrorOf(limited.InsertWith(t.Context(), plan, store.InsertOptions{Strict: true}))))
 }

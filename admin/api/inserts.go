@@ -18,10 +18,10 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/tracemeta"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -220,7 +220,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		return out, err
 	}
 	if in.dryRun {
-		return respond(view.NewInserts(in.plan, make([]store.Inserted, len(in.plan.Specs))).WithFindings(findings)), nil
+		return respond(view.NewInserts(in.plan, make([]enqueue.Inserted, len(in.plan.Specs))).WithFindings(findings)), nil
 	}
 	insert := enqueue.Insert
 	insertTx := enqueue.InsertTx
@@ -228,7 +228,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		insert = enqueue.InsertStrict
 		insertTx = enqueue.InsertStrictTx
 	}
-	write := func(insert func(*tree.Plan) ([]store.Inserted, error)) (out Out, err error) {
+	write := func(insert func(*tree.Plan) ([]enqueue.Inserted, error)) (out Out, err error) {
 		plan, err := in.takePlan(c)
 		if err != nil {
 			return out, err
@@ -240,7 +240,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		return respond(view.NewInserts(plan, jobs).WithFindings(findings)), nil
 	}
 	if in.key == "" {
-		return write(func(plan *tree.Plan) ([]store.Inserted, error) { return insert(ctx, c.db, plan) })
+		return write(func(plan *tree.Plan) ([]enqueue.Inserted, error) { return insert(ctx, c.db, plan) })
 	}
 	var content bytes.Buffer
 	if err := json.Compact(&content, in.body); err != nil {
@@ -252,8 +252,8 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		key = strconv.Quote(in.tenant) + key
 	}
 	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
-	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
-		out, err = write(func(plan *tree.Plan) ([]store.Inserted, error) { return insertTx(ctx, c.db, tx, plan) })
+	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx pgdb.Tx) ([]byte, error) {
+		out, err = write(func(plan *tree.Plan) ([]enqueue.Inserted, error) { return insertTx(ctx, c.db, tx, plan) })
 		if err != nil {
 			return nil, err
 		}

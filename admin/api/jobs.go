@@ -7,6 +7,8 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,7 +56,7 @@ type getJobInput struct {
 }
 
 func getJob(ctx context.Context, c *call, in *getJobInput) (out view.Job, err error) {
-	job, failed, err := c.store.JobAndErrors(ctx, in.ID, in.Failures)
+	job, failed, err := jobsql.ReadJobAndErrors(ctx, pgdb.Of(c.store), in.ID, in.Failures)
 	if err != nil {
 		return out, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -57,7 +58,7 @@ func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out v
 	if err := cmp.Or(err, invalidAt("path.key", tree.CheckKey(in.Key))); err != nil {
 		return out, err
 	}
-	l := store.Limit{MaxRunning: in.Body.MaxRunning, Burst: in.Body.Burst}
+	l := claim.Limit{MaxRunning: in.Body.MaxRunning, Burst: in.Body.Burst}
 	if l.Rate, err = input.Rate(cmp.Or(string(in.Body.Rate), "0")); err != nil {
 		return out, invalidAt("body.rate", err)
 	}
@@ -81,7 +82,7 @@ func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (ou
 	}
 	if in.Body.DryRun {
 		l, err := c.ops.LimitOf(ctx, in.Key)
-		return view.LimitRemoval{Key: in.Key, Changed: l != store.Limit{}}, err
+		return view.LimitRemoval{Key: in.Key, Changed: l != claim.Limit{}}, err
 	}
 	changed, err := c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.DeleteLimit(ctx, in.Key, by) })
 	return view.LimitRemoval{Key: in.Key, Changed: changed}, err

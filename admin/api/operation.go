@@ -206,7 +206,7 @@ func (s *server) authenticate(r *http.Request) (Identity, error) {
 	case isType[*cluster.DownError](err): // the node's address is not for anonymous callers
 		s.credentialFaults.Failed(err)
 		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked while the cluster's home node is down")
-	case store.IsBroken(err), store.IsPoolClosed(err), store.IsForbidden(err), store.IsServerAnswer(err), r.Context().Err() != nil:
+	case store.IsBroken(err), pgdb.IsPoolClosed(err), pgdb.IsForbidden(err), pgdb.IsServerResponse(err), r.Context().Err() != nil:
 		s.credentialFaults.Failed(err)
 		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked now")
 	default:

@@ -234,12 +234,12 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return problemHasChildren.errorf(`%v; set "below": true to include descendants`, err)
 	case errors.Is(err, dlq.ErrAll), errors.Is(err, store.ErrAllJobs):
 		return problemEmptyFilter.errorf(`the filter is empty; set "all": true to select everything`)
-	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), store.IsStatementCancelled(err):
+	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), pgdb.IsStatementCancelled(err):
 		return problemTimeout.errorf("the request did not finish in time; an action may have been applied in part")
-	case store.IsBroken(err), store.IsPoolClosed(err), errors.Is(err, pgdb.ErrNoResponse):
+	case store.IsBroken(err), pgdb.IsPoolClosed(err), errors.Is(err, pgdb.ErrNoResponse):
 		s.databaseFaults.Failed(err, "operation", op.ID)
 		return problemUnavailable.errorf("the database is unreachable; an action may or may not have been applied")
-	case store.IsForbidden(err):
+	case pgdb.IsForbidden(err):
 		s.databaseFaults.Failed(err, "operation", op.ID)
 		return problemUnavailable.errorf("the database is read-only, is not migrated, or denies a privilege; see the server's log")
 	}
@@ -309,7 +309,7 @@ func libraryProblem(err error) problemType {
 	case errors.Is(err, dlq.ErrNotInStep), errors.Is(err, pgdb.ErrTreeChanged), errors.Is(err, pgdb.ErrCounterMismatch),
 		store.IsRetryable(err):
 		return problemConflict
-	case store.IsRefused(err):
+	case pgdb.IsRejected(err):
 		return problemRejected
 	}
 	return ""

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/export"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,8 +34,8 @@ func (s *server) searchRoutes() {
 }
 
 // jobSearch resolves a search, and keeps it to the caller's queues.
-func (c *call) jobSearch(ctx context.Context, in param.Search) (search store.JobSearch, err error) {
-	search = store.JobSearch{ID: in.ID, Kinds: in.Kind, Tags: in.Tag, Args: in.Args, Text: in.Text}
+func (c *call) jobSearch(ctx context.Context, in param.Search) (search browse.Search, err error) {
+	search = browse.Search{ID: in.ID, Kinds: in.Kind, Tags: in.Tag, Args: in.Args, Text: in.Text}
 	if search.States, err = input.Names("state", in.State, tree.States()); err != nil {
 		return search, problemBadFilter.at("query.state", err.Error())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -106,14 +107,14 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 		return out, err
 	}
 	d := storetype.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason, Strict: in.Body.Strict}
-	send := c.store.SendSignal
+	send := signals.SendAndWake
 	if in.Body.DryRun {
-		send = c.store.PlanSignal
+		send = signals.Plan
 	}
 	if err := c.server.plaintext.CheckSignal(ctx, c.store, d, in.ID); err != nil {
 		return out, err
 	}
-	receipt, err := send(ctx, in.ID, d)
+	receipt, err := send(ctx, c.db, in.ID, d)
 	switch {
 	case errors.Is(err, store.ErrInvalidSignal):
 		return out, invalid(err)

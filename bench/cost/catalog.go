@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/bench/wire"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -137,7 +138,7 @@ func limitCases() []Case {
 		{Name: "limit/sorted", Title: "300 keys with a limit of 5, key by key", Jobs: briefs, Sleep: brief, with: keyLimits(20)},
 		{
 			Name: "limit/rate", Title: "A rate limit that is not reached", Jobs: briefs, Sleep: brief,
-			with: all(keys(tree.Limit, 1), setLimits(1, store.Limit{Rate: store.MaxLimitRate})),
+			with: all(keys(tree.Limit, 1), setLimits(1, store.Limit{Rate: claim.MaxLimitRate})),
 		},
 		{Name: "limit/queue", Title: "`max_running` of 100 on the queue", Jobs: briefs, Sleep: brief, with: stored(limitQueue)},
 		{Name: "limit/groups", Title: "300 groups", Jobs: briefs, Sleep: brief, with: groups(300)},

@@ -15,6 +15,8 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -188,6 +190,6 @@ func (p *postgres) migrateTemplate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = client.Store().EnsureHistory(ctx)
+	_, err = retention.EnsurePartitions(ctx, pgdb.Of(client.Store()))
 	return errors.Join(err, client.Close(ctx))
 }

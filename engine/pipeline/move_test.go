@@ -9,6 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/pipeline"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -37,7 +39,7 @@ func TestItemsFollowARunThatWasMovedBeforeTheyExisted(t *testing.T) {
 		require.ErrorContains(t, err, ".args.Text", "the stage would not read that field")
 
 		to := storetype.MoveTarget{Queue: "cpu"}
-		plan, err := k.Store().CountJobBulk(k.ctx, store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeTree, IDs: []tree.ID{id}, To: to})
+		plan, err := bulk.CountJobBulk(k.ctx, pgdb.Of(k.Store()), store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeTree, IDs: []tree.ID{id}, To: to})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, plan.Pipelines)
 		_, err = k.Store().Move(k.ctx, id, store.ScopeTree, to, by)

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -114,7 +115,7 @@ func TestNothingBypassesANeed(t *testing.T) {
 				claim_seq = claim_seq + 1 WHERE kind = 'early'`)
 			found, err := f.client.Store().Check(f.t.Context(), store.CheckOptions{})
 			require.NoError(f.t, err)
-			require.Equal(f.t, store.StepNeeds, found.Findings[0].Invariant)
+			require.Equal(f.t, integrity.StepNeeds, found.Findings[0].Invariant)
 			require.EqualValues(f.t, 2, found.Findings[0].Total)
 			f.succeeds(f.client.Store().Repair(f.t.Context(), ann()))
 			f.complete("sum")

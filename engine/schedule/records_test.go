@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testroles"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -232,7 +233,7 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 			f.exec(`UPDATE coppice.period_steps SET state = 'completed'; UPDATE coppice.periods SET state = 'completed'`)
 			found, err := f.client.Store().Check(f.t.Context(), store.CheckOptions{})
 			require.NoError(f.t, err)
-			require.Equal(f.t, store.PeriodRecord, found.Findings[0].Invariant)
+			require.Equal(f.t, integrity.PeriodRecord, found.Findings[0].Invariant)
 			f.succeeds(f.client.Store().Repair(f.t.Context(), ann()))
 			f.requireRecords("1 running")
 		},

@@ -13,6 +13,8 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -72,7 +74,7 @@ func TestShutdownStopsTasksThenTheWorkerThenTheReaperThenHooksThenThePool(t *tes
 	cancel()
 	require.NoError(t, receive(t, lastJob), "the worker runs jobs until the tasks have returned")
 	eventually(t, func() bool { return !svc.Worker().Health().Working })
-	stopping, err := svc.Client().Store().Now(t.Context())
+	stopping, err := deadletter.Now(t.Context(), pgdb.Of(svc.Client().Store()))
 	require.NoError(t, err)
 	for late := false; !late; { // the reaper runs until the handlers have returned
 		late = receive(t, passes).StartedAt.After(stopping.Add(1500 * time.Millisecond))

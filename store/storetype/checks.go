@@ -21,7 +21,8 @@ type Problem struct {
 	SQL    []string // statements that do so, to be run one by one, outside a transaction; nil: there are none
 }
 
-// Invariant is the stable name of a rule that no committed state may break, such as "pending_count".
+// Invariant is the stable name of a rule that no committed state may break, such as "pending_count". They are
+// listed in docs/internals/README.md, Invariants.
 type Invariant string
 
 // Violation is one broken invariant.

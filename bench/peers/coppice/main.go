@@ -14,6 +14,8 @@ import (
 	"github.com/coppicehq/coppice/bench/drive"
 	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,7 +79,7 @@ func open(ctx context.Context, env drive.Env) (drive.System, error) {
 		return nil, err
 	}
 	// Create the history partitions now, so that a worker does not do it on the clock.
-	if _, err := client.Store().EnsureHistory(ctx); err != nil {
+	if _, err := retention.EnsurePartitions(ctx, pgdb.Of(client.Store())); err != nil {
 		return nil, err
 	}
 	s := &system{env: env, client: client, padding: drive.NewPadding(env.Task.ArgsBytes)}

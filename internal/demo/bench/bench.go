@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -111,7 +113,7 @@ func Run(ctx context.Context, client *engine.Client, o Options) (Result, error) 
 		result.Workload, result.Trees = "trees", o.trees()
 	}
 	// Create the history partitions now, so that the worker does not do it on the clock.
-	if _, err := client.Store().EnsureHistory(ctx); err != nil {
+	if _, err := retention.EnsurePartitions(ctx, pgdb.Of(client.Store())); err != nil {
 		return Result{}, err
 	}
 	if o.Stream {

@@ -21,6 +21,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 )
@@ -48,7 +50,7 @@ type Pipelines struct {
 // Create adds the schedules to a schema that has no others, and runs some past nights, at least four. When it returns, the faults are gone
 // and its worker has stopped.
 func Create(ctx context.Context, client *engine.Client, schema string, nights int) (*Pipelines, error) {
-	now, err := client.Store().Now(ctx)
+	now, err := deadletter.Now(ctx, pgdb.Of(client.Store()))
 	if err != nil {
 		return nil, err
 	}

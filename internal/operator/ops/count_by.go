@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,7 +24,7 @@ import (
 type Source func(context.Context, *pgdb.DB) (idscan.Query, error)
 
 // SearchSource is the source of [Session.SearchJobs].
-func SearchSource(f store.JobSearch) Source {
+func SearchSource(f browse.Search) Source {
 	return func(ctx context.Context, db *pgdb.DB) (idscan.Query, error) { return browse.Query(ctx, db, f) }
 }
 

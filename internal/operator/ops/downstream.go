@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -47,7 +48,7 @@ func (s *Session) PlanDownstream(ctx context.Context, d Rerun) (*Plan[view.Downs
 		spec.Where, err = s.ResolveWhere(ctx, spec.Where)
 	}
 	if err == nil && spec.Where != nil {
-		err = s.ReviewWhere(ctx, spec.Where, SearchSource(store.JobSearch{Queues: s.Scope}), false)
+		err = s.ReviewWhere(ctx, spec.Where, SearchSource(browse.Search{Queues: s.Scope}), false)
 	}
 	if err != nil {
 		return nil, err

@@ -6,6 +6,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -39,7 +41,7 @@ func JobActions() []JobAction {
 	return []JobAction{
 		{
 			Name: "cancel", OperationID: "cancel%s", Summary: "Cancel %s", Done: "cancelled",
-			Bulk: store.BulkCancel, Destructive: true, apply: terminate((*store.Store).CancelWithProgress), failureJobs: afterCancel,
+			Bulk: store.BulkCancel, Destructive: true, apply: terminate(control.Cancel), failureJobs: afterCancel,
 			Description: "Running jobs are asked to stop. This cannot be undone. Reapers finish a cancellation that times out.",
 			Help: `Jobs that are not running are cancelled immediately and move to the history. Running jobs are asked
 to stop, and are cancelled when their handler returns, unless they complete. Dead letters are not
@@ -50,7 +52,7 @@ what it started.`,
 		},
 		{
 			Name: "dead-letter", OperationID: "deadLetter%s", Summary: "Move %s to the dead-letter queue", Done: "in the dead-letter queue",
-			Destructive: true, apply: terminate((*store.Store).DeadLetter), failureJobs: afterDeath, failing: onfailure.FailingWithDeath,
+			Destructive: true, apply: terminate(control.DeadLetter), failureJobs: afterDeath, failing: onfailure.FailingWithDeath,
 			Description: "The request's reason becomes the error of the jobs.",
 			Help: `Jobs that are not running move immediately, with the reason by_hand and --why as their error.
 Running jobs are asked to stop, and move when their handler returns, unless they complete.
@@ -137,10 +139,10 @@ func moveJobs(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobActi
 }
 
 func terminate(
-	call func(*store.Store, context.Context, tree.ID, store.Scope, store.By, func(storetype.Swept)) (storetype.Cancelled, error),
+	call func(context.Context, *pgdb.DB, tree.ID, store.Scope, store.By, func(storetype.Swept)) (storetype.Cancelled, error),
 ) applyFunc {
 	return func(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobAction]) error {
-		got, err := call(s.Store, ctx, p.Result.Job, r.Scope, s.By, func(done storetype.Swept) { p.Progress(done.Cancelled + done.DeadLettered) })
+		got, err := call(ctx, s.db(), p.Result.Job, r.Scope, s.By, func(done storetype.Swept) { p.Progress(done.Cancelled + done.DeadLettered) })
 		p.Result.Changed, p.Result.Stopping, p.Result.Already = got.Cancelled+got.DeadLettered, got.Stopping, got.Already
 		s.Wake(ctx, got.Woken, got.Ended)
 		return err

@@ -56,7 +56,7 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		if err := spec.Check(); err != nil {
 			return nil, invalid(err)
 		}
-		counts, err := s.Store.CountJobBulk(ctx, spec)
+		counts, err := bulk.CountJobBulk(ctx, pgdb.Of(s.Store), spec)
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 
 func (s *Session) planJobs(ctx context.Context, spec store.JobBulkSpec, ids []tree.ID) (*Plan[view.JobBulk], error) {
 	spec.IDs = ids
-	counts, err := s.Store.CountJobBulk(ctx, spec)
+	counts, err := bulk.CountJobBulk(ctx, pgdb.Of(s.Store), spec)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 )
@@ -24,10 +26,10 @@ func (s *Session) Limits(ctx context.Context, after string, limit int) ([]storet
 	return rows[:min(len(rows), max(limit, 1), store.MaxPage)], nil
 }
 
-// LimitUse is [store.Store.LimitUse] for all nodes.
+// LimitUse is [claim.LimitUse] for all nodes.
 func (s *Session) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
 	uses, err := Each(ctx, s, func(node *Session) (use storetype.LimitRow, err error) {
-		use.Running, use.Parked, err = node.Store.LimitUse(ctx, key)
+		use.Running, use.Parked, err = claim.LimitUse(ctx, pgdb.Of(node.Store), key)
 		return use, err
 	})
 	for _, use := range uses {
@@ -36,14 +38,14 @@ func (s *Session) LimitUse(ctx context.Context, key string) (running, parked int
 	return running, parked, err
 }
 
-// LimitOf is [store.Store.LimitOf] of the first node that has the limit.
-func (s *Session) LimitOf(ctx context.Context, key string) (store.Limit, error) {
-	limits, err := Each(ctx, s, func(node *Session) (store.Limit, error) { return node.Store.LimitOf(ctx, key) })
+// LimitOf is [claim.LimitOf] of the first node that has the limit.
+func (s *Session) LimitOf(ctx context.Context, key string) (claim.Limit, error) {
+	limits, err := Each(ctx, s, func(node *Session) (claim.Limit, error) { return claim.LimitOf(ctx, pgdb.Of(node.Store), key) })
 	return cmp.Or(limits...), err
 }
 
 // SetLimit gives each node the whole limit. It fails like [Session.Set].
-func (s *Session) SetLimit(ctx context.Context, key string, l store.Limit, by store.By) error {
-	_, err := s.Set(ctx, func(st *store.Store) (bool, error) { return true, st.SetLimit(ctx, key, l, by) })
+func (s *Session) SetLimit(ctx context.Context, key string, l claim.Limit, by store.By) error {
+	_, err := s.Set(ctx, func(st *store.Store) (bool, error) { return true, claim.SetLimit(ctx, pgdb.Of(st), key, l, by) })
 	return err
 }

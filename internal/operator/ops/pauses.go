@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
@@ -11,9 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// QueuePauses is [store.Store.QueuePauses] for all nodes.
+// QueuePauses returns the pauses that resuming a queue would lift, on all nodes.
 func (s *Session) QueuePauses(ctx context.Context, queue string) ([]storetype.Pause, error) {
-	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) { return node.Store.QueuePauses(ctx, queue) })
+	if err := tree.CheckQueue(queue); err != nil {
+		return nil, fmt.Errorf("coppice: queue %w", err)
+	}
+	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) {
+		return pauses.OfQueue(ctx, node.db(), node.db().Autocommit(), queue)
+	})
 	return pauses.Merge(found...), err
 }
 
@@ -29,8 +35,10 @@ func (s *Session) ResumeFindings(ctx context.Context, queue string) ([]tree.Find
 	return gate.Merge(found...), err
 }
 
-// BulkPauses is [store.Store.BulkPauses] for all nodes.
+// BulkPauses returns the pauses that resuming a bulk operation would lift, on all nodes.
 func (s *Session) BulkPauses(ctx context.Context, id dlqtype.BulkID) ([]storetype.Pause, error) {
-	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) { return node.Store.BulkPauses(ctx, id) })
+	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) {
+		return pauses.OfBulk(ctx, node.db(), node.db().Autocommit(), int64(id))
+	})
 	return pauses.Merge(found...), err
 }

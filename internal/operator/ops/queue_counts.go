@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -34,23 +35,23 @@ func addQueue(sum *store.QueueRow, q store.QueueRow) {
 	}
 }
 
-// Shares is [store.Store.QueueShares] for all nodes.
-func (s *Session) Shares(ctx context.Context, queue string, limit int) (out store.QueueShares, err error) {
-	parts, err := Each(ctx, s, func(node *Session) (store.QueueShares, error) {
+// Shares is [queues.CountShares] for all nodes.
+func (s *Session) Shares(ctx context.Context, queue string, limit int) (out queues.QueueShares, err error) {
+	parts, err := Each(ctx, s, func(node *Session) (queues.QueueShares, error) {
 		if node == s {
-			return node.Store.QueueShares(ctx, queue, limit)
+			return queues.CountShares(ctx, pgdb.Of(node.Store), queue, limit)
 		}
-		return node.Store.QueueShares(ctx, queue, store.MaxPage) // a share may be large only in total
+		return queues.CountShares(ctx, pgdb.Of(node.Store), queue, store.MaxPage) // a share may be large only in total
 	})
 	if err != nil {
 		return out, err
 	}
-	rows := mergeByKey(pgdb.Column(parts, func(q store.QueueShares) []store.ShareRow { return q.Shares }), store.ShareRow.Name,
-		func(sum *store.ShareRow, r store.ShareRow) {
+	rows := mergeByKey(pgdb.Column(parts, func(q queues.QueueShares) []queues.ShareRow { return q.Shares }), queues.ShareRow.Name,
+		func(sum *queues.ShareRow, r queues.ShareRow) {
 			sum.Running, sum.Ready = sum.Running+r.Running, sum.Ready+r.Ready
 			sum.OldestReady, sum.AtLeast = max(sum.OldestReady, r.OldestReady), sum.AtLeast || r.AtLeast
 		})
-	slices.SortStableFunc(rows, func(a, b store.ShareRow) int {
+	slices.SortStableFunc(rows, func(a, b queues.ShareRow) int {
 		return cmp.Or(cmp.Compare(b.Running, a.Running), cmp.Compare(b.Ready, a.Ready))
 	})
 	out.Shares, out.Total = rows[:min(len(rows), jobsql.PageSize(limit))], len(rows)
@@ -59,7 +60,7 @@ func (s *Session) Shares(ctx context.Context, queue string, limit int) (out stor
 		out.AtLeast = out.AtLeast || q.AtLeast || len(parts) > 1 && q.Total > len(q.Shares)
 	}
 	for i, r := range out.Shares {
-		if out.AtLeast && len(parts) > 1 && (r.Type == store.ShareKey || r.Type == store.ShareStandalone) {
+		if out.AtLeast && len(parts) > 1 && (r.Type == queues.ShareKey || r.Type == queues.ShareStandalone) {
 			out.Shares[i].AtLeast = true // a node may have left it out
 		}
 	}

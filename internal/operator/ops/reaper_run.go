@@ -14,7 +14,7 @@ import (
 
 // DueDead counts the dead letters that are past their retention.
 func (s *Session) DueDead(ctx context.Context) (int64, error) {
-	return s.sumOfNodes(ctx, func(node *Session) (int64, error) { return node.Store.DueDead(ctx) })
+	return s.sumOfNodes(ctx, func(node *Session) (int64, error) { return deadletter.CountExpired(ctx, pgdb.Of(node.Store)) })
 }
 
 func (s *Session) sumOfNodes(ctx context.Context, count func(*Session) (int64, error)) (total int64, err error) {

@@ -7,10 +7,10 @@ import (
 	"maps"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,7 +46,7 @@ func (s *Session) PlanReruns(ctx context.Context, r Rerun) (*Plan[view.Reruns], 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.ReviewWhere(ctx, spec.Where, SearchSource(store.JobSearch{Queues: spec.Queues}), false); err != nil {
+	if err := s.ReviewWhere(ctx, spec.Where, SearchSource(browse.Search{Queues: spec.Queues}), false); err != nil {
 		return nil, err
 	}
 	p.Result.Shortfall = rerun.Shortfall(p.Result.RefusedBy)

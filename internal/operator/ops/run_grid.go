@@ -12,8 +12,10 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -114,7 +116,7 @@ func (s *Session) RunGrid(ctx context.Context, r GridRequest) (out view.RunGrid,
 	if err := source.addExpired(ctx, s.On(home), page, r.Queues != nil); err != nil {
 		return out, home.Wrap(err)
 	}
-	now, err := s.On(home).Store.Now(ctx)
+	now, err := deadletter.Now(ctx, pgdb.Of(s.On(home).Store))
 	out = view.NewRunGrid(page, now, s.down == nil)
 	out.Schedule = source.schedule.Name
 	out.Zone = view.NewSchedule(source.schedule).Zone

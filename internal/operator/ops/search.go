@@ -20,11 +20,11 @@ import (
 )
 
 // SearchJobs is [store.Store.SearchJobs] for all nodes. It also returns the [Page.Cursor].
-func (s *Session) SearchJobs(ctx context.Context, f store.JobSearch, cursor string) (store.SearchResult, string, error) {
+func (s *Session) SearchJobs(ctx context.Context, f browse.Search, cursor string) (store.SearchResult, string, error) {
 	var mu sync.Mutex // protects parts
 	var parts []browse.Found
-	page, err := idList[store.JobSearch, store.JobSummary, tree.ID]{
-		read: func(st *store.Store, ctx context.Context, f store.JobSearch) ([]store.JobSummary, tree.ID, error) {
+	page, err := idList[browse.Search, store.JobSummary, tree.ID]{
+		read: func(st *store.Store, ctx context.Context, f browse.Search) ([]store.JobSummary, tree.ID, error) {
 			found, err := browse.Find(ctx, pgdb.Of(st), f)
 			if err != nil {
 				return nil, 0, fmt.Errorf("search jobs: %w", err)
@@ -36,7 +36,7 @@ func (s *Session) SearchJobs(ctx context.Context, f store.JobSearch, cursor stri
 			return rows, found.Next, err
 		},
 		limit: f.Limit, within: pgdb.SliceOf(f.ID), newestFirst: true,
-		from: func(f *store.JobSearch) *tree.ID { return &f.Before },
+		from: func(f *browse.Search) *tree.ID { return &f.Before },
 		key:  func(r store.JobSummary) (tree.ID, time.Time) { return r.ID, r.CreatedAt },
 	}.page(ctx, s, f, cursor)
 	if err == nil && f.Before == 0 && cursor == "" {
@@ -89,7 +89,7 @@ func (s *Session) ShowFields(ctx context.Context, list view.Listed, columns []id
 
 // JobExport describes an export of all matches of a search.
 type JobExport struct {
-	Search   store.JobSearch
+	Search   browse.Search
 	Format   export.Format
 	Columns  []idscan.Column       // from [browse.ExportColumns]
 	Progress func(remaining int64) // is told how many ids are left; may be nil
@@ -131,7 +131,7 @@ func (s *Session) ExportJobs(ctx context.Context, out io.Writer, r JobExport) (r
 }
 
 // refuseHidden fails if a search has a match in a queue whose data the session's store withholds.
-func (s *Session) refuseHidden(ctx context.Context, f store.JobSearch) error {
+func (s *Session) refuseHidden(ctx context.Context, f browse.Search) error {
 	byNode, err := Each(ctx, s, func(node *Session) (jobsql.Withheld, error) { return jobsql.ReadWithheld(ctx, node.db()) })
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (s *Session) refuseHidden(ctx context.Context, f store.JobSearch) error {
 }
 
 // JobFields lists the fields of conditions, and the paths that the newest matches of a search have. For queues, see [idscan.NewColumn].
-func (s *Session) JobFields(ctx context.Context, f store.JobSearch, queues []string) (view.JobFields, error) {
+func (s *Session) JobFields(ctx context.Context, f browse.Search, queues []string) (view.JobFields, error) {
 	columns, err := browse.ParseShown([]string{"args", "result", "checkpoint", "root.args"}, queues)
 	if err != nil {
 		return view.JobFields{}, err

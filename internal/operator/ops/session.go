@@ -56,7 +56,7 @@ type Session struct {
 func (s *Session) Now(ctx context.Context) (time.Time, error) {
 	if s.now.IsZero() {
 		apart := &Session{Store: s.Store} // the request may not need a node that is down
-		times, err := Each(ctx, apart, func(node *Session) (time.Time, error) { return node.Store.Now(ctx) })
+		times, err := Each(ctx, apart, func(node *Session) (time.Time, error) { return deadletter.Now(ctx, pgdb.Of(node.Store)) })
 		if err != nil {
 			return time.Time{}, err
 		}

@@ -65,7 +65,7 @@ func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store
 	p := newPlan(s, view.SentSignals{DryRun: s.DryRun, Matched: len(ids)}, int64(len(ids)))
 	p.Empty = len(ids) == 0
 	p.change = func(ctx context.Context) (err error) {
-		if p.Result.Delivered, err = s.Store.SendSignals(ctx, ids, d); err == nil {
+		if p.Result.Delivered, err = signals.SendAll(ctx, pgdb.Of(s.Store), ids, d); err == nil {
 			p.Result.Skipped = len(ids) - p.Result.Delivered
 		}
 		return err

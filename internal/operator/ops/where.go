@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -62,7 +64,7 @@ func (s *Session) UnevaluatedLive(ctx context.Context, f storetype.JobFilter, sc
 		return view.LeftOut{}, err
 	}
 	return s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {
-		counts, err := node.Store.CountJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f}) // any kind would do
+		counts, err := bulk.CountJobBulk(ctx, pgdb.Of(node.Store), store.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f}) // any kind would do
 		return counts.Unevaluated, false, err
 	})
 }

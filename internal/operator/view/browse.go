@@ -3,6 +3,7 @@ package view
 import (
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -62,8 +63,8 @@ func newJobSummary(j store.JobSummary) JobSummary {
 }
 
 // NewChildPage returns the view of a page of children.
-func NewChildPage(p store.ChildPage) ChildPage {
-	return ChildPage{List(p.Children, newJobSummary), p.Next, p.Total, p.Estimated}
+func NewChildPage(p browse.ChildPage, children []store.JobSummary) ChildPage {
+	return ChildPage{List(children, newJobSummary), p.Next, p.Total, p.Estimated}
 }
 
 // NewPath returns the view of a path.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
@@ -77,9 +78,9 @@ type JobBulk struct {
 
 	Childless int64 `json:"childless,omitempty"` // matching roots that are left out because they have no children yet; a kind selects them
 
-	ChildlessKinds []store.ChildlessKind `json:"childless_kinds,omitempty"` // the same by kind, most frequent first
+	ChildlessKinds []control.ChildlessKind `json:"childless_kinds,omitempty"` // the same by kind, most frequent first
 
-	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
+	Above control.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
 
 	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
 	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
@@ -97,7 +98,7 @@ type JobBulk struct {
 func (j *JobBulk) SetBulk(b bulk.Bulk) { j.Bulk = new(NewBulk(b)) }
 
 // NewJobBulk returns the plan of an action on many jobs or trees.
-func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobBulk {
+func NewJobBulk(spec store.JobBulkSpec, n control.SelectionCounts, dryRun bool) JobBulk {
 	out := JobBulk{
 		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
 		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)}, Above: n.Above,

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +27,7 @@ type Insert struct {
 }
 
 // NewInsert returns the result of inserting a plan with one root.
-func NewInsert(jobs []store.Inserted) Insert {
+func NewInsert(jobs []enqueue.Inserted) Insert {
 	root := jobs[0]
 	out := Insert{
 		ID: root.ID, Duplicate: root.Duplicate || root.Skipped || root.Replaced, Replaced: root.Replaced,
@@ -59,7 +59,7 @@ type Inserts struct {
 }
 
 // NewInserts returns the result of inserting a plan.
-func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
+func NewInserts(plan *tree.Plan, jobs []enqueue.Inserted) (out Inserts) {
 	out.Jobs = make([]Insert, 0, plan.Roots)
 	start := 0
 	for end := 1; end <= len(jobs); end++ {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -19,7 +20,7 @@ type JobAction struct {
 	Already  bool        `json:"already"`  // the jobs were already terminating, and the earlier cause decides their outcome
 	GivesUp  bool        `json:"gives_up"` // the sealed job fails, because too many of its children are dead
 
-	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of a job or branch: those that lose a child
+	Above control.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of a job or branch: those that lose a child
 
 	Failing int64 `json:"failing,omitempty"` // other jobs that become dead letters, because a finalizer above them fails
 

@@ -1,7 +1,7 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -36,6 +36,6 @@ func NewLimit(l storetype.LimitRow) Limit {
 }
 
 // NewLimitSettings returns the view of a limit that was just set, without its usage.
-func NewLimitSettings(key string, l store.Limit) Limit {
+func NewLimitSettings(key string, l claim.Limit) Limit {
 	return Limit{Key: key, MaxRunning: l.MaxRunning, Rate: l.Rate, Burst: l.Burst}
 }

@@ -1,7 +1,7 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,11 +24,11 @@ type QueueShares struct {
 
 // Share is the jobs of a queue that have the same bulk retry, share key or tree, or none of them.
 type Share struct {
-	Type   store.ShareType `json:"type" enum:"restored,key,tree,standalone"`
-	Key    string          `json:"key,omitempty"`
-	RootID tree.ID         `json:"root_id,omitempty"`
-	BulkID int64           `json:"bulk_id,omitempty"`
-	Kind   string          `json:"kind"` // of one of its jobs
+	Type   queues.ShareType `json:"type" enum:"restored,key,tree,standalone"`
+	Key    string           `json:"key,omitempty"`
+	RootID tree.ID          `json:"root_id,omitempty"`
+	BulkID int64            `json:"bulk_id,omitempty"`
+	Kind   string           `json:"kind"` // of one of its jobs
 
 	Running            int64   `json:"running"`
 	Ready              int64   `json:"ready"` // including jobs that wait for a group or a limit
@@ -37,8 +37,8 @@ type Share struct {
 }
 
 // NewQueueShares returns the view of a queue's shares.
-func NewQueueShares(queue string, q store.QueueShares) QueueShares {
-	return QueueShares{queue, q.Fair, q.Running, q.Total, q.AtLeast, List(q.Shares, func(r store.ShareRow) Share {
+func NewQueueShares(queue string, q queues.QueueShares) QueueShares {
+	return QueueShares{queue, q.Fair, q.Running, q.Total, q.AtLeast, List(q.Shares, func(r queues.ShareRow) Share {
 		return Share{r.Type, r.Key, r.RootID, r.BulkID, r.Kind, r.Running, r.Ready, r.OldestReady.Seconds(), r.AtLeast}
 	})}
 }

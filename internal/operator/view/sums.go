@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 )
 
 // The methods in this file add the plan or result of another node. They replace the receiver's lists, maps and pointers, which
@@ -143,15 +143,15 @@ func (s *SentSignals) Add(o SentSignals) {
 	s.Matched, s.Delivered, s.Skipped = s.Matched+o.Matched, s.Delivered+o.Delivered, s.Skipped+o.Skipped
 }
 
-func sumChildless(a, b []store.ChildlessKind) []store.ChildlessKind {
+func sumChildless(a, b []control.ChildlessKind) []control.ChildlessKind {
 	sum := slices.Clone(a)
 	for _, more := range b {
-		if i := slices.IndexFunc(sum, func(k store.ChildlessKind) bool { return k.Kind == more.Kind }); i >= 0 {
+		if i := slices.IndexFunc(sum, func(k control.ChildlessKind) bool { return k.Kind == more.Kind }); i >= 0 {
 			sum[i].Jobs, sum[i].IDs = sum[i].Jobs+more.Jobs, firstOf(3, sum[i].IDs, more.IDs)
 		} else {
 			sum = append(sum, more)
 		}
 	}
-	slices.SortStableFunc(sum, func(a, b store.ChildlessKind) int { return cmp.Compare(b.Jobs, a.Jobs) })
+	slices.SortStableFunc(sum, func(a, b control.ChildlessKind) int { return cmp.Compare(b.Jobs, a.Jobs) })
 	return sum
 }

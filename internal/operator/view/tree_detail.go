@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -21,7 +22,7 @@ type TreeDetail struct {
 	States  map[tree.State]int64 `json:"states"`          // jobs of the whole tree
 	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
 	Job     Branch               `json:"job"`
-	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+	Orphans []browse.Orphans     `json:"orphans,omitempty"` // dead letters below jobs that are gone
 	// Incomplete means that the tree has completed without some of its jobs, at any depth.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// MaxRunning is how many jobs of the tree may run at once, if it has a limit.
@@ -94,7 +95,7 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 		return nil, err
 	}
 	if job.ID == job.RootID && counts.States[tree.Dead] > 0 {
-		if t.Orphans, err = st.Orphans(ctx, job.RootID, children); err != nil {
+		if t.Orphans, err = browse.CountOrphans(ctx, pgdb.Of(st), job.RootID, children); err != nil {
 			return nil, err
 		}
 	}
@@ -164,7 +165,7 @@ func (b *Branch) expand(ctx context.Context, st *store.Store, root tree.ID, limi
 	if err != nil {
 		return err
 	}
-	if b.Hidden, err = st.LiveStates(ctx, root, b.ID, maxCounted); err != nil {
+	if b.Hidden, err = browse.LiveStates(ctx, pgdb.Of(st), root, b.ID, maxCounted); err != nil {
 		return err
 	}
 	if b.Counters.Pending > maxCounted {

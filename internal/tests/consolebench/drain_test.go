@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/live/stats"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 )
 
 type noop struct{}
@@ -132,7 +133,7 @@ func (b *bench) client(t *testing.T) *engine.Client {
 	t.Helper()
 	client, err := engine.NewClient(b.connect(t).Pool(), engine.ClientConfig{})
 	require.NoError(t, err)
-	_, err = client.Store().EnsureHistory(t.Context())
+	_, err = retention.EnsurePartitions(t.Context(), pgdb.Of(client.Store()))
 	require.NoError(t, err)
 	return client
 }

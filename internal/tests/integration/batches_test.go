@@ -139,14 +139,14 @@ func TestPartitionCreationIgnoresStatementTimeout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
-	_, err := k.EnsureHistory(t.Context())
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(k))
 	require.NoError(t, err)
 	k.Exec(`INSERT INTO coppice.history_default (id, root_id, state, queue, kind, args, created_at, finished_at)
 		SELECT i, i, 'completed', 'q', 'k', '{}', now(), now() - interval '30 days' FROM generate_series(1, 200000) i`)
 	k.Exec(`DROP TABLE coppice.` + k.QueryText(`SELECT 'history_' || to_char((now() AT TIME ZONE 'UTC')::date + 3, 'YYYYMMDD')`))
 	s := k.WithSetting("statement_timeout", "10ms")
 	require.Eventually(t, func() bool { // on a busy machine any statement may time out
-		made, _ := s.EnsureHistory(t.Context())
+		made, _ := retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 		return made == 1
 	}, storetest.Timeout, 10*time.Millisecond)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -153,13 +154,13 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 		"unpark":         func() error { _, err := claim.Unpark(ctx, pgdb.Of(s), 100); return err },
 		"idle queues":    func() error { _, err := queues.RemoveIdle(ctx, pgdb.Of(s), time.Hour); return err },
 		"job":            func() error { _, err := s.Job(ctx, c.ID); return err },
-		"job and errors": func() error { _, _, err := s.JobAndErrors(ctx, c.ID, 10); return err },
+		"job and errors": func() error { _, _, err := jobsql.ReadJobAndErrors(ctx, pgdb.Of(s), c.ID, 10); return err },
 		"errors":         func() error { _, err := s.Errors(ctx, c.ID, 10); return err },
-		"live states":    func() error { _, err := s.LiveStates(ctx, parent, parent, 10); return err },
+		"live states":    func() error { _, err := browse.LiveStates(ctx, pgdb.Of(s), parent, parent, 10); return err },
 		"notable":        func() error { _, err := s.NotableChildren(ctx, parent, parent, 10); return err },
 		"tally":          func() error { _, err := s.TreeTally(ctx, parent); return err },
 		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
-		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
+		"use of a limit": func() error { _, _, err := claim.LimitUse(ctx, pgdb.Of(s), "l"); return err },
 		"edit": func() error {
 			return deadletter.EditDead(ctx, pgdb.Of(s), dead, deadletter.Edit{Priority: new(3)}, storetest.Actor())
 		},
@@ -179,7 +180,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			_, err := deadletter.PlanRestore(ctx, pgdb.Of(s), []tree.ID{dead}, deadletter.RestoreOptions{})
 			return err
 		},
-		"due": func() error { _, err := s.DueDead(ctx); return err },
+		"due": func() error { _, err := deadletter.CountExpired(ctx, pgdb.Of(s)); return err },
 		"still refused": func() error {
 			_, err := deadletter.RecheckRefusals(ctx, pgdb.Of(s), deadletter.DeadFilter{Queue: "x"}, []deadletter.Refusal{{ID: dead, Because: deadletter.RefusedOften}})
 			return err

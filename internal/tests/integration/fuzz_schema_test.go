@@ -46,7 +46,7 @@ func FuzzSchema(f *testing.F) {
 		s, err := store.New(db.Pool, name)
 		require.NoError(t, err)
 		k := &storetest.Fixture{Store: s, T: t}
-		_, err = s.EnsureHistory(ctx)
+		_, err = retention.EnsurePartitions(ctx, pgdb.Of(s))
 		require.NoError(t, err)
 		w := k.Worker()
 		ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.Dedup("k")), tree.New(storetest.Task{}, tree.Group("g"), tree.Limit("l"))))

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -66,7 +67,7 @@ func FuzzSettings(f *testing.F) {
 
 		changed, err := in.LimitQueue(t.Context(), name, n, by)
 		if n != 0 || !nameValid {
-			set(nameValid && n > 0 && n <= store.MaxLimitRunning, changed, err)
+			set(nameValid && n > 0 && n <= claim.MaxLimitRunning, changed, err)
 		}
 		changed, err = in.PauseQueue(t.Context(), name, by)
 		set(nameValid, changed, err)
@@ -88,7 +89,7 @@ func FuzzSettings(f *testing.F) {
 
 		limit := store.Limit{MaxRunning: n, Rate: x}
 		err = in.SetLimit(t.Context(), name, limit, by)
-		limitValid := byValid && validName(name, tree.MaxKeyBytes) && n >= 0 && n <= store.MaxLimitRunning && (x == 0 && n > 0 || x >= 1.0/86_400 && x <= store.MaxLimitRate)
+		limitValid := byValid && validName(name, tree.MaxKeyBytes) && n >= 0 && n <= claim.MaxLimitRunning && (x == 0 && n > 0 || x >= 1.0/86_400 && x <= claim.MaxLimitRate)
 		set(limitValid, true, err)
 		if limitValid {
 			rows, err := in.Limits(t.Context(), "", 10)
@@ -126,7 +127,7 @@ func FuzzLookups(f *testing.F) {
 			"retention":      func() error { _, err := in.Retention(ctx, text); return err },
 			"settings":       func() error { _, err := queues.ReadSettings(ctx, pgdb.Of(in), []string{text}); return err },
 			"passes":         func() error { _, err := in.Passes(ctx, text, int(n)); return err },
-			"forget a queue": func() error { return in.ForgetQueue(ctx, text) },
+			"forget a queue": func() error { return queues.Remove(ctx, pgdb.Of(in), text) },
 			"wake-ups":       func() error { return in.Notify(ctx, []string{text}) },
 			"a job":          func() error { _, err := in.Job(ctx, id); return err },
 			"explain":        func() error { _, err := in.Explain(ctx, id); return err },

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,13 +24,13 @@ func TestARemoteStartOmitsJobsOverALoweredLimit(t *testing.T) {
 		change func(root tree.ID) error
 		want   int
 	}{
-		"key":    {func(tree.ID) error { return k.SetLimit(ctx, "key", claim.Limit{MaxRunning: 3}, by) }, 2},
-		"rate":   {func(tree.ID) error { return k.SetLimit(ctx, "rate", claim.Limit{Rate: 1}, by) }, 0},
-		"raised": {func(tree.ID) error { return k.SetLimit(ctx, "raised", claim.Limit{Rate: 200, MaxRunning: 9}, by) }, 4},
+		"key":    {func(tree.ID) error { return k.SetLimit(ctx, "key", store.Limit{MaxRunning: 3}, by) }, 2},
+		"rate":   {func(tree.ID) error { return k.SetLimit(ctx, "rate", store.Limit{Rate: 1}, by) }, 0},
+		"raised": {func(tree.ID) error { return k.SetLimit(ctx, "raised", store.Limit{Rate: 200, MaxRunning: 9}, by) }, 4},
 		"queue":  {func(tree.ID) error { return storetest.ErrorOf(k.LimitQueue(ctx, "queue", 3, by)) }, 2},
 		"tree":   {func(root tree.ID) error { return storetest.ErrorOf(k.LimitTree(ctx, root, 3, by)) }, 2},
 	} {
-		require.NoError(t, k.SetLimit(ctx, name, claim.Limit{Rate: 100}, by))
+		require.NoError(t, k.SetLimit(ctx, name, store.Limit{Rate: 100}, by))
 		ids := k.MustInsert(storetest.Tree(storetest.Tasks(5, tree.Queue(name), tree.Limit(name))...))
 		waiting := pgdb.Column(k.MustClaim(w, name, 5)[1:], func(c claim.Claim) jobsql.Fence { return c.Fence })
 		require.NoError(t, c.change(ids[0]))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -22,7 +23,7 @@ func approval(options ...tree.Option) *tree.Node {
 
 func previewCancelled(t *testing.T, k *storetest.Fixture, ids ...tree.ID) int {
 	t.Helper()
-	counts, err := k.CountJobBulk(t.Context(), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids})
+	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids})
 	require.NoError(t, err)
 	return int(counts.Above.Cancelled)
 }

@@ -307,11 +307,11 @@ func (c *deadModel) terminate(t *rapid.T) {
 		t.Skip("no job is live")
 	}
 	s := rapid.SampledFrom(live).Draw(t, "job")
-	as, act := tree.Cancelled, c.CancelWithProgress
+	as, act := tree.Cancelled, control.Cancel
 	if rapid.IntRange(0, 2).Draw(t, "dead-letter") > 0 {
-		as, act = tree.Dead, c.DeadLetter
+		as, act = tree.Dead, control.DeadLetter
 	}
-	_, err := act(c.T.Context(), s.ID, store.ScopeBranch, storetest.Actor(), nil)
+	_, err := act(c.T.Context(), pgdb.Of(c), s.ID, store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	if !s.Closing {
 		s.Closing, s.as = true, as

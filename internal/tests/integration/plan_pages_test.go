@@ -12,11 +12,13 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -119,7 +121,7 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 					require.Len(t, found, 1)
 					return err
 				}},
-				"past retention": {do: func(s *store.Store) error { _, err := s.DueDead(ctx); return err }},
+				"past retention": {do: func(s *store.Store) error { _, err := deadletter.CountExpired(ctx, pgdb.Of(s)); return err }},
 			}
 			for name, f := range map[string]deadletter.DeadFilter{
 				"all": {All: true}, "tree": {RootID: 3000000}, "parent": {ParentID: 3000000}, "queue": {Queue: "crowd"}, "fingerprint": {Fingerprint: "card"}, "text": {Text: "x", Kind: "task"},
@@ -172,8 +174,8 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 			k := largeTables(t, analysed)
 			ctx := t.Context()
 			requirePages(t, k, map[string]query{
-				"orphans":           {do: func(s *store.Store) error { _, err := s.Orphans(ctx, 3000000, 10); return err }},
-				"lagging sequences": {do: func(s *store.Store) error { _, err := s.LaggingSequences(ctx); return err }},
+				"orphans":           {do: func(s *store.Store) error { _, err := browse.CountOrphans(ctx, pgdb.Of(s), 3000000, 10); return err }},
+				"lagging sequences": {do: func(s *store.Store) error { _, err := integrity.LaggingSequences(ctx, pgdb.Of(s)); return err }},
 				"live jobs": {do: func(s *store.Store) error {
 					_, _, err := s.LiveJobs(ctx, store.LiveFilter{After: 101_000, Limit: 20})
 					return err
@@ -187,12 +189,18 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 					_, err := enqueue.WaitsFor(ctx, pgdb.Of(s), 101_050, jobsql.Fence{ID: 101_060})
 					return err
 				}},
-				"explained":          {do: func(s *store.Store) error { _, err := s.Explain(ctx, 101_060); return err }},
-				"job":                {do: func(s *store.Store) error { _, _, err := s.JobAndErrors(ctx, 101_060, 10); return err }},
-				"children":           {do: func(s *store.Store) error { _, err := s.NotableChildren(ctx, 101_101, 101_101, 10); return err }},
-				"states of children": {do: func(s *store.Store) error { _, err := s.LiveStates(ctx, 101_000, 101_000, 1_000); return err }},
-				"counts of a tree":   {do: func(s *store.Store) error { _, err := s.TreeCounts(ctx, 101_000); return err }},
-				"tally of a tree":    {do: func(s *store.Store) error { _, err := s.TreeTally(ctx, 101_000); return err }},
+				"explained": {do: func(s *store.Store) error { _, err := s.Explain(ctx, 101_060); return err }},
+				"job": {do: func(s *store.Store) error {
+					_, _, err := jobsql.ReadJobAndErrors(ctx, pgdb.Of(s), 101_060, 10)
+					return err
+				}},
+				"children": {do: func(s *store.Store) error { _, err := s.NotableChildren(ctx, 101_101, 101_101, 10); return err }},
+				"states of children": {do: func(s *store.Store) error {
+					_, err := browse.LiveStates(ctx, pgdb.Of(s), 101_000, 101_000, 1_000)
+					return err
+				}},
+				"counts of a tree": {do: func(s *store.Store) error { _, err := s.TreeCounts(ctx, 101_000); return err }},
+				"tally of a tree":  {do: func(s *store.Store) error { _, err := s.TreeTally(ctx, 101_000); return err }},
 				"trees": {do: func(s *store.Store) error {
 					_, _, err := s.Trees(ctx, store.TreeFilter{Finished: true, Limit: 20})
 					return err

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -44,7 +45,7 @@ func TestIndexScansStopAtEndOfRange(t *testing.T) {
 			return len(got), err
 		}, 60, 60},
 		"dead children": {"child_key", func() (int, error) {
-			got, err := f.DeadChildren(t.Context(), 1, 2, 0, 100)
+			got, err := attempt.DeadChildren(t.Context(), pgdb.Of(f), 1, 2, 0, 100)
 			return len(got), err
 		}, 20, 40},
 		"purge with nothing due": {"is nothing", func() (int, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -28,7 +29,7 @@ func TestServerWorkIsLinearInTreeSize(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			// As a worker does. PostgreSQL 18 ignores enable_seqscan on a table with one partition, and scans it while it is small.
-			require.NoError(t, storetest.ErrorOf(k.EnsureHistory(t.Context())))
+			require.NoError(t, storetest.ErrorOf(retention.EnsurePartitions(t.Context(), pgdb.Of(k))))
 			work := func(op treeOperation, size int) storetest.ServerWork {
 				f := newScaleTree(k, c.shape, size)
 				analyze := func(when string) {

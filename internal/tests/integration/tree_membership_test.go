@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -75,7 +77,7 @@ func TestTreesSelectedByKindIncludeRootsThatHaveNotFannedOut(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Rare{}))
 	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, Filter: storetype.JobFilter{All: true}}
-	counts, err := k.CountJobBulk(t.Context(), spec)
+	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), spec)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, counts.Matched)
 	require.EqualValues(t, 2, counts.Childless)

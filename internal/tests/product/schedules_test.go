@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,7 +46,7 @@ func (s features) Schedules() feature {
 		setUp: func() {
 			root = s.newTree()
 			s.logf("schedule with overlap %s%v", overlap, root)
-			now, err := s.store.Now(s.ctx())
+			now, err := deadletter.Now(s.ctx(), pgdb.Of(s.store))
 			s.check(nil, err)
 			cron := fmt.Sprintf("%d * * * *", now.UTC().Add(30*time.Minute).Minute())
 			s.check(scheduler.Create(s.ctx(), schedule.Definition{Name: name, Cron: cron, Overlap: overlap, Job: root.node()}, operator()))

@@ -14,7 +14,9 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -138,7 +140,7 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	c.run("reaper", "run").ok()
 	require.Equal(t, []int{0, 0}, c.count("dead_jobs"))
 	for _, k := range c.nodes {
-		lagging, err := k.LaggingSequences(t.Context())
+		lagging, err := integrity.LaggingSequences(t.Context(), pgdb.Of(k))
 		require.NoError(t, err)
 		require.Empty(t, lagging)
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,7 +41,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 	require.Equal(t, exitFailed, got.code)
 	d := parseJSON[view.Diagnosis](t, got.out)
 	require.False(t, d.Healthy)
-	require.Equal(t, store.PendingCount, d.Findings[0].Invariant)
+	require.Equal(t, integrity.PendingCount, d.Findings[0].Invariant)
 	require.Equal(t, tree.ID(1), d.Findings[0].Rows[0].Job)
 	f.exec(`UPDATE {s}.jobs SET pending = 3 WHERE id = 1`) // undo the damage for the invariant check
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -71,7 +72,7 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	require.Equal(t, view.JobAction{
 		Action: "cancel", Job: ids[1], Tree: ids[0], Scope: store.ScopeBranch,
 		Reached: view.Reach{Jobs: 3, Ready: 1, Scheduled: 1, Waiting: 1}, Changed: 3,
-		Above: store.FinalizersAbove{Run: 1, First: []store.FinalizerAbove{{ID: ids[0], Kind: "chore"}}},
+		Above: control.FinalizersAbove{Run: 1, First: []control.FinalizerAbove{{ID: ids[0], Kind: "chore"}}},
 	}, got)
 	shown := f.run("job", "show", ids[1].String()).ok()
 	require.Regexp(t, `(?m)^actor +ann$`, shown)

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testroles"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -19,7 +21,7 @@ func newRoleFixture(t *testing.T, grants string) *fixture {
 	db := testroles.New(t)
 	f := fixtureOn(t, db)
 	url := testroles.URL(t, db, grants)
-	_, err := f.store.EnsureHistory(t.Context()) // partitions that are newer than the grants
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(f.store)) // partitions that are newer than the grants
 	require.NoError(t, err)
 	f.exec(`SELECT setval('{s}.job_ids', 100), setval('{s}.worker_ids', 100)`)
 	f.addAlbumTree()

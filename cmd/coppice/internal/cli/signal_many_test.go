@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -21,10 +23,10 @@ func TestManySignalsAreCountedAndAnswered(t *testing.T) {
 	require.Equal(t, "1 of 1 step rejected\n", run("signal reject --signal approve --tree %d --yes", ids[0]).ok())
 	require.Equal(t, "2 of 2 steps completed\n", run("signal send --signal approve --payload 5 --yes").ok())
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Completed, tree.Waiting}, k.States(ids...))
-	_, err := k.SendSignals(t.Context(), ids, storetype.Delivery{Actor: "ann", Strict: true})
+	_, err := signals.SendAll(t.Context(), pgdb.Of(k), ids, storetype.Delivery{Actor: "ann", Strict: true})
 	require.ErrorIs(t, err, tree.ErrStrict)
 	k.RequireState(tree.Waiting, ids[3])
-	delivered, err := k.SendSignals(t.Context(), ids, storetype.Delivery{Actor: "ann"})
+	delivered, err := signals.SendAll(t.Context(), pgdb.Of(k), ids, storetype.Delivery{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, 1, delivered, "those that no longer wait are skipped")
 }

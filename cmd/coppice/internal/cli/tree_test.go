@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -100,7 +100,7 @@ func TestTreeShowListsOrphans(t *testing.T) {
 	out := f.run("tree", "show", "1").ok()
 	require.Contains(t, out, "4 jobs: 2 dead")
 	require.Contains(t, out, "\n… 2 dead letters below removed job 2: coppice dlq list --where parent=2\n")
-	require.Equal(t, []store.Orphans{{ParentID: 2, Dead: 2}}, readJSON[view.TreeDetail](f.run("tree", "show", "1", "--json")).Orphans)
+	require.Equal(t, []browse.Orphans{{ParentID: 2, Dead: 2}}, readJSON[view.TreeDetail](f.run("tree", "show", "1", "--json")).Orphans)
 	require.Len(t, lines(f.run("dlq", "list", "--where", "parent=2").ok()), 3, "a heading and both orphans")
 	require.NotContains(t, f.run("tree", "show", "5").ok(), "removed job")
 }

@@ -27,7 +27,7 @@ func TestSetFairBuildsRepairsAndDropsTheIndex(t *testing.T) {
 	k := storetest.New(t)
 	const queue = `é j.'\ {s} $1`
 	require.True(t, setFair(t, k, queue, true))
-	require.NoError(t, k.ForgetQueue(t.Context(), queue))
+	require.NoError(t, queues.Remove(t.Context(), pgdb.Of(k), queue))
 	require.False(t, setFair(t, k, queue, true))
 	k.Exec(`DROP INDEX coppice.` + jobsql.FairIndex(queue))
 	require.True(t, setFair(t, k, queue, true))

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 )
@@ -19,7 +21,7 @@ func TestForgetQueueKeepsQueuesInUse(t *testing.T) {
 	f.Put("dead_jobs", storetest.Row{"id": 2, "queue": "dead"})
 	f.Exec(`UPDATE {s}.queues SET paused_at = now() WHERE name = 'paused'`)
 	for _, q := range []string{"empty", "live", "dead", "paused", "unknown"} {
-		require.NoError(t, f.ForgetQueue(t.Context(), q))
+		require.NoError(t, queues.Remove(t.Context(), pgdb.Of(f), q))
 	}
 	queues, err := f.Queues(t.Context(), store.QueueFilter{})
 	require.NoError(t, err)

@@ -45,15 +45,15 @@ func TestReadsOfALargeTreeAreBounded(t *testing.T) {
 		{tree.Ready, 15_000, 20_000, 55_002},
 		{tree.Completed, 39_959, 39_960, 40_001},
 	} {
-		page, err := k.ChildrenAt(ctx, 1, store.ChildFilter{State: c.state, Position: c.position, Limit: 5})
+		page, err := browse.Children(ctx, pgdb.Of(k), 1, browse.ChildFilter{State: c.state, Position: c.position, Limit: 5})
 		require.NoError(t, err)
 		assert.Equal(t, c.total, page.Total, c)
-		assert.Equal(t, c.first, page.Children[0].ID, c)
+		assert.Equal(t, c.first, page.IDs[0], c)
 		assert.Equal(t, c.state == tree.Ready || c.state == tree.Completed, page.Estimated, c)
 	}
-	page, err := k.ChildrenAt(ctx, 1, store.ChildFilter{State: tree.Cancelled})
+	page, err := browse.Children(ctx, pgdb.Of(k), 1, browse.ChildFilter{State: tree.Cancelled})
 	require.NoError(t, err)
-	assert.Empty(t, page.Children)
+	assert.Empty(t, page.IDs)
 	assert.EqualValues(t, 10_011, page.Next, "the scan stops, and says where")
 
 	// With ten parents, each gets a tenth of the rows.
@@ -80,11 +80,11 @@ func TestReadsOfALargeTreeAreBounded(t *testing.T) {
 		read  func(*store.Store) error
 	}{
 		{"seek", 700, func(s *store.Store) error {
-			return storetest.ErrorOf(s.ChildrenAt(ctx, 1, store.ChildFilter{Position: 30_000, Limit: 5}))
+			return storetest.ErrorOf(browse.Children(ctx, pgdb.Of(s), 1, browse.ChildFilter{Position: 30_000, Limit: 5}))
 		}},
 		{"search", 100, func(s *store.Store) error { return storetest.ErrorOf(s.SearchJobs(ctx, store.JobSearch{Limit: 5})) }},
 		{"path", 100, func(s *store.Store) error { return storetest.ErrorOf(s.Path(ctx, 30_001)) }},
-		{"dead", 100, func(s *store.Store) error { return storetest.ErrorOf(s.PreviousDead(ctx, 30_001)) }},
+		{"dead", 100, func(s *store.Store) error { return storetest.ErrorOf(browse.NextDead(ctx, pgdb.Of(s), 30_001, true)) }},
 		{"subtrees", 100, func(s *store.Store) error {
 			return storetest.ErrorOf(browse.Subtrees(ctx, pgdb.Of(s), 1, 1, []tree.ID{1}))
 		}},

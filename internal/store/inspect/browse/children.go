@@ -14,20 +14,20 @@ import (
 // childWindow is the number of children that one scan examines.
 const childWindow = 10_000
 
-// ChildFilter selects a page of a job's children. Package store documents the fields.
+// ChildFilter selects a page of a job's children.
 type ChildFilter struct {
-	State    tree.State
-	Position int64
-	After    tree.ID
-	Limit    int
+	State    tree.State // "": all
+	Position int64      // how many matching children to skip
+	After    tree.ID    // the Next of the previous page, instead of Position
+	Limit    int        // as for [jobsql.PageSize]
 }
 
 // ChildPage is the result of [Children].
 type ChildPage struct {
 	IDs       []tree.ID
-	Next      tree.ID
-	Total     int64
-	Estimated bool
+	Next      tree.ID // the After of the next page; zero: there is none
+	Total     int64   // the number of matching children; not set for a filter with After
+	Estimated bool    // Total, and positions past the first 10,000 children, may be inexact
 }
 
 // children scans the children of one parent.
@@ -49,8 +49,13 @@ func (c children) scan(ctx context.Context, from int64, backward bool, n int) (s
 		int64(c.parent.RootID), int64(c.parent.ID), from, string(c.state), int32(n))
 }
 
-// Children returns the ids of a page of a job's children, oldest first.
-func Children(ctx context.Context, db *pgdb.DB, parent *storetype.JobRow, f ChildFilter) (out ChildPage, err error) {
+// Children returns the ids of a page of a job's children, oldest first, from any position, at a cost that does not depend on their
+// number. With a state, a page may be short although another follows. Errors: [jobsql.ErrNotFound], [jobsql.ErrBadFilter].
+func Children(ctx context.Context, db *pgdb.DB, id tree.ID, f ChildFilter) (out ChildPage, err error) {
+	parent, err := jobsql.ReadJob(ctx, db, id)
+	if err != nil {
+		return out, err
+	}
 	switch {
 	case f.Position < 0 || f.After < 0:
 		return out, fmt.Errorf("%w: the position and the cursor must not be negative", jobsql.ErrBadFilter)

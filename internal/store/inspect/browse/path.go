@@ -6,7 +6,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +33,11 @@ const (
 
 // NextDead returns the dead letter below the root of a job's tree that follows or precedes the job, ordered by parent
 // and id. The root is both before the first and after the last. It returns zero if there is none.
-func NextDead(ctx context.Context, db *pgdb.DB, from *storetype.JobRow, backward bool) (tree.ID, error) {
+func NextDead(ctx context.Context, db *pgdb.DB, id tree.ID, backward bool) (tree.ID, error) {
+	from, err := jobsql.ReadJob(ctx, db, id)
+	if err != nil {
+		return 0, err
+	}
 	query, parent := nextDeadSQL, int64(from.ParentID)
 	if backward {
 		if query = previousDeadSQL; parent == 0 {

@@ -60,9 +60,10 @@ func TestLongScans(t *testing.T) {
 	}))
 	assert.Len(t, found, 10)
 
-	counts, err := k.CountJobsBy(ctx, store.JobSearch{Limit: 1}, "args.n")
+	counts, err := browse.Count(ctx, db, browse.Search{}, "args.n")
 	require.NoError(t, err)
-	assert.Equal(t, []store.ValueCount{{Value: []byte("0"), Count: 151, Where: "args.n=0"}}, counts.Values)
+	counts.Truncate(1)
+	assert.Equal(t, []idscan.Count{{Value: []byte("0"), Count: 151, Where: "args.n=0"}}, counts.Values)
 	assert.Equal(t, []int64{15_001, 14_850}, []int64{counts.Total, counts.Other})
 
 	s, recorder := k.WithRecorder()
@@ -102,7 +103,7 @@ func TestACountEqualsWhatItsConditionSelects(t *testing.T) {
 	}
 	insert(`[7, "7", 7.0, 70e-1, [3,7], [7,"7",7], [[3,7]], "7.0", "007", 70, 70.0, 0.50, "0.5", 0, -0.0, "-0", true, "true", "True",
 		null, [null], "null", [], [[]], {"a":1}, [{"a":1.0}], {"a":"1.0"}, "x", ["x"]]`)
-	counts, err := k.CountJobsBy(t.Context(), store.JobSearch{}, "args.n")
+	counts, err := browse.Count(t.Context(), pgdb.Of(k), browse.Search{}, "args.n")
 	require.NoError(t, err)
 	assert.Equal(t, "args.n=7", counts.Values[0].Where)
 	assert.Equal(t, []int64{6, 2, 29}, []int64{counts.Values[0].Count, counts.Other, counts.Total})
@@ -114,7 +115,7 @@ func TestACountEqualsWhatItsConditionSelects(t *testing.T) {
 	}
 
 	insert(`[[7, "` + strings.Repeat("x", 1_000) + `"]]`)
-	counts, err = k.CountJobsBy(t.Context(), store.JobSearch{}, "args.n")
+	counts, err = browse.Count(t.Context(), pgdb.Of(k), browse.Search{}, "args.n")
 	require.NoError(t, err)
 	assert.True(t, counts.Approximate, "the elements of a long array are not counted")
 }
@@ -135,7 +136,9 @@ func TestShortFormOfArgs(t *testing.T) {
 		var id tree.ID
 		require.NoError(t, k.Store.Pool().QueryRow(t.Context(), `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
 			SELECT id, id, 'ready', 'q', 'k', $1::text::json FROM nextval('coppice.job_ids') id RETURNING id`, args).Scan(&id))
-		values, err := k.JobValues(t.Context(), []tree.ID{id}, "args")
+		columns, err := browse.ParseShown([]string{"args"}, nil)
+		require.NoError(t, err)
+		values, err := browse.ReadValues(t.Context(), pgdb.Of(k), []tree.ID{id}, columns)
 		require.NoError(t, err)
 		assert.Equal(t, want, values[id].ArgsPreview)
 		assert.Less(t, len(values[id].Values["args"]), 1_100)

@@ -135,7 +135,7 @@ func TestInsertThatWaitsForACompletionIsADuplicate(t *testing.T) {
 				case "pool":
 					out, err = enqueue.Insert(t.Context(), db, plan)
 				case "tx":
-					out, err = in.InsertTx(t.Context(), store.PgxTx(tx), plan)
+					out, err = enqueue.InsertTx(t.Context(), db, store.PgxTx(tx), plan)
 				default:
 					err = tx.QueryRow(t.Context(), `SELECT coppice.insert_job('k', dedup_key => $1)`, key).Scan(&out[0].ID)
 				}

@@ -170,7 +170,7 @@ func TestJobThatKillsManyWorkersIsSuspected(t *testing.T) {
 	k := storetest.New(t)
 	crashing := k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
 	k.MustInsert(storetest.Tasks(3)...)
-	for n := 1; n <= store.SuspectAfter; n++ {
+	for n := 1; n <= lease.SuspectAfter; n++ {
 		w := k.Worker()
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
 		require.Equal(t, crashing[0], claims[0].ID)
@@ -178,7 +178,7 @@ func TestJobThatKillsManyWorkersIsSuspected(t *testing.T) {
 		k.ExpireLease(w)
 		got := k.MustRescue(10)
 		require.Equal(t, 1, got.Retried)
-		if n < store.SuspectAfter {
+		if n < lease.SuspectAfter {
 			require.Empty(t, got.Suspects)
 		} else {
 			require.Equal(t, crashing, got.Suspects)

@@ -31,7 +31,7 @@ func TestRejectedJobDoesNotBlockRescue(t *testing.T) {
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 
 	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 100)
-	require.True(t, store.IsRefused(err), err)
+	require.True(t, pgdb.IsRejected(err), err)
 	require.ErrorContains(t, err, "dead_jobs_pkey")
 	require.Equal(t, 2, got.DeadLettered)
 	require.Equal(t, 1, got.Retried)
@@ -98,7 +98,7 @@ func TestLockedJobDoesNotBlockRescue(t *testing.T) {
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 	got, err := lease.Rescue(t.Context(), pgdb.Of(k), 2)
 	require.True(t, store.IsLockedOut(err), err)
-	require.True(t, store.IsServerAnswer(err), err)
+	require.True(t, pgdb.IsServerResponse(err), err)
 	require.Equal(t, 2, got.Retried)
 	require.Equal(t, 1, got.Workers)
 	commit()

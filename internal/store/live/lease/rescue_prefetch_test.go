@@ -9,9 +9,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -76,7 +76,7 @@ func TestJobPrefetchedNextToCrashingJobIsNotSuspected(t *testing.T) {
 	k := storetest.New(t)
 	crashing := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))[:1]
 	var got storetype.Rescued
-	for range store.SuspectAfter {
+	for range lease.SuspectAfter {
 		w := k.Worker()
 		r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)
 		r.FreeSlots = 1

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -118,7 +117,7 @@ func TestSlowSearchForOneWorkersJobsDelaysNoOtherRescue(t *testing.T) {
 	})
 	_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
 	require.ErrorContains(t, err, "the search for its jobs took too long")
-	require.True(t, store.IsServerAnswer(err), "it is not an outage")
+	require.True(t, pgdb.IsServerResponse(err), "it is not an outage")
 	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
 	require.Equal(t, []any{int64(workers[0]), int64(workers[1]), int64(workers[0])}, searched, "the long search comes last")
 	lease.AwaitSearch(pgdb.Of(s))
@@ -148,7 +147,7 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 		require.Less(t, pass, 64)
 		searches = 0
 		_, err := lease.Rescue(t.Context(), pgdb.Of(s), 10)
-		require.True(t, store.IsStatementCancelled(err), "%v", err)
+		require.True(t, pgdb.IsStatementCancelled(err), "%v", err)
 		lease.AwaitSearch(pgdb.Of(s))
 	}
 	_, err := lease.ListClaims(t.Context(), pgdb.Of(k.WithInterceptor(func(name string, _ []any) string {
@@ -157,7 +156,7 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 		}
 		return ""
 	})), workers[0], storetest.Timeout)
-	require.True(t, store.IsStatementCancelled(err), "a listing of claims gives up too: %v", err)
+	require.True(t, pgdb.IsStatementCancelled(err), "a listing of claims gives up too: %v", err)
 }
 
 // slowSearches returns a DB on which no rescue finds the worker's jobs in time. A background search passes its bound, in
@@ -230,7 +229,7 @@ func TestBackgroundSearchDelaysNoOtherRescue(t *testing.T) {
 
 	k.ExpireLease(workers[1])
 	_, err = lease.Rescue(t.Context(), db, 10)
-	require.True(t, store.IsServerAnswer(err), "it is not an outage: %v", err)
+	require.True(t, pgdb.IsServerResponse(err), "it is not an outage: %v", err)
 	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Filter selects waiting steps. Package store documents the fields of this and the next type.
+// Filter selects waiting steps. Package store documents the fields.
 type Filter struct {
 	RootID tree.ID
 	Name   string

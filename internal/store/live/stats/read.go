@@ -20,7 +20,7 @@ const (
 	maxSeries     = 20
 )
 
-// Filter selects statistics. Package store documents the fields of this and the following types.
+// Filter selects statistics. Package store documents the fields of this and the next type.
 type Filter struct {
 	Range   time.Duration
 	Step    time.Duration

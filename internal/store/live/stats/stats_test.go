@@ -35,7 +35,7 @@ func TestStatistics(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx, db := t.Context(), pgdb.Of(k.Store)
-	read := func(f stats.Filter) stats.Result {
+	read := func(f store.StatsFilter) store.Stats {
 		result, err := k.Stats(ctx, f)
 		require.NoError(t, err)
 		return result
@@ -59,7 +59,7 @@ func TestStatistics(t *testing.T) {
 		return c.Flush(ctx, db)
 	})
 	for _, span := range []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
-		got := read(stats.Filter{Range: span, ByQueue: true})
+		got := read(store.StatsFilter{Range: span, ByQueue: true})
 		assert.Equal(t, span, time.Duration(len(got.Points))*got.Step)
 		assert.Equal(t, storetype.StatsPoint{Completed: 8, Failed: 8, Dead: 4}, combine(got.Points))
 		assert.Equal(t, storetype.StatsPoint{Completed: 4, Failed: 4}, combine(got.Queues["a"]))
@@ -73,7 +73,7 @@ func TestStatistics(t *testing.T) {
 	c.Claimed("c", k.MustClaim(k.Worker(), "c", 2))
 	require.NoError(t, c.Flush(ctx, db))
 	storetest.Concurrently(t, 3, func(int) error { return stats.Sample(ctx, db) })
-	got := read(stats.Filter{Queues: []string{"c", "d"}, ByQueue: true})
+	got := read(store.StatsFilter{Queues: []string{"c", "d"}, ByQueue: true})
 	assert.Equal(t, storetype.StatsPoint{Ready: 4, Scheduled: 1, Running: 2, Sampled: true}, combine(got.Points))
 	assert.Equal(t, storetype.StatsPoint{Ready: 1, Sampled: true}, combine(got.Queues["d"]))
 	assert.False(t, got.Points[0].Sampled)
@@ -91,7 +91,7 @@ func TestStatistics(t *testing.T) {
 		k.Exec(`UPDATE coppice.queue_stats SET starts_at = starts_at - interval '50 days'`)
 	}
 
-	for _, f := range []stats.Filter{
+	for _, f := range []store.StatsFilter{
 		{Range: -time.Hour},
 		{Range: 91 * 24 * time.Hour},
 		{Step: 90 * time.Second},

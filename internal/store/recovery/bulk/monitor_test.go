@@ -506,7 +506,7 @@ func TestCanaryTimesOutWhenEvaluationIsCancelled(t *testing.T) {
 			RAISE 'canceling statement due to statement timeout' USING ERRCODE = 'query_canceled'; END $$;
 		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE slow() OFFSET 0`)
 	_, err := bulk.Step(t.Context(), pgdb.Of(k), b.ID)
-	require.True(t, store.IsStatementCancelled(err))
+	require.True(t, pgdb.IsStatementCancelled(err))
 	advanceClock(k, b.ID, canary().Canary.Within)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, dlq.BulkStopped, got.State)
@@ -530,7 +530,7 @@ func TestCanaryTimesOutWhenEvaluationExceedsTransactionTimeout(t *testing.T) {
 		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE pg_sleep(60) IS NOT NULL OFFSET 0`)
 	s := k.WithSetting("transaction_timeout", "1s")
 	_, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
-	require.True(t, store.IsStatementCancelled(err), err)
+	require.True(t, pgdb.IsStatementCancelled(err), err)
 	advanceClock(k, b.ID, canary().Canary.Within)
 	got, err := bulk.Step(t.Context(), pgdb.Of(s), b.ID)
 	require.NoError(t, err)

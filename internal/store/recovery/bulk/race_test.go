@@ -355,7 +355,7 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 			}
 			var act func() int
 			if name == "chunk" { // of dlq.Letters.DeleteMatching
-				now, err := k.Now(t.Context())
+				now, err := deadletter.Now(t.Context(), pgdb.Of(k))
 				require.NoError(t, err)
 				act = func() int {
 					got, err := deadletter.DeleteStillMatching(t.Context(), pgdb.Of(k), deadletter.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,

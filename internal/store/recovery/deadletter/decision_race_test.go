@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -67,6 +68,6 @@ func TestTheCheckFindsADismissedJobThatIsLive(t *testing.T) {
 	found, err := k.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.Len(t, found.Findings, 1)
-	require.Equal(t, store.DismissedJob, found.Findings[0].Invariant)
+	require.Equal(t, integrity.DismissedJob, found.Findings[0].Invariant)
 	k.Exec(`UPDATE coppice.dismissed_jobs SET id = 2`)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -34,25 +33,6 @@ type Report struct {
 	At       time.Time             // the database's clock when the check began
 	Checked  int                   // how many invariants were checked
 	Findings []storetype.Violation // the broken ones, in the order of the catalog of rules; empty: all hold
-}
-
-// OK reports whether every invariant holds.
-func (r Report) OK() bool { return len(r.Findings) == 0 }
-
-// String formats the report as a summary line, followed by a line for each finding and each listed row.
-func (r Report) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%d of %d invariants are broken\n", len(r.Findings), r.Checked)
-	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "%s: %s Violating rows: %d.\n", f.Invariant, f.Rule, f.Total)
-		for _, o := range f.Rows {
-			fmt.Fprintf(&b, "  job %d of tree %d: %s\n", o.Job, o.RootID, o.Detail)
-		}
-		if more := f.Total - int64(len(f.Rows)); more > 0 {
-			fmt.Fprintf(&b, "  and %d more\n", more)
-		}
-	}
-	return b.String()
 }
 
 // checkSettingsSQL raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000

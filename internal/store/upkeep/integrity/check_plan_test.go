@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -18,7 +19,7 @@ func TestCheckPlanDoesNotDependOnRowLimit(t *testing.T) {
 	k.SeedJobs(1_000)
 	k.Exec(`ANALYZE`)
 	shapes := map[int]map[string][]string{}
-	for _, limit := range []int{1, store.MaxCheckRows} {
+	for _, limit := range []int{1, integrity.MaxCheckRows} {
 		s, r := k.WithRecorder()
 		_, err := s.Check(t.Context(), store.CheckOptions{Rows: limit, History: true})
 		require.NoError(t, err)
@@ -28,7 +29,7 @@ func TestCheckPlanDoesNotDependOnRowLimit(t *testing.T) {
 		}
 	}
 	require.Greater(t, len(shapes[1]), 15)
-	require.Equal(t, shapes[store.MaxCheckRows], shapes[1])
+	require.Equal(t, shapes[integrity.MaxCheckRows], shapes[1])
 }
 
 // explainEach returns the custom plan of each statement that has parameters, with the join methods of a check.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -46,7 +47,7 @@ func requireFinding(t *testing.T, corruption string, invariant storetype.Invaria
 	require.NoError(t, err)
 	report, err = f.Check(t.Context(), store.CheckOptions{History: true})
 	require.NoError(t, err)
-	if invariant == store.TwoPlaces || invariant == store.HistoryTwice { // the correct state is unknown
+	if invariant == integrity.TwoPlaces || invariant == integrity.HistoryTwice { // the correct state is unknown
 		require.Len(t, report.Findings, 1, report.String())
 		require.Equal(t, []storetype.Offender{want}, report.Findings[0].Rows, "left as it was")
 		return
@@ -60,56 +61,56 @@ func requireFinding(t *testing.T, corruption string, invariant storetype.Invaria
 
 func TestCheckFindsWrongPendingCount(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET pending = 3 WHERE id = 1`,
-		store.PendingCount, storetype.Offender{Job: 1, RootID: 1, Detail: "pending is 3, live children are 2"})
+		integrity.PendingCount, storetype.Offender{Job: 1, RootID: 1, Detail: "pending is 3, live children are 2"})
 }
 
 func TestCheckFindsPendingCountWithoutChildren(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.dead_jobs SET pending = 1 WHERE id = 84`,
-		store.PendingCount, storetype.Offender{Job: 84, RootID: 84, Detail: "pending is 1, live children are 0"})
+		integrity.PendingCount, storetype.Offender{Job: 84, RootID: 84, Detail: "pending is 1, live children are 0"})
 }
 
 func TestCheckFindsWrongDeadCount(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.dead_jobs SET dead = 0 WHERE id = 40`,
-		store.DeadCount, storetype.Offender{Job: 40, RootID: 40, Detail: "dead is 0, dead children are 1"})
+		integrity.DeadCount, storetype.Offender{Job: 40, RootID: 40, Detail: "dead is 0, dead children are 1"})
 }
 
 func TestCheckFindsPrematurelyReadyFinalizer(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 10`, store.ClosedGate, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 10`, integrity.ClosedGate, storetype.Offender{
 		Job: 10, RootID: 10,
 		Detail: "it is ready in round 1, with pending 1 and 0 of 0 settled children dead; on_dead is wait, sealed",
 	})
 }
 
 func TestCheckFindsRunningFinalizerWithDeadChild(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET tolerate_count = 0 WHERE id = 22`, store.ClosedGate, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET tolerate_count = 0 WHERE id = 22`, integrity.ClosedGate, storetype.Offender{
 		Job: 22, RootID: 22,
 		Detail: "it is running in round 1, with pending 0 and 1 of 1 settled children dead; on_dead is wait, sealed",
 	})
 }
 
 func TestCheckFindsScheduledFinalizerWithTooManyDeadChildren(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET tolerate_ratio = 0.49 WHERE id = 24`, store.ClosedGate, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET tolerate_ratio = 0.49 WHERE id = 24`, integrity.ClosedGate, storetype.Offender{
 		Job: 24, RootID: 24,
 		Detail: "it is scheduled in round 1, with pending 0 and 1 of 2 settled children dead; on_dead is wait, sealed",
 	})
 }
 
 func TestCheckFindsReadyUnsealedParent(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 50`, store.ClosedGate, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 50`, integrity.ClosedGate, storetype.Offender{
 		Job: 50, RootID: 50,
 		Detail: "it is ready in round 1, with pending 0 and 0 of 0 settled children dead; on_dead is wait, not sealed",
 	})
 }
 
 func TestCheckFindsStuckFinalizer(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET sealed = true WHERE id = 50`, store.StuckFinalizer, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET sealed = true WHERE id = 50`, integrity.StuckFinalizer, storetype.Offender{
 		Job: 50, RootID: 50,
 		Detail: "it is waiting in round 1, with pending 0 and 0 of 0 settled children dead; on_dead is wait, sealed",
 	})
 }
 
 func TestCheckFindsStuckFinalizerWithProceedPolicy(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 20`, store.StuckFinalizer, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 20`, integrity.StuckFinalizer, storetype.Offender{
 		Job: 20, RootID: 20,
 		Detail: "it is waiting in round 1, with pending 0 and 1 of 2 settled children dead; on_dead is proceed, sealed",
 	})
@@ -117,67 +118,67 @@ func TestCheckFindsStuckFinalizerWithProceedPolicy(t *testing.T) {
 
 func TestCheckFindsChildWithoutItsParent(t *testing.T) {
 	requireFinding(t, `DELETE FROM {s}.jobs WHERE id = 60`,
-		store.MissingParent, storetype.Offender{Job: 61, RootID: 60, Detail: "parent 60 is neither live nor dead"})
+		integrity.MissingParent, storetype.Offender{Job: 61, RootID: 60, Detail: "parent 60 is neither live nor dead"})
 }
 
 func TestCheckFindsResultsWithoutTheirParent(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.results VALUES (70, 72, 1, 'k', NULL, '1'), (70, 73, 1, 'k', NULL, '1')`,
-		store.StrayResult, storetype.Offender{Job: 70, Detail: "2 results are kept for it, but it is neither live nor dead"})
+		integrity.StrayResult, storetype.Offender{Job: 70, Detail: "2 results are kept for it, but it is neither live nor dead"})
 }
 
 func TestCheckFindsResultOfAJobThatRuns(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.results VALUES (1, 3, 1, 'k', NULL, '1')`,
-		store.EarlyResult, storetype.Offender{Job: 3, RootID: 1, Detail: "parent 1 has its result, but it is running"})
+		integrity.EarlyResult, storetype.Offender{Job: 3, RootID: 1, Detail: "parent 1 has its result, but it is running"})
 }
 
 func TestCheckFindsJobThatIsLiveAndDead(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args) VALUES (80, 80, 'dead', 'k', 'q', 'lost', '1')`,
-		store.TwoPlaces, storetype.Offender{Job: 80, RootID: 80, Detail: "it is live and in the dead-letter queue"})
+		integrity.TwoPlaces, storetype.Offender{Job: 80, RootID: 80, Detail: "it is live and in the dead-letter queue"})
 }
 
 func TestCheckFindsLiveJobInTheHistory(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (80, 80, 'completed', 'k', 'q', '1')`,
-		store.TwoPlaces, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready and, as completed, in the history"})
+		integrity.TwoPlaces, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready and, as completed, in the history"})
 }
 
 func TestCheckFindsDeadJobInTheHistory(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (84, 84, 'cancelled', 'k', 'q', '1')`,
-		store.TwoPlaces, storetype.Offender{Job: 84, RootID: 84, Detail: "it is dead and, as cancelled, in the history"})
+		integrity.TwoPlaces, storetype.Offender{Job: 84, RootID: 84, Detail: "it is dead and, as cancelled, in the history"})
 }
 
 func TestCheckFindsJobThatCompletedTwice(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (83, 83, 'completed', 'k', 'q', '1')`,
-		store.HistoryTwice, storetype.Offender{Job: 83, Detail: "it is there 2 times"})
+		integrity.HistoryTwice, storetype.Offender{Job: 83, Detail: "it is there 2 times"})
 }
 
 func TestCheckFindsRunningJobWithoutAWorker(t *testing.T) {
 	requireFinding(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = NULL WHERE id = 3`,
-		store.RunningWorker, storetype.Offender{Job: 3, RootID: 1, Detail: "it is running and names no worker"})
+		integrity.RunningWorker, storetype.Offender{Job: 3, RootID: 1, Detail: "it is running and names no worker"})
 }
 
 func TestCheckFindsReadyJobWithAWorker(t *testing.T) {
 	requireFinding(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = 7 WHERE id = 2`,
-		store.RunningWorker, storetype.Offender{Job: 2, RootID: 1, Detail: "it is ready and names worker 7"})
+		integrity.RunningWorker, storetype.Offender{Job: 2, RootID: 1, Detail: "it is ready and names worker 7"})
 }
 
 func TestCheckFindsWorkerWithoutARow(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET worker_id = 8 WHERE id = 3`,
-		store.MissingWorker, storetype.Offender{Job: 3, RootID: 1, Detail: "worker 8 has no row"})
+		integrity.MissingWorker, storetype.Offender{Job: 3, RootID: 1, Detail: "worker 8 has no row"})
 }
 
 func TestCheckFindsDedupKeyOfADeadLetter(t *testing.T) {
 	requireFinding(t, `ALTER TABLE {s}.dead_jobs DROP CONSTRAINT dead_jobs_state; UPDATE {s}.dead_jobs SET dedup_key = 'd' WHERE id = 84`,
-		store.DeadDedupKey, storetype.Offender{Job: 84, RootID: 84, Detail: "it holds the dedup key 'd'"})
+		integrity.DeadDedupKey, storetype.Offender{Job: 84, RootID: 84, Detail: "it holds the dedup key 'd'"})
 }
 
 func TestCheckFindsRootThatNamesAnotherTree(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET root_id = 10 WHERE id = 80`,
-		store.Lineage, storetype.Offender{Job: 80, RootID: 10, Detail: "it is a root, but names tree 10"})
+		integrity.Lineage, storetype.Offender{Job: 80, RootID: 10, Detail: "it is a root, but names tree 10"})
 }
 
 func TestCheckFindsChildOfAnotherTreeThanItsParent(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET root_id = 1 WHERE id = 12`,
-		store.Lineage, storetype.Offender{Job: 12, RootID: 1, Detail: "it is of tree 1, its parent 11 of tree 10"})
+		integrity.Lineage, storetype.Offender{Job: 12, RootID: 1, Detail: "it is of tree 1, its parent 11 of tree 10"})
 }
 
 // A cycle made by a manual update would make recursive queries run forever.
@@ -196,7 +197,7 @@ func TestSchemaRejectsParentCycles(t *testing.T) {
 }
 
 func TestCheckFindsNegativeCounter(t *testing.T) {
-	requireFinding(t, `UPDATE {s}.jobs SET cancelled = -1 WHERE id = 10`, store.NegativeCount, storetype.Offender{
+	requireFinding(t, `UPDATE {s}.jobs SET cancelled = -1 WHERE id = 10`, integrity.NegativeCount, storetype.Offender{
 		Job: 10, RootID: 10,
 		Detail: "pending 1, completed 0, dead 0, cancelled -1, removed 0, attempt 0, lost 0, snoozes 0, round 1, claim_seq 0",
 	})
@@ -204,27 +205,27 @@ func TestCheckFindsNegativeCounter(t *testing.T) {
 
 func TestCheckFindsLeafThatWaits(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 80`,
-		store.WaitingLeaf, storetype.Offender{Job: 80, RootID: 80, Detail: "it waits in round 0, from which nothing wakes it"})
+		integrity.WaitingLeaf, storetype.Offender{Job: 80, RootID: 80, Detail: "it waits in round 0, from which nothing wakes it"})
 }
 
 func TestCheckFindsReadyJobThatIsTerminating(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET closing = 'fail_fast' WHERE id = 80`,
-		store.ClosingState, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready and closing as fail_fast"})
+		integrity.ClosingState, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready and closing as fail_fast"})
 }
 
 func TestCheckFindsReadyJobWithStepInFlight(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET effect = 'pay' WHERE id = 80`,
-		store.StrayEffect, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready, in the middle of the step 'pay'"})
+		integrity.StrayEffect, storetype.Offender{Job: 80, RootID: 80, Detail: "it is ready, in the middle of the step 'pay'"})
 }
 
 func TestCheckFindsSealedSignalStep(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET kind = 'coppice.signal' WHERE id = 80`,
-		store.SignalStep, storetype.Offender{Job: 80, RootID: 80, Detail: "it is sealed, and no worker can run it"})
+		integrity.SignalStep, storetype.Offender{Job: 80, RootID: 80, Detail: "it is sealed, and no worker can run it"})
 }
 
 func TestCheckFindsWrongTallies(t *testing.T) {
 	requireFinding(t, `INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint) VALUES (3, 'z', 'k', 'lost', 'f')`,
-		store.TallyCount, storetype.Offender{
+		integrity.TallyCount, storetype.Offender{
 			Detail: "of queue 'z', kind 'k', reason lost and fingerprint 'f' there are 0, but the tallies say 3",
 		})
 }
@@ -232,12 +233,12 @@ func TestCheckFindsWrongTallies(t *testing.T) {
 func TestCheckFindsHistoryWithoutItsDefaultPartition(t *testing.T) {
 	testspeed.Slow(t)
 	requireFinding(t, `DROP TABLE {s}.history_default`,
-		store.HistoryDefault, storetype.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
+		integrity.HistoryDefault, storetype.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
 }
 
 func TestCheckFindsDefaultPartitionThatWasDetached(t *testing.T) {
 	requireFinding(t, `ALTER TABLE {s}.history DETACH PARTITION {s}.history_default`,
-		store.HistoryDefault, storetype.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
+		integrity.HistoryDefault, storetype.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
 }
 
 func TestCheckFindsManuallyDroppedPartition(t *testing.T) {
@@ -254,7 +255,7 @@ func TestCheckFindsManuallyDroppedPartition(t *testing.T) {
 	require.Contains(t, report.String(), part+" was dropped")
 	repaired, err := k.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []storetype.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: integrity.HistoryDay, Rows: 1}}, repaired)
 }
 
 // TestCheckAcceptsArchivedPartition relies on the invariant check at its end.
@@ -285,7 +286,7 @@ func TestCheckLimitsRowsButCountsAll(t *testing.T) {
 	report, err := f.Check(t.Context(), store.CheckOptions{Rows: 2})
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1)
-	require.Equal(t, store.NegativeCount, report.Findings[0].Invariant)
+	require.Equal(t, integrity.NegativeCount, report.Findings[0].Invariant)
 	require.EqualValues(t, 17, report.Findings[0].Total)
 	require.Equal(t, []tree.ID{1, 2}, []tree.ID{report.Findings[0].Rows[0].Job, report.Findings[0].Rows[1].Job})
 	require.Contains(t, report.String(), "and 15 more")

@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -30,7 +32,7 @@ func TestRepairUnblocksFinalizerOfManuallyDeletedChild(t *testing.T) {
 
 	repaired, err := k.Repair(t.Context(), store.By{Actor: "ada", Reason: "a slip"})
 	require.NoError(t, err)
-	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}, {Invariant: store.StuckFinalizer, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: integrity.PendingCount, Rows: 1}, {Invariant: integrity.StuckFinalizer, Rows: 1}}, repaired)
 	last := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, last, 1)
 	require.Equal(t, ids[0], last[0].ID)
@@ -107,7 +109,7 @@ func TestRepairWaitingForRowLockBlocksNoInserts(t *testing.T) {
 	require.NoError(t, err)
 	commit()
 	require.NoError(t, <-done)
-	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: integrity.PendingCount, Rows: 1}}, repaired)
 }
 
 // The role may not create history partitions. The repair still rescues a job.
@@ -119,11 +121,11 @@ func TestRepairSucceedsDespiteFailedMaintenance(t *testing.T) {
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 1), 1)
 	k.ExpireLease(w)
 	k.Exec(`UPDATE coppice.jobs SET pending = 2 WHERE id = $1`, int64(ids[0]))
-	_, err := s.EnsureHistory(t.Context())
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 	require.ErrorContains(t, err, "permission denied")
 	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: integrity.PendingCount, Rows: 1}}, repaired)
 	k.RequireState(tree.Ready, ids[1])
 }
 
@@ -143,5 +145,5 @@ func TestCheckAndRepairIgnoreStatementTimeout(t *testing.T) {
 	require.Len(t, report.Findings, 1, report.String())
 	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []storetype.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
+	require.Equal(t, []storetype.Repaired{{Invariant: integrity.PendingCount, Rows: 1}}, repaired)
 }

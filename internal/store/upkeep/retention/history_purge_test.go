@@ -28,7 +28,7 @@ func TestExpiredPartitionIsDropped(t *testing.T) {
 	k.SeedHistory(9, 1, 5000, "a")
 	k.SeedHistory(8, 6001, 10, "a")
 	k.SeedHistory(6, 7001, 10, "a")
-	_, err := k.EnsureHistory(t.Context())
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(k))
 	require.NoError(t, err)
 	got := k.MustPurgeHistory()
 	require.Equal(t, 2, got.Dropped)
@@ -204,7 +204,7 @@ func TestManyHistoryPurgesRaceWithInserts(t *testing.T) {
 		}
 	}
 	k.MustSetHistoryRetention("long", new(60*24*time.Hour))
-	_, err := k.EnsureHistory(t.Context()) // first, since the purges hold locks for longer than it waits
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(k)) // first, since the purges hold locks for longer than it waits
 	require.NoError(t, err)
 	var wg sync.WaitGroup
 	var mu sync.Mutex // protects following fields
@@ -232,7 +232,7 @@ func TestManyHistoryPurgesRaceWithInserts(t *testing.T) {
 		k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))
 		k.CompleteNext(w, tree.DefaultQueue, 2)
 		k.CompleteNext(w, tree.DefaultQueue, 1)
-		_, err = k.EnsureHistory(t.Context())
+		_, err = retention.EnsurePartitions(t.Context(), pgdb.Of(k))
 		require.NoError(t, err)
 	}
 	wg.Wait()

@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -24,7 +26,7 @@ func TestRacingCallersCreateEachPartitionOnce(t *testing.T) {
 	errs := make(chan error, 6)
 	for range 6 {
 		wg.Go(func() {
-			_, err := s.EnsureHistory(t.Context())
+			_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 			errs <- err
 		})
 	}
@@ -33,12 +35,12 @@ func TestRacingCallersCreateEachPartitionOnce(t *testing.T) {
 	for err := range errs {
 		require.NoError(t, err)
 	}
-	_, err = s.EnsureHistory(t.Context()) // all six may have left a day to another
+	_, err = retention.EnsurePartitions(t.Context(), pgdb.Of(s)) // all six may have left a day to another
 	require.NoError(t, err)
 	var n int
 	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM pg_inherits WHERE inhparent = 'coppice.history'::regclass`).Scan(&n))
 	require.Equal(t, 9, n, "eight days and the default")
-	made, err := s.EnsureHistory(t.Context())
+	made, err := retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 	require.NoError(t, err)
 	require.Zero(t, made)
 }
@@ -52,15 +54,15 @@ func TestDayWithRowsInDefaultPartitionGetsNoPartition(t *testing.T) {
 	require.NoError(t, err)
 	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.history (id, root_id, state, queue, kind, args) VALUES (1, 1, 'completed', 'q', 'k', '{}')`)
 	require.NoError(t, err)
-	made, err := s.EnsureHistory(t.Context())
+	made, err := retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 	require.NoError(t, err)
 	require.Equal(t, 1, made, "tomorrow")
-	made, err = s.EnsureHistory(t.Context())
+	made, err = retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 	require.NoError(t, err)
 	require.Zero(t, made)
 	_, err = db.Pool.Exec(t.Context(), `UPDATE coppice.history SET finished_at = finished_at - interval '1 day'`)
 	require.NoError(t, err)
-	made, err = s.EnsureHistory(t.Context())
+	made, err = retention.EnsurePartitions(t.Context(), pgdb.Of(s))
 	require.NoError(t, err)
 	require.Equal(t, 7, made, "the default partition takes no more")
 }
@@ -93,7 +95,7 @@ func TestPartitionsKeepCompressedArgsAndCompressNoOthers(t *testing.T) {
 	k := storetest.New(t)
 	db := k.DB
 	db.PastMidnight(t)
-	_, err := k.EnsureHistory(t.Context())
+	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(k))
 	require.NoError(t, err)
 	// Both values could be compressed, but only the first has been.
 	_, err = db.Pool.Exec(t.Context(), `

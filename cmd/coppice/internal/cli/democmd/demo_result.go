@@ -7,6 +7,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -55,7 +57,7 @@ func (d *demo) finish(ctx context.Context, report sourcestats.Report) error {
 		if d.result.Report = &report; d.resume == 0 && d.result.JobsSeconds > 0 {
 			d.result.JobsPerSecond = float64(d.result.Jobs) / d.result.JobsSeconds
 		}
-		if err := d.store.ForgetQueue(ctx, d.queue); err != nil {
+		if err := queues.Remove(ctx, pgdb.Of(d.store), d.queue); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,7 @@ overdue or failing schedules, long transactions, disabled autovacuum, encoding o
 			return runDoctor(a, cmd, db, o)
 		},
 	}
-	app.BoundedInt(cmd, &o.check.Rows, "rows", store.DefaultCheckRows, 1, store.MaxCheckRows,
+	app.BoundedInt(cmd, &o.check.Rows, "rows", integrity.DefaultCheckRows, 1, integrity.MaxCheckRows,
 		"maximum number of jobs to list per violated invariant")
 	cmd.Flags().BoolVar(&o.check.History, "history", false, "also check the history for duplicates (reads all of it)")
 	cmd.Flags().BoolVar(&o.repair, "repair", false, "show the damage and repair it where possible")
@@ -168,7 +168,7 @@ func examine(ctx context.Context, a *app.App, st *store.Store, opts store.CheckO
 // repair asks for confirmation, repairs what it can, and returns the remaining findings.
 func repair(a *app.App, cmd *cobra.Command, st *store.Store, c *findings, o doctorOptions) (*findings, error) {
 	ctx := cmd.Context()
-	behind, err := st.LaggingSequences(ctx)
+	behind, err := integrity.LaggingSequences(ctx, pgdb.Of(st))
 	if err != nil || len(behind) == 0 && c.report.OK() {
 		return c, err
 	}
@@ -234,7 +234,7 @@ func (c *findings) unlessExplained(err error) error {
 	found := func(check string) bool {
 		return slices.ContainsFunc(c.Problems, func(p storetype.Problem) bool { return p.Check == check })
 	}
-	if store.IsForbidden(err) && (found("table") || found("privilege")) || found(integrity.CheckDistributed) {
+	if pgdb.IsForbidden(err) && (found("table") || found("privilege")) || found(integrity.CheckDistributed) {
 		return nil
 	}
 	return err

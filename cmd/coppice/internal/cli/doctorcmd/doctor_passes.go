@@ -24,7 +24,7 @@ const passAbandoned = 2 * time.Minute
 // and notes for other failures. now is the database's time.
 func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems []storetype.Problem, notes []string, err error) {
 	for _, name := range []string{reaper.PassRescue, reaper.PassUpkeep, reaper.PassPurge, reaper.PassHistory} {
-		passes, err := st.Passes(ctx, name, store.KeptPasses)
+		passes, err := st.Passes(ctx, name, retention.MaxPasses)
 		if err != nil {
 			return nil, nil, err
 		}

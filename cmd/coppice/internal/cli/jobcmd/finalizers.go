@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
 )
 
 // DescribeCancelled returns a clause about the finalizers and dependents that a retry or delete has cancelled.
@@ -25,7 +25,7 @@ func describeFailed(jobs int64) string {
 }
 
 // describeAbove returns clauses that name the finalizers that would lose a child to a cancellation.
-func describeAbove(above store.FinalizersAbove) string {
+func describeAbove(above control.FinalizersAbove) string {
 	list := func(cancelled bool, total int64) string {
 		var names []string
 		for _, f := range above.First {

@@ -20,7 +20,7 @@ import (
 
 // searchFlags holds the flags of "job search".
 type searchFlags struct {
-	store.JobSearch
+	browse.Search
 
 	states []string
 	cursor string
@@ -64,7 +64,7 @@ alter gets an apostrophe in front.`,
 			case err != nil:
 				return app.AsUsage(cmd, err)
 			case f.fields.Counts():
-				return f.fields.WriteCounts(cmd, s, ops.SearchSource(f.JobSearch), "job", f.Limit)
+				return f.fields.WriteCounts(cmd, s, ops.SearchSource(f.Search), "job", f.Limit)
 			case f.format != "":
 				return f.export(cmd.Context(), a, s)
 			}
@@ -108,7 +108,7 @@ func (f *searchFlags) parse(a *app.App, cmd *cobra.Command, terms []string) (err
 // The command therefore continues until the page is full or all jobs have been searched.
 func (f *searchFlags) page(ctx context.Context, a *app.App, s *ops.Session) (view.SearchResult, error) {
 	var sum store.SearchResult
-	search, cursor, progress := f.JobSearch, f.cursor, newScanProgress(a)
+	search, cursor, progress := f.Search, f.cursor, newScanProgress(a)
 	for {
 		part, next, err := s.SearchJobs(ctx, search, cursor)
 		sum.Jobs, sum.Next, sum.Remaining = append(sum.Jobs, part.Jobs...), part.Next, part.Remaining
@@ -159,7 +159,7 @@ func (f *searchFlags) list(ctx context.Context, a *app.App, s *ops.Session) erro
 // hintAtWhere points out the terms that were probably meant as conditions.
 func (f *searchFlags) hintAtWhere(a *app.App) {
 	for _, text := range f.Args {
-		if (store.JobSearch{Where: []string{text}}).Check() == nil {
+		if (browse.Search{Where: []string{text}}).Check() == nil {
 			a.Hint("%q was looked for within the args; to use it as a condition, put --where before it", text)
 		}
 	}
@@ -171,7 +171,7 @@ func (f *searchFlags) export(ctx context.Context, a *app.App, s *ops.Session) er
 		return err
 	}
 	out, progress := a.DataOut(), newScanProgress(a)
-	request := ops.JobExport{Search: f.JobSearch, Format: f.format, Columns: columns, Progress: progress.set, ToFile: !a.OutTerminal}
+	request := ops.JobExport{Search: f.Search, Format: f.format, Columns: columns, Progress: progress.set, ToFile: !a.OutTerminal}
 	if a.OutTerminal { // a bar would overwrite the rows
 		request.Progress = nil
 	}

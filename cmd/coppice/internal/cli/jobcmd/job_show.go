@@ -12,6 +12,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -42,7 +44,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 		Args: app.Operands("ID"),
 		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 			ctx := cmd.Context()
-			job, failed, err := st.JobAndErrors(ctx, id, failures)
+			job, failed, err := jobsql.ReadJobAndErrors(ctx, pgdb.Of(st), id, failures)
 			if err != nil {
 				return app.NotFound(err, "job", id)
 			}

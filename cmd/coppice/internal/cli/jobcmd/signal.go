@@ -11,7 +11,9 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -151,7 +153,7 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 		return err
 	}
 	d.Name, d.Actor, d.Note = strings.Join(args[1:], ""), a.Flags.By.Actor, a.Flags.By.Reason
-	receipt, err := st.PlanSignal(cmd.Context(), id, d)
+	receipt, err := signals.Plan(cmd.Context(), pgdb.Of(st), id, d)
 	if errors.Is(err, store.ErrInvalidSignal) {
 		return app.Usage(cmd, "%v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -49,7 +50,7 @@ func listChildren(ctx context.Context, a *app.App, st *store.Store, id, after tr
 	}
 	a.WarnOfUnevaluated(filter.leftOut, "job")
 	s := &ops.Session{Store: st, OnWarning: a.WarnOfFilter}
-	return s.ReviewWhere(ctx, append(conditions, "parent="+id.String()), ops.SearchSource(store.JobSearch{}), true)
+	return s.ReviewWhere(ctx, append(conditions, "parent="+id.String()), ops.SearchSource(browse.Search{}), true)
 }
 
 // childConditions applies --where to the pages of a job's children.

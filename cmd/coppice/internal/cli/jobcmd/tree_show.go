@@ -75,7 +75,7 @@ the whole tree, and says "at least" if there are too many to count.`,
 }
 
 func (show *treeShowFlags) check(cmd *cobra.Command) error {
-	if err := (store.JobSearch{Where: show.where}).Check(); err != nil {
+	if err := (browse.Search{Where: show.where}).Check(); err != nil {
 		return app.Usage(cmd, "--where: %s", strings.TrimPrefix(err.Error(), store.ErrBadFilter.Error()+": "))
 	}
 	show.all = show.all || len(show.where) > 0

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -83,7 +84,7 @@ func writeLimits(a *app.App, rows []storetype.LimitRow) error {
 }
 
 func limitSet(a *app.App) *cobra.Command {
-	var l store.Limit
+	var l claim.Limit
 	cmd := &cobra.Command{
 		Use:   "set KEY",
 		Short: "Set the limit for a key",
@@ -118,7 +119,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 				return err
 			}
 			defer hintPerNode(a, cmd, s)
-			before := app.TextIf(previous != store.Limit{}, " (was "+describeLimit(previous)+")")
+			before := app.TextIf(previous != claim.Limit{}, " (was "+describeLimit(previous)+")")
 			result := view.NewLimitSettings(args[0], l)
 			return a.WriteResult(result, "key %s: %s%s", human.OneLine(args[0], 60), describeLimit(l), before)
 		},
@@ -131,7 +132,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 }
 
 // describeLimit describes both parts of a limit.
-func describeLimit(l store.Limit) string {
+func describeLimit(l claim.Limit) string {
 	running, rate := "no concurrency limit", "no rate limit"
 	if l.MaxRunning > 0 {
 		running = human.Count(l.MaxRunning) + " at a time"

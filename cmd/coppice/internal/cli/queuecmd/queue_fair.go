@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -100,7 +101,7 @@ Columns:
 	return cmd
 }
 
-func writeShares(a *app.App, queue string, q store.QueueShares) error {
+func writeShares(a *app.App, queue string, q queues.QueueShares) error {
 	t := term.NewTable("share~", "kind~", "running>", "ready>", "oldest>")
 	for _, r := range q.Shares {
 		oldest := "-"

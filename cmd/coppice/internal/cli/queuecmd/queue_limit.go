@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -25,8 +26,8 @@ Running jobs continue. Workers do not prefetch from a limited queue.`,
 			if none == (maxRunning != 0) || maxRunning < 0 {
 				return app.Usage(cmd, "pass either --max N (at least 1) or --none")
 			}
-			if maxRunning > store.MaxLimitRunning {
-				return app.Usage(cmd, "--max must be at most %d", store.MaxLimitRunning)
+			if maxRunning > claim.MaxLimitRunning {
+				return app.Usage(cmd, "--max must be at most %d", claim.MaxLimitRunning)
 			}
 			s, err := a.SessionOfAll(cmd)
 			if err != nil {

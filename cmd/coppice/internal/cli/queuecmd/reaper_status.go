@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,7 +26,7 @@ func reaperStatus(a *app.App) *cobra.Command {
 		Short: "Show recent reaper passes, and what takes the space",
 		Long: `Show the recent passes of all reapers, and what takes the space in the database.
 
-The latest ` + human.Count(store.KeptPasses) + ` passes of each type are kept. With --pass, --limit or --json, only passes are
+The latest ` + human.Count(retention.MaxPasses) + ` passes of each type are kept. With --pass, --limit or --json, only passes are
 shown. For the space as JSON, use --storage --json.
 
 Columns of passes:

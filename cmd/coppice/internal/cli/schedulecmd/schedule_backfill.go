@@ -13,6 +13,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -118,7 +120,7 @@ shows the progress. It fails if it leaves out failed or half-done periods, or re
 
 func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form ops.BackfillForm, f backfillFlags) error {
 	ctx := cmd.Context()
-	now, err := target.store.Now(ctx)
+	now, err := deadletter.Now(ctx, pgdb.Of(target.store))
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -212,7 +213,7 @@ replaces the default of a param. For a date or time, give an offset from the tic
 			if err != nil {
 				return err
 			}
-			now, err := st.Now(ctx)
+			now, err := deadletter.Now(ctx, pgdb.Of(st))
 			if err != nil {
 				return err
 			}
@@ -277,7 +278,7 @@ setting that the file changes, and asks first in a terminal.
 			if err != nil {
 				return err
 			}
-			now, err := target.store.Now(cmd.Context())
+			now, err := deadletter.Now(cmd.Context(), pgdb.Of(target.store))
 			if err != nil {
 				return err
 			}

@@ -21,7 +21,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/backoff"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Limits of the HTTP server.
@@ -209,7 +208,7 @@ func continueBulks(ctx context.Context, site *Site, logger *slog.Logger) {
 		switch {
 		case ctx.Err() != nil, errors.Is(err, dlq.ErrNoBulk):
 			return false
-		case store.IsForbidden(err):
+		case pgdb.IsForbidden(err):
 			logger.WarnContext(ctx, "cannot continue a bulk operation; leaving it to a reaper", "database", site.Name, "error", err)
 			return false
 		}

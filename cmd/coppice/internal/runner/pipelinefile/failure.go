@@ -9,9 +9,11 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -69,7 +71,7 @@ func describeFailure(ctx context.Context, job *runner.Job, values map[string]str
 	case len(failed) == 0 && (root.State == tree.Completed || (root.State.Live() && root.Closing == "")):
 		return nil, engine.Skip("the run has recovered")
 	case active:
-		now, err := st.Now(ctx)
+		now, err := deadletter.Now(ctx, pgdb.Of(st))
 		return nil, cmp.Or(err, engine.Snooze(min(max(now.Sub(job.CreatedAt)/4, shortestWait), longestWait)))
 	}
 	// A run goes on after an optional step has died. If it has failed again since this attempt began, a newer job reports both failures.

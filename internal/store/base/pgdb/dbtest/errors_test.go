@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 )
@@ -36,7 +37,7 @@ func TestIsRefusedMatchesOnlyRowSpecificErrors(t *testing.T) {
 	} {
 		_, err = conn.Conn().PgConn().Exec(t.Context(), sql).ReadAll()
 		require.Error(t, err, sql)
-		require.Equal(t, rejected, store.IsRefused(err), "%s: %v", sql, err)
+		require.Equal(t, rejected, pgdb.IsRejected(err), "%s: %v", sql, err)
 	}
 }
 
@@ -75,14 +76,14 @@ func TestLoggedParametersAreNotMistakenForTrigger(t *testing.T) {
 	}
 	_, err = conn.Exec(t.Context(), `SELECT currval($1::text::regclass)`, "unused")
 	require.ErrorContains(t, err, "55000")
-	require.False(t, store.IsRefused(err), "%#v", err)
+	require.False(t, pgdb.IsRejected(err), "%#v", err)
 }
 
 // With transaction_timeout (PostgreSQL 17) the server also closes the connection, but a smaller transaction may succeed.
 func TestTransactionTimeoutIsNotConnectionError(t *testing.T) {
 	t.Parallel()
 	err := fmt.Errorf("settle: %w", &pgconn.PgError{Severity: "FATAL", Code: "25P04"})
-	require.True(t, store.IsStatementCancelled(err))
-	require.True(t, store.IsServerAnswer(err))
-	require.False(t, store.IsRefused(err))
+	require.True(t, pgdb.IsStatementCancelled(err))
+	require.True(t, pgdb.IsServerResponse(err))
+	require.False(t, pgdb.IsRejected(err))
 }

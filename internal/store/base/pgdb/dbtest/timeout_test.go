@@ -27,7 +27,7 @@ func TestWithPatienceLimitsEachTransactionSeparately(t *testing.T) {
 		for range 5 {
 			time.Sleep(time.Second)
 			_, err := retention.BeginPass(ctx, pgdb.Of(st), "rescue", "host", 1, true)
-			require.True(t, store.IsPoolClosed(err), err)
+			require.True(t, pgdb.IsPoolClosed(err), err)
 		}
 		require.NoError(t, ctx.Err())
 		<-ctx.Done()

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
+	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -105,7 +106,7 @@ func TestStrandedJobIsFoundAndRepaired(t *testing.T) {
 	found, err := k.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.Len(t, found.Findings, 1)
-	require.Equal(t, store.StrandedJob, found.Findings[0].Invariant)
+	require.Equal(t, integrity.StrandedJob, found.Findings[0].Invariant)
 	_, err = k.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Completed(&first[0]))
