@@ -37,12 +37,12 @@ type DownstreamSpec struct {
 	// Repeat names once-only steps in the same way. They run although their work has happened.
 	Repeat []string
 
-	FansOut        map[string]bool // as in [RerunBulkSpec]
+	FansOut        map[string]bool // as in [RerunOptions]
 	AllowUndone    bool            // likewise
 	UndoReused     bool            // likewise
 	Allow          tree.Allow      // likewise
 	RepeatOnceOnly bool            // likewise
-	Strict         bool            // likewise; a run or period that is left out counts as refused
+	Strict         bool            // as in [RerunBulkSpec]; a run or period that is left out counts as refused
 	Pace           float64         // likewise
 	Owner          string          // likewise
 	Queues         []string        // runs with steps in other queues are neither listed nor repeated; nil: any

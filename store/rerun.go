@@ -12,7 +12,7 @@ import (
 // ErrRerunRefused means that a tree cannot be repeated correctly. The error that wraps it says why.
 var ErrRerunRefused = rerun.ErrRefused
 
-// RerunOptions select what [Store.RerunTree] repeats. The zero value repeats the whole tree.
+// RerunOptions select what [Store.RerunTree] or a bulk rerun repeats. The zero value repeats the whole tree.
 type RerunOptions struct {
 	// From is the job to repeat, with its descendants, its dependents and its ancestors' finalizers.
 	From tree.ID
@@ -21,30 +21,33 @@ type RerunOptions struct {
 	// FansOut says by kind whether jobs fanned out (true) or were inserted as parents (false). It applies only where that is not
 	// recorded, which a refusal reports: for parents without children, and some that releases up to 0.2.0 handled.
 	FansOut map[string]bool
-	// DryRun checks and counts, but changes nothing.
-	DryRun bool
 	// AllowUndone accepts a tree whose undo job (tree.UndoOnFailure) did not complete, so that any part of its work may be left.
 	AllowUndone bool
 	// UndoReused starts the undo job if the new tree fails, even though it reuses jobs, whose work is then undone too. Otherwise such
 	// a tree fails as if it had no failure job.
 	UndoReused bool
+	// Again lets a bulk rerun accept a tree that has been rerun before, or that stems from a bulk rerun. Without it, starting the same
+	// operation twice repeats only the reruns that died, or were cancelled before any job had completed. A single rerun only warns.
+	Again bool
+	// RepeatOnceOnly accepts that once-only effects (engine.Effect) run again. Otherwise the rerun, and its dry run, is refused if a
+	// job that it repeats has completed or begun one. A bulk rerun also needs it to repeat a job that an operator completed.
+	RepeatOnceOnly bool
 	// Skip has the keys of steps that complete as skipped instead of running again, with their descendants. Their dependents run
 	// in the usual order, but need Allow if they would lack a result. A retry keeps the skip, and a later rerun does not. An unknown key is refused.
 	Skip []string
 	// Repeat names once-only jobs (tree.Once, tree.OnceFor) that run although their work has happened, with the jobs below them. A name is
 	// a key, or the kind of a job without one. An unknown name is refused.
 	Repeat []string
-	// RepeatOnceOnly accepts that once-only effects (engine.Effect) run again. Otherwise the rerun, and its dry run, is refused if a
-	// job that it repeats has completed or begun one.
-	RepeatOnceOnly bool
+	// Allow with [tree.FindingAbsentInput] lets steps run without the result of a step that is skipped, or whose result has expired. Otherwise
+	// the rerun is refused, unless that step is optional or is known to have no result.
+	Allow tree.Allow
 	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
 	// whose work is repeated. That starts no failure job.
 	Replace bool
 	// Strict fails with [tree.ErrStrict] and changes nothing if the rerun has a finding. A dry run then fails too.
 	Strict bool
-	// Allow with [tree.FindingAbsentInput] lets steps run without the result of a step that is skipped, or whose result has expired. Otherwise
-	// the rerun is refused, unless that step is optional or is known to have no result.
-	Allow tree.Allow
+	// DryRun checks and counts, but changes nothing.
+	DryRun bool
 }
 
 // Rerun is the result of [Store.RerunTree].
@@ -84,10 +87,7 @@ type RerunJob struct {
 // the old tree is unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no
 // insert hooks. See docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused], [tree.ErrStrict].
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
-	r, err := rerun.Run(ctx, s.db, id, rerun.Options{
-		From: o.From, FromKey: o.FromKey, FansOut: o.FansOut, DryRun: o.DryRun, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused,
-		Skip: o.Skip, Repeat: o.Repeat, RepeatOnceOnly: o.RepeatOnceOnly, Replace: o.Replace, Strict: o.Strict, Allow: o.Allow,
-	}, by)
+	r, err := rerun.Run(ctx, s.db, id, rerun.Options(o), by)
 	if err != nil {
 		return Rerun{}, err
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,50 +23,27 @@ type RerunBulkSpec struct {
 	Queues        []string  // the job is in one of these; nil: any
 	CreatedBefore time.Time // the job was inserted before this time; zero: no bound
 
-	FromKey     string          // as in [RerunOptions]
-	FansOut     map[string]bool // likewise
-	AllowUndone bool            // likewise
-	UndoReused  bool            // likewise
-	Allow       tree.Allow      // likewise
-	// Again accepts a tree that has been rerun before, or that stems from a bulk rerun. Without it, starting the same operation
-	// twice repeats only the reruns that died, or were cancelled before any job had completed.
-	Again bool
-	// RepeatOnceOnly accepts a tree in which once-only effects, or jobs that an operator completed, would run again.
-	RepeatOnceOnly bool
+	// RerunOptions apply to each tree. From and DryRun must not be set: use FromKey, and [Store.PlanRerunBulk].
+	//
+	// Strict checks every tree in the plan, which fails with [tree.ErrStrict] if one has a finding or is refused. Nothing starts then.
+	// A tree that changes later may still be refused in its turn, which the operation counts.
+	RerunOptions
 
 	Pace       float64     // trees per second, from one per day to [dlq.MaxBulkPace]; zero: no limit
 	Canary     *dlq.Canary // the oldest trees go first, and the others follow only if these complete; nil: none
 	MaxMatched *int64      // if more trees would be rerun, the start fails with [dlq.ErrTooManyMatches]; nil: no bound
 	Owner      string      // stored with the operation, for a front end that decides who may control it
-
-	Skip    []string // as in [RerunOptions]
-	Repeat  []string // likewise
-	Replace bool     // likewise
-	// Strict checks every tree in the plan, which fails with [tree.ErrStrict] if one has a finding or is refused. Nothing starts then.
-	// A tree that changes later may still be refused in its turn, which the operation counts.
-	Strict bool
 }
 
-func (s RerunBulkSpec) internal() bulk.RerunSpec {
-	return bulk.RerunSpec{
-		Options: rerun.Options{
-			FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused, Skip: s.Skip, Replace: s.Replace,
-			Repeat: s.Repeat, Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Strict: s.Strict, Allow: s.Allow,
-		},
-		Where: s.Where, Queues: s.Queues, CreatedBefore: s.CreatedBefore, Pace: s.Pace, Canary: s.Canary, MaxMatched: s.MaxMatched, Owner: s.Owner,
+func (s *Store) planRerunBulk(ctx context.Context, spec RerunBulkSpec) (*bulk.RerunPlan, error) {
+	if spec.From != 0 || spec.DryRun {
+		return nil, fmt.Errorf("%w: a bulk rerun takes FromKey instead of From, and its dry run is PlanRerunBulk", ErrBadFilter)
 	}
+	return bulk.PlanRerun(ctx, s.db, bulk.RerunSpec{
+		Options: rerun.Options(spec.RerunOptions), Where: spec.Where, Queues: spec.Queues, CreatedBefore: spec.CreatedBefore,
+		Pace: spec.Pace, Canary: (*bulk.Canary)(spec.Canary), MaxMatched: spec.MaxMatched, Owner: spec.Owner,
+	}, nil)
 }
-
-// RerunBulk is the Rerun field of a [dlq.Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
-// counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
-//
-//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Repeat, Replace, Allow: as in [RerunBulkSpec].
-//   - Downstream (bool): [Store.StartDownstream] started it. Where then describes only where its plan began.
-//   - Unevaluated (int64): as in [RerunBulkPlan].
-//   - LeftUndone (string): the periods that its plan left out, or that a named tree repeats nothing, if that makes it fail.
-//   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,
-//     Failed (dead or stalled), Cancelled, Live and Unknown. It is zero in reports of progress.
-type RerunBulk = bulk.RerunBulk
 
 // RerunBulkPlan is the result of [Store.PlanRerunBulk].
 type RerunBulkPlan struct {
@@ -104,7 +82,7 @@ func (p RerunBulkPlan) Err() error { return bulk.RerunPlanError(rerun.Shortfall(
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.
 func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBulkPlan, error) {
-	p, err := bulk.PlanRerun(ctx, s.db, spec.internal(), nil)
+	p, err := s.planRerunBulk(ctx, spec)
 	if err != nil {
 		return RerunBulkPlan{}, err
 	}
@@ -121,7 +99,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 // [dlq.Letters.Run] do the work, so it outlives the caller. It is done once it has inserted the last new tree.
 // It also waits for a canary that has taken every tree, while a worker can run its jobs. Errors: [ErrBadFilter], [dlq.ErrTooManyMatches].
 func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*dlq.Bulk, error) {
-	p, err := bulk.PlanRerun(ctx, s.db, spec.internal(), nil)
+	p, err := s.planRerunBulk(ctx, spec)
 	if err != nil {
 		return nil, err
 	}

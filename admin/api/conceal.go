@@ -7,10 +7,10 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -56,7 +56,7 @@ func (c *call) conceal(ctx context.Context, response any) error {
 					view.ConcealAuditRow(&concealed, hidden)
 					row.Detail, row.Summary = concealed.Detail, view.NewAudit([]store.AuditRow{concealed}, 0).Rows[0].Summary
 				})
-			} else if strings.HasSuffix(v.Type().Name(), "Filter") || v.Type() == reflect.TypeFor[bulk.RerunBulk]() {
+			} else if strings.HasSuffix(v.Type().Name(), "Filter") || v.Type() == reflect.TypeFor[dlqtype.RerunBulk]() {
 				searches = append(searches, func(hidden []string) { view.ConcealFilter(v.Addr().Interface(), hidden) })
 			}
 			for i := range v.NumField() {

@@ -28,23 +28,20 @@ func (s *server) downstreamRoutes() {
 
 type rerunDownstreamRequest struct {
 	param.Action
+	param.Rerun
 	param.Downstream
 	Tree  tree.ID        `json:"tree,omitempty" minimum:"1" doc:"A run, whose jobs may have expired. Required without where."`
 	Where []string       `json:"where,omitempty" minItems:"1" doc:"Conditions that one job of each run must meet, as in a search."`
 	From  *string        `json:"from,omitempty" doc:"The job to start from, as in a rerun. Default: the whole tree."`
 	Again bool           `json:"again,omitempty" doc:"Repeat the selected work even if a later run has done so."`
 	Rate  param.Quantity `json:"rate,omitempty" doc:"The maximum trees per second, or a rate such as 30/min."`
-
-	FansOut     map[string]bool `json:"fans_out,omitempty" doc:"As in a rerun."`
-	AllowUndone bool            `json:"allow_undone,omitempty" doc:"As in a rerun."`
-	UndoReused  bool            `json:"undo_reused,omitempty" doc:"As in a rerun."`
 }
 
 type rerunDownstreamInput struct{ Body rerunDownstreamRequest }
 
 func rerunDownstream(ctx context.Context, c *call, input *rerunDownstreamInput) (out view.Downstream, err error) {
 	in := input.Body
-	r := newRerun(in.From, param.RerunOptions{FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip, Repeat: in.Repeat})
+	r := newRerun(in.From, param.TreeRerun{Rerun: in.Rerun})
 	r.Tree = in.Tree
 	r.Again = in.Again
 	if in.Where != nil {
@@ -63,6 +60,7 @@ func rerunDownstream(ctx context.Context, c *call, input *rerunDownstreamInput) 
 
 type backfillDownstreamRequest struct {
 	param.Action
+	param.Repetition
 	param.Downstream
 	From    string         `json:"from,omitempty" minLength:"1" doc:"As in a backfill."`
 	To      string         `json:"to,omitempty" minLength:"1" doc:"As in a backfill."`
@@ -88,17 +86,16 @@ func backfillDownstream(ctx context.Context, c *call, input *scheduleInput[backf
 	if err != nil {
 		return out, bodyProblem(err)
 	}
-	return c.repeatDownstream(ctx, in.Action, in.Downstream, ops.BackfillDownstream(input.Name, options))
+	r := ops.BackfillDownstream(input.Name, options)
+	r.RepeatOnceOnly, r.Strict, r.Allow = in.RepeatOnceOnly, in.Strict, in.Allow
+	return c.repeatDownstream(ctx, in.Action, in.Downstream, r)
 }
 
 func (c *call) repeatDownstream(ctx context.Context, action param.Action, in param.Downstream, d ops.Rerun) (out view.Downstream, err error) {
 	if err := c.begin(action); err != nil {
 		return out, err
 	}
-	d.RepeatOnceOnly = in.RepeatOnceOnly
 	d.PlanDigest = in.PlanDigest
-	d.Strict = in.Strict
-	d.Allow = in.Allow
 	d.MaxSteps = in.MaxSteps
 	p, err := c.ops.PlanDownstream(ctx, d)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/where"
-	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 )
 
 func (s *server) treeRerunRoutes() {
@@ -31,16 +30,13 @@ func (s *server) treeRerunRoutes() {
 type rerunRequest struct {
 	param.Action
 	From *string `json:"from,omitempty" doc:"A job's id or key, which id: or key: may precede. Default: the whole tree."`
-	param.RerunOptions
-
-	RepeatOnceOnly bool `json:"repeat_once_only,omitempty" doc:"Accept that once-only effects run again. Otherwise such a rerun is refused."`
+	param.TreeRerun
 }
 
-func newRerun(from *string, o param.RerunOptions) ops.Rerun {
+func newRerun(from *string, o param.TreeRerun) ops.Rerun {
 	r := ops.Rerun{Start: from}
-	r.Options = rerun.Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, UndoReused: o.UndoReused, Skip: o.Skip, Replace: o.Replace, Strict: o.Strict}
-	r.Repeat = o.Repeat
-	r.Allow = o.Allow
+	r.Options = o.Options()
+	r.Replace = o.Replace
 	return r
 }
 
@@ -51,9 +47,8 @@ func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
-	r := newRerun(in.Body.From, in.Body.RerunOptions)
+	r := newRerun(in.Body.From, in.Body.TreeRerun)
 	r.Tree = in.ID
-	r.RepeatOnceOnly = in.Body.RepeatOnceOnly
 	plan, err := c.ops.PlanRerun(ctx, r)
 	if err != nil {
 		return out, err
@@ -65,12 +60,11 @@ func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (
 type rerunsRequest struct {
 	param.Action
 	param.Confirmed
-	param.RerunOptions
+	param.TreeRerun
 	Where []string `json:"where" minItems:"1" doc:"Conditions that one job of the tree must meet, as in a search, such as result.rows=10000."`
 	From  *string  `json:"from,omitempty" doc:"The key of the job to start from. Default: the whole tree."`
 
-	Again          bool `json:"again,omitempty" doc:"Accept trees that have been rerun before, or that stem from a bulk rerun."`
-	RepeatOnceOnly bool `json:"repeat_once_only,omitempty" doc:"Accept trees in which once-only effects, or jobs that an operator completed, run again."`
+	Again bool `json:"again,omitempty" doc:"Accept trees that have been rerun before, or that stem from a bulk rerun."`
 
 	Rate   param.Quantity `json:"rate,omitempty" doc:"The maximum trees per second, or a rate such as 30/min."`
 	Canary *canaryRequest `json:"canary,omitempty" doc:"Rerun a few trees first, and continue only if they succeed."`
@@ -80,10 +74,9 @@ type rerunsInput struct{ Body rerunsRequest }
 
 func rerunTrees(ctx context.Context, c *call, input *rerunsInput) (out view.Reruns, err error) {
 	in := input.Body
-	r := newRerun(in.From, in.RerunOptions)
+	r := newRerun(in.From, in.TreeRerun)
 	r.Queues = c.Queues
 	r.Again = in.Again
-	r.RepeatOnceOnly = in.RepeatOnceOnly
 	if r.Where, err = where.Restrict(in.Where, c.Queues); err != nil {
 		return out, err
 	}

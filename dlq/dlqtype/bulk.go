@@ -48,12 +48,3 @@ type BulkFailure struct {
 	ID    tree.ID `json:"id"`    // the entry
 	Error string  `json:"error"` // the database's error
 }
-
-// RerunOutcomes counts what has become of the trees that a bulk rerun inserted, even if their history has expired.
-type RerunOutcomes struct {
-	Completed int64 `json:"completed"`
-	Failed    int64 `json:"failed"` // the root died, or the tree is stalled
-	Cancelled int64 `json:"cancelled"`
-	Live      int64 `json:"live"`    // in progress, or waiting for its turn
-	Unknown   int64 `json:"unknown"` // not recorded, as for trees that were inserted before the schema had outcomes
-}

@@ -111,7 +111,7 @@ func TestKeptKeysStandForWorkThatIsDone(t *testing.T) {
 		sends(a, b, name)
 		require.True(t, isKept(name), "its copy has no key to keep")
 	}
-	r.rerunAll(store.RerunBulkSpec{Where: []string{"key=a"}, FromKey: "a", Again: true})
+	r.rerunAll(store.RerunBulkSpec{Where: []string{"key=a"}, RerunOptions: store.RerunOptions{FromKey: "a", Again: true}})
 	sends("history a", "none a")
 
 	// A retried parent does not fan out again.

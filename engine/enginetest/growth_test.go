@@ -192,7 +192,9 @@ func (s *site) outage() {
 
 	s.must(s.Scheduler().Trigger(ctx, "nightly", "", s.by))
 	s.RunUntilBlocked(t)
-	s.runBulk(s.store.StartRerunBulk(ctx, store.RerunBulkSpec{Where: []string{"schedule=nightly", "created>now-12h"}, FromKey: "load"}, s.by))
+	s.runBulk(s.store.StartRerunBulk(ctx, store.RerunBulkSpec{
+		Where: []string{"schedule=nightly", "created>now-12h"}, RerunOptions: store.RerunOptions{FromKey: "load"},
+	}, s.by))
 	s.must(s.Pool().Exec(ctx, s.db.SQL(`UPDATE {s}.schedules SET due_at = now()`))) // so that the second rerun gets its turn
 	s.must(s.Scheduler().RunDue(ctx))
 

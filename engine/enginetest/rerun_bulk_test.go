@@ -49,7 +49,7 @@ func TestBulkRerunFollowsTheRulesOfASingleRerun(t *testing.T) {
 	r.must(dlq.New(r.store).Dismiss(t.Context(), dlq.By{Actor: "ada", Reason: "obsolete"}, dlq.Decision{Filter: dlq.Filter{IDs: []tree.ID{dismissed + 3}}}))
 	r.RunUntilBlocked(t, dismissed)
 
-	spec := store.RerunBulkSpec{Where: []string{"key=a", "result=a1"}, FromKey: "b"}
+	spec := store.RerunBulkSpec{Where: []string{"key=a", "result=a1"}, RerunOptions: store.RerunOptions{FromKey: "b"}}
 	encrypted := r.rerunAll(spec)
 	require.Zero(t, encrypted.Matched)
 	require.EqualValues(t, 9, encrypted.Rerun.Unevaluated)
@@ -79,7 +79,7 @@ func TestBulkRerunOfScheduledRunsKeepsThemApartAndInOrder(t *testing.T) {
 		require.NoError(t, err)
 		r.Drain(t, run.JobID)
 	}
-	trees := r.rerunAll(store.RerunBulkSpec{Where: []string{"schedule=s"}, FromKey: "b"}).CanaryTrees
+	trees := r.rerunAll(store.RerunBulkSpec{Where: []string{"schedule=s"}, RerunOptions: store.RerunOptions{FromKey: "b"}}).CanaryTrees
 	require.Len(t, trees, 3)
 	for i, id := range trees {
 		for _, other := range trees[i:] {

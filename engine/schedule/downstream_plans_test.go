@@ -154,7 +154,9 @@ func (r *repairs) requireFindings(skip []string, want ...tree.FindingCode) {
 			return st.RerunTree(r.t.Context(), root, store.RerunOptions{Skip: skip, Strict: strict, DryRun: !strict || want == nil}, ann())
 		},
 		"bulk": func(strict bool) (interface{ Findings() []tree.Finding }, error) {
-			return st.PlanRerunBulk(r.t.Context(), store.RerunBulkSpec{Where: []string{"schedule=report"}, Skip: skip, Strict: strict})
+			return st.PlanRerunBulk(r.t.Context(), store.RerunBulkSpec{
+				Where: []string{"schedule=report"}, RerunOptions: store.RerunOptions{Skip: skip, Strict: strict},
+			})
 		},
 		"downstream": func(strict bool) (interface{ Findings() []tree.Finding }, error) {
 			return st.PlanDownstream(r.t.Context(), store.DownstreamSpec{Tree: root, Skip: skip, Strict: strict})

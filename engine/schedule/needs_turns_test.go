@@ -303,7 +303,7 @@ func TestBulkOperationsOfRunsThatWaitForNeeds(t *testing.T) {
 		},
 		"so does a rerun's": func(n *neighbors) {
 			n.failBoth()
-			started, err := n.client.Store().StartRerunBulk(n.t.Context(), store.RerunBulkSpec{Where: []string{"kind=night"}, Replace: true, Canary: canary}, ann())
+			started, err := n.client.Store().StartRerunBulk(n.t.Context(), store.RerunBulkSpec{Where: []string{"kind=night"}, Canary: canary, RerunOptions: store.RerunOptions{Replace: true}}, ann())
 			require.NoError(n.t, err)
 			b := n.stepBulk(started.ID)
 			require.True(n.t, b.CanaryPassed, b.Why)

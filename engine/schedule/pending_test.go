@@ -148,7 +148,7 @@ func (r *repairs) requireWaitOfReport(day int, want string) {
 }
 
 func (r *repairs) startRerunOfS(from string) dlqtype.BulkID {
-	b, err := r.client.Store().StartRerunBulk(r.t.Context(), store.RerunBulkSpec{Where: []string{"schedule=s"}, FromKey: from}, ann())
+	b, err := r.client.Store().StartRerunBulk(r.t.Context(), store.RerunBulkSpec{Where: []string{"schedule=s"}, RerunOptions: store.RerunOptions{FromKey: from}}, ann())
 	require.NoError(r.t, err)
 	return b.ID
 }

@@ -52,7 +52,7 @@ type Bulk struct {
 
 	Shortfall string `json:"shortfall,omitempty"` // the selected work that it has left undone so far; if set, it has failed
 
-	Rerun *bulk.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
+	Rerun *dlqtype.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
 }
 
 // LiveBulk is the settings of a bulk operation on live jobs or trees.

@@ -36,7 +36,7 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 		e.order()
 		e.run("charge ship default")
 	}
-	spec := store.RerunBulkSpec{Where: []string{"parent=null"}, Skip: []string{"ship"}}
+	spec := store.RerunBulkSpec{Where: []string{"parent=null"}, RerunOptions: store.RerunOptions{Skip: []string{"ship"}}}
 	started, err := e.StartRerunBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.rerun_bulks WHERE needs_schema > 77 AND pace <= 1e6 AND tokens + withheld_tokens < -1e9`),
@@ -105,7 +105,7 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 		require.NoError(t, err)
 		return run.JobID
 	}
-	all := store.RerunBulkSpec{Where: []string{"parent=null"}, Replace: true}
+	all := store.RerunBulkSpec{Where: []string{"parent=null"}, RerunOptions: store.RerunOptions{Replace: true}}
 
 	e.next("plans go by period, and name ticks in the zone")
 	third := trigger(3)

@@ -260,8 +260,7 @@ func (l *scheduleLedger) rerunMany() bool {
 	}
 	q := l.askRerun(runs[len(runs)-4:]...)
 	b, err := l.store.StartRerunBulk(l.ctx(), store.RerunBulkSpec{
-		Where: []string{"schedule=" + l.def.Name, fmt.Sprint("id>=", int64(q.sources[0].id))}, FromKey: q.from, Skip: q.skipped(), Replace: q.replace,
-		Allow: tree.Allow{tree.FindingAbsentInput},
+		Where: []string{"schedule=" + l.def.Name, fmt.Sprint("id>=", int64(q.sources[0].id))}, RerunOptions: store.RerunOptions{FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: tree.Allow{tree.FindingAbsentInput}},
 	}, operator())
 	l.check(nil, err)
 	l.check(l.letters.Run(l.ctx(), b.ID, nil))

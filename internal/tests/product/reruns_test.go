@@ -66,7 +66,9 @@ func (s *scenario) rerun(from *job) bool {
 	}
 	delete(body, "dry_run")
 	refused := ""
-	if got.Tree, got.rerunPlan = s.rerunInBulk(from, store.RerunBulkSpec{AllowUndone: insists, UndoReused: undoesReused, RepeatOnceOnly: repeats}); got.Tree == 0 {
+	if got.Tree, got.rerunPlan = s.rerunInBulk(from, store.RerunBulkSpec{
+		RerunOptions: store.RerunOptions{AllowUndone: insists, UndoReused: undoesReused, RepeatOnceOnly: repeats},
+	}); got.Tree == 0 {
 		refused = s.request(http.MethodPost, path, body, &got)
 	}
 	s.logf("rerun %v %v: %s", old, body, cmp.Or(refused, fmt.Sprintf("%+v", got.rerunPlan)))

@@ -38,7 +38,7 @@ func typeDecls(files []goFile) iter.Seq[typeDecl] {
 }
 
 // The linter checks the comments of package-level names and methods, but not those of fields or interface methods.
-// Fields need one only in structs that callers fill in; elsewhere the name and type often say enough.
+// Fields need one only in structs that callers fill in; elsewhere the name and type often say enough. A second form of a struct refers to the first.
 func TestConfigFieldsAndInterfaceMethodsHaveComments(t *testing.T) {
 	t.Parallel()
 	filledIn := regexp.MustCompile(`(Config|Options|Request)$`)
@@ -49,7 +49,7 @@ func TestConfigFieldsAndInterfaceMethodsHaveComments(t *testing.T) {
 		var members []*ast.Field
 		switch typ := decl.Type.(type) {
 		case *ast.StructType:
-			if filledIn.MatchString(decl.Name.Name) {
+			if filledIn.MatchString(decl.Name.Name) && !strings.Contains(decl.doc, "documents the fields") {
 				members = typ.Fields.List
 			}
 		case *ast.InterfaceType:

@@ -199,7 +199,9 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 			"tree rerun --where parent=ROOT --from mail --replace --again", "/trees/rerun",
 			`"where": ["parent=ROOT"], "from": "mail", "replace": true, "again": true`, "repeated",
 			func(strict bool) (hasFindings, bool, error) {
-				spec := store.RerunBulkSpec{Where: []string{h.fill("parent=ROOT")}, FromKey: "mail", Replace: true, Again: true, Strict: strict}
+				spec := store.RerunBulkSpec{
+					Where: []string{h.fill("parent=ROOT")}, RerunOptions: store.RerunOptions{FromKey: "mail", Replace: true, Again: true, Strict: strict},
+				}
 				p, err := h.store.PlanRerunBulk(ctx, spec)
 				return p, p.Repeated > 0, err
 			},

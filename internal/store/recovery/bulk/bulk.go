@@ -233,7 +233,7 @@ type Bulk struct {
 	// Outcomes is the latest count for a retry. It is nil before the first, and if release 0.1.0 started the retry.
 	Outcomes *Outcomes
 	// Rerun is set for a bulk rerun. Its entries are the old trees, and CanaryTrees are new ones.
-	Rerun *RerunBulk
+	Rerun *dlqtype.RerunBulk
 
 	waited bool // WaitOutcomes has returned it
 }

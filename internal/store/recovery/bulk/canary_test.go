@@ -24,7 +24,9 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 			spec.Pace = 0.001 // the end does not wait for it
 			return f.MustStartBulk(spec).ID
 		}
-		rerun := func() dlqtype.BulkID { return f.start(store.RerunBulkSpec{Canary: canary, Again: true}) }
+		rerun := func() dlqtype.BulkID {
+			return f.start(store.RerunBulkSpec{Canary: canary, RerunOptions: store.RerunOptions{Again: true}})
+		}
 		try := func(id dlqtype.BulkID, want dlqtype.BulkState) {
 			t.Helper()
 			require.Equal(t, 1, f.MustStepBulk(id).Taken)

@@ -236,7 +236,7 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 	if err := cmp.Or(err, decodeJSON(stored, &run)); err != nil {
 		return err
 	}
-	operation := downstream.Operation{Options: b.Rerun.options(), Queues: b.Rerun.Queues, ID: int64(b.ID), StartedAt: b.StartedAt, By: b.By}
+	operation := downstream.Operation{Options: b.Rerun.RerunOptions, Queues: b.Rerun.Queues, ID: int64(b.ID), StartedAt: b.StartedAt, By: b.By}
 	var result rerun.Result
 	err = pgdb.WithSavepoint(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		result, err = operation.Repeat(ctx, db, tx, run)

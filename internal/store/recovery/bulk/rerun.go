@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -59,35 +58,6 @@ func (p RerunSpec) Check() error {
 		err = fmt.Errorf("%w: %w", jobsql.ErrBadFilter, skipErr)
 	}
 	return cmp.Or(err, checkPace(p.Pace), control.CheckTerms(storetype.JobFilter{Queues: p.Queues}), jobsql.CheckSearchTerm("key", p.FromKey))
-}
-
-// RerunBulk holds the parameters that only a bulk rerun has. It is stored in the filter column.
-type RerunBulk struct {
-	Where          []string        `json:"where"`
-	Queues         []string        `json:"queues,omitempty"`
-	FromKey        string          `json:"from,omitempty"`
-	FansOut        map[string]bool `json:"fans_out,omitempty"`
-	AllowUndone    bool            `json:"allow_undone,omitempty"`
-	UndoReused     bool            `json:"undo_reused,omitempty"`
-	Again          bool            `json:"again,omitempty"`
-	RepeatOnceOnly bool            `json:"repeat_once_only,omitempty"`
-	Unevaluated    int64           `json:"unevaluated,omitempty"`
-	Skip           []string        `json:"skip,omitempty"`
-	Repeat         []string        `json:"repeat,omitempty"`
-	Allow          tree.Allow      `json:"allow,omitempty"`
-	Replace        bool            `json:"replace,omitempty"`
-	Downstream     bool            `json:"downstream,omitempty"`
-	LeftUndone     string          `json:"left_undone,omitempty"` // the shortfall of its plan, besides the refused trees
-
-	Outcomes dlqtype.RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
-}
-
-// options returns how the operation reruns each tree.
-func (r *RerunBulk) options() rerun.Options {
-	return rerun.Options{
-		FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Repeat: r.Repeat, Allow: r.Allow,
-	}
 }
 
 // treesPerList is less than entriesPerList, because each step takes one tree and writes the rest of its list.

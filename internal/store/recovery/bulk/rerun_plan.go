@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -50,25 +51,24 @@ type RerunPlan struct {
 
 	downstream   *downstream.Plan // nil: the trees are all that it reruns
 	refusedTrees []tree.ID
-	leftUndone   string // as in [RerunBulk]
+	leftUndone   string // as in [dlqtype.RerunBulk]
 
 	repeatsUnfinished bool // a tree is accepted without Again, although it has other runs
 	newestRun         tree.ID
 	ownMatch          map[tree.ID]bool // the trees in which a job matches that is not a reused copy
 }
 
-func (p *RerunPlan) parameters() *RerunBulk {
-	s := p.Spec
-	return &RerunBulk{
-		Where: s.Where, Queues: s.Queues, FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused,
-		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated, Skip: s.Skip, Replace: s.Replace,
-		Downstream: p.downstream != nil, Repeat: s.Repeat, Allow: s.Allow, LeftUndone: p.leftUndone,
+func (p *RerunPlan) parameters() *dlqtype.RerunBulk {
+	o := p.Spec.Options
+	o.From, o.Strict, o.DryRun = 0, false, false // they concern only the plan
+	return &dlqtype.RerunBulk{
+		Where: p.Spec.Where, Queues: p.Spec.Queues, RerunOptions: o, Unevaluated: p.Unevaluated, Downstream: p.downstream != nil, LeftUndone: p.leftUndone,
 	}
 }
 
 // rules returns how the plan makes the dry run of a tree.
 func (p *RerunPlan) rules() rerun.Selected {
-	o := p.parameters().options()
+	o := p.parameters().RerunOptions
 	o.DryRun = true
 	return rerun.Selected{Options: o, NewestRun: p.newestRun}
 }

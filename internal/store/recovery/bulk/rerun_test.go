@@ -48,7 +48,7 @@ func (f rerunFixture) liveJobs() int { return f.QueryInt(`SELECT count(*) FROM c
 func TestBulkRerunRepeatsWorkAgainOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	f := newRerunFixture(t, 3)
-	first, overlapping := f.start(store.RerunBulkSpec{}), f.start(store.RerunBulkSpec{Again: true})
+	first, overlapping := f.start(store.RerunBulkSpec{}), f.start(store.RerunBulkSpec{RerunOptions: store.RerunOptions{Again: true}})
 	plan, err := f.PlanRerunBulk(t.Context(), store.RerunBulkSpec{Where: []string{"kind=task"}})
 	require.NoError(t, err)
 	require.Contains(t, plan.Warnings[0], "bulk operation 1 has yet to rerun")
@@ -59,7 +59,7 @@ func TestBulkRerunRepeatsWorkAgainOnlyOnRequest(t *testing.T) {
 	require.Equal(t, reasons{"rerun_before": 3}, f.RunBulk(f.start(store.RerunBulkSpec{})).RefusedBy)
 	require.Equal(t, 2, f.liveJobs())
 
-	again := f.RunBulk(f.start(store.RerunBulkSpec{Where: []string{"state=completed"}, Again: true}))
+	again := f.RunBulk(f.start(store.RerunBulkSpec{Where: []string{"state=completed"}, RerunOptions: store.RerunOptions{Again: true}}))
 	require.EqualValues(t, 1, again.Matched, "two runs of one tree count once")
 	require.Equal(t, reasons{"not_ended": 2}, again.RefusedBy)
 	require.Equal(t, 3, f.liveJobs())
@@ -142,6 +142,15 @@ func TestBulkRerunFollowsItsCanaryAndPace(t *testing.T) {
 	step := f.MustStepBulk(id)
 	require.EqualValues(t, 2, step.Trees)
 	require.Greater(t, step.Wait, 30*time.Minute)
+}
+
+func TestBulkRerunRejectsTheOptionsOfASingleRerun(t *testing.T) {
+	t.Parallel()
+	f := newRerunFixture(t, 1)
+	for _, o := range []store.RerunOptions{{From: 1}, {DryRun: true}} {
+		_, err := f.StartRerunBulk(t.Context(), store.RerunBulkSpec{Where: []string{"kind=task"}, RerunOptions: o}, storetest.Actor())
+		require.ErrorIs(t, err, store.ErrBadFilter)
+	}
 }
 
 func TestBulkRerunChecksTreesBeyondItsPlanInTheirTurn(t *testing.T) {

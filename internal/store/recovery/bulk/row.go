@@ -144,7 +144,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 		b.Filter, err = deadletter.DecodeFilter(filter)
 		err = cmp.Or(err, deadletter.DecodeOptions(options, &b.Options))
 	case KindRerun:
-		b.Rerun = &RerunBulk{}
+		b.Rerun = &dlqtype.RerunBulk{}
 		err = decodeJSON(filter, b.Rerun)
 	default: // its filter was applied at the start, so an unknown field does no harm
 		b.Live = &dlqtype.JobBulk{}

@@ -34,6 +34,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
@@ -50,24 +51,7 @@ import (
 )
 
 // Options select what is repeated, in a rerun of any sort. Package store documents the fields.
-type Options struct {
-	From    tree.ID         // zero: none
-	FromKey string          // "": none
-	FansOut map[string]bool // by kind
-	DryRun  bool            // nothing is written
-
-	AllowUndone bool // accept an undo that did not complete
-	UndoReused  bool // start the undo job even if work is reused
-
-	Skip    []string   // keys
-	Repeat  []string   // keys or kinds of once-only jobs that run although their work has happened
-	Replace bool       // end what is left of the old tree
-	Strict  bool       // refuse if there is a finding
-	Allow   tree.Allow // the findings that do not stop it
-
-	Again          bool // in a bulk rerun or a repair, accept work that has been rerun before; a single rerun only warns of that
-	RepeatOnceOnly bool // accept that effects run again; a bulk rerun or a repair also needs it for jobs that an operator completed
-}
+type Options = dlqtype.RerunOptions
 
 // Job is a job of the old tree.
 type Job struct {

@@ -192,7 +192,7 @@ func writeDetached(a *app.App, id dlqtype.BulkID) {
 type bulkWatcher struct {
 	filter   *deadletter.DeadFilter // as it may be printed
 	live     *dlqtype.JobBulk       // likewise
-	rerun    *bulk.RerunBulk        // likewise
+	rerun    *dlqtype.RerunBulk     // likewise
 	app      *app.App
 	progress *term.Progress // nil: none
 

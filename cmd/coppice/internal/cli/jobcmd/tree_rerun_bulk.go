@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -191,14 +192,14 @@ func rerunBulkSummary(b *bulk.Bulk) string {
 }
 
 // describeRerunOutcomes counts the new trees by outcome.
-func describeRerunOutcomes(r *bulk.RerunBulk) string {
+func describeRerunOutcomes(r *dlqtype.RerunBulk) string {
 	o := r.Outcomes
 	return fmt.Sprintf("%s completed, %s failed, %s cancelled", human.Count(o.Completed), human.Count(o.Failed), human.Count(o.Cancelled)) +
 		app.TextIf(o.Live > 0, ", "+human.Count(o.Live)+" still live") + app.TextIf(o.Unknown > 0, ", "+human.Count(o.Unknown)+" not recorded")
 }
 
 // describeRerunOptions lists the options of a bulk rerun by their flag names.
-func describeRerunOptions(r *bulk.RerunBulk) string {
+func describeRerunOptions(r *dlqtype.RerunBulk) string {
 	return strings.Join(app.Without([]string{
 		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"), app.TextIf(r.Downstream, "downstream"),
 		app.TextIf(r.RepeatOnceOnly, "repeat once-only"), app.TextIf(r.AllowUndone, "allow undone"), app.TextIf(r.UndoReused, "undo reused"),
