@@ -37,7 +37,7 @@ func fixedColumns() map[string][]string {
 		// Ticks are dates in a calendar, which cannot move. Each schedule has a clock that moves forward instead.
 		"schedules": {
 			"created_at", "updated_at", "start_at", "end_at", "version_seen_at", "seen_at", "removed_at", "paused_at", "cursor_at",
-			"paced_at", "due_at", "error_at", "outdated_at", "expired_from", "expired_through", "file_loaded_at",
+			"paced_at", "due_at", "error_at", "expired_from", "expired_through", "file_loaded_at",
 		},
 		"periods":       {"starts_at", "tick"},
 		"period_runs":   {"starts_at", "tick"},

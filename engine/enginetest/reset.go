@@ -95,8 +95,7 @@ const startOverSQL = `WITH served AS (
 )
 UPDATE {s}.schedules SET paused_at = NULL, paused_by = NULL, note = NULL, cursor_at = now(), paced_at = NULL, due_at = now(),
 	watching = false, covered = '{}', backfill = NULL, clock_offset_us = 0, runs_started = 0, ticks_skipped = 0, ticks_missed = 0,
-	error = NULL, error_at = NULL, covered_before = NULL, expired_from = NULL, expired_through = NULL
-WHERE set_config('coppice.knows_schedule_params', 'on', true) = 'on' AND set_config('coppice.knows_schema', '2147483647', true) <> ''`
+	error = NULL, error_at = NULL, covered_before = NULL, expired_from = NULL, expired_through = NULL`
 
 func resetIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 	if err := checkForeignKeys(ctx, db, tx); err != nil {

@@ -75,19 +75,6 @@ func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
 			b.requireWork("mail 01")
 			b.requireMissingDays()
 		},
-		"a backfill does not shut out the only schedulers unannounced": func(b *backfills) {
-			b.runNight(2)
-			plan := schedule.BackfillOptions{Missing: true, DryRun: true}
-			defer b.exec(`UPDATE coppice.workers SET finalizes = '{}'`)
-			b.exec(`UPDATE coppice.workers SET finalizes = '{night,pipeline:s}'`)
-			require.Empty(b.t, b.begin(plan).Warning)
-			b.exec(`UPDATE coppice.workers SET knows_run_leases = NULL`)
-			require.Contains(b.t, b.begin(plan).Warning, "upgrade one first")
-			b.exec(`UPDATE coppice.schedules SET kind = 'pipeline:s', owner = 'coppice work'`)
-			_, err := b.Backfill(b.t.Context(), "s", missing, ann())
-			require.ErrorContains(b.t, err, "upgrade one first")
-			require.Empty(b.t, b.begin(ticksOfDays(1, 1)).Warning)
-		},
 		"the status suggests no second backfill": func(b *backfills) {
 			advice := func() (commands []string) {
 				status, err := dlq.New(b.client.Store()).Status(b.t.Context(), dlq.StatusFilter{})

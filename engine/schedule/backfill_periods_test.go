@@ -27,9 +27,7 @@ func TestBackfillOfMissingPeriods(t *testing.T) {
 			plan := b.begin(missing)
 			require.Equal(b.t, []string{"2099-03-02..2099-03-03,2099-03-05..2099-03-06", "2099-03-04", "2099-03-05"},
 				[]string{plan.Periods, plan.Retryable, plan.Continued})
-			require.Positive(b.t, b.jobs.QueryInt(`SELECT needs_schema FROM coppice.schedules`))
 			b.requireWork("load 02", "mail 02", "load 03", "mail 03", "mail 05", "load 06", "mail 06")
-			require.Zero(b.t, b.jobs.QueryInt(`SELECT needs_schema FROM coppice.schedules`))
 			b.retryDeadLetters()
 			require.Zero(b.t, b.begin(missing).Ticks)
 			b.requireWork("mail 04")
@@ -123,7 +121,6 @@ func TestBackfillReadsTheRecord(t *testing.T) {
 			b.runNight(3)
 			b.redefine(func(def *schedule.Definition) { def.Cron = "0 3 * * *" })
 			require.Equal(b.t, "2099-03-02", b.begin(ticksOfDays(2, 3)).Periods)
-			require.Zero(b.t, b.jobs.QueryInt(`SELECT needs_schema FROM coppice.schedules`))
 			b.requireWork("load 02", "mail 02")
 		},
 		"one that an older release began finishes": func(b *backfills) {

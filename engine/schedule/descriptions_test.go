@@ -36,7 +36,7 @@ func TestDescriptions(t *testing.T) { //nolint:tparallel // the scenarios share 
 			f.runDue(old)
 			requireText(f, "Sales\nby day")
 			require.Empty(f.t, column[int](f, `SELECT 1 FROM coppice.jobs j WHERE j::text LIKE '%Sales%'
-				UNION SELECT 1 FROM coppice.schedules WHERE needs_schema > 0 OR job::text || params::text LIKE '%Sales%'`))
+				UNION SELECT 1 FROM coppice.schedules WHERE job::text || params::text LIKE '%Sales%'`))
 
 			f.exec(`UPDATE coppice.schedules SET version = $1`, plain) // as after a rollback to 0.4.0
 			f.runDue(old)

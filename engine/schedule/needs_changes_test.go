@@ -41,7 +41,6 @@ func TestNothingBypassesANeed(t *testing.T) {
 		"encrypted triggers, inserts and reruns, also with other params": func(f *feeds) {
 			f.useKeys("a")
 			f.firstNight(sumOfLoad)
-			require.Positive(f.t, f.jobs.QueryInt(`SELECT needs_schema FROM coppice.schedules WHERE name = 'down'`))
 			require.NoError(f.t, f.insertDown(`{"day": "2099-03-02", "region": "eu"}`, nil))
 			require.NoError(f.t, f.insertDown(`{"day": "2099-03-03", "region": "us"}`, nil))
 			f.jobs.MustCancel(f.newest("sum"), engine.ScopeTree)

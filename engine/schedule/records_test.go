@@ -227,6 +227,36 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 			f.succeeds(f.client.Store().RerunTree(f.t.Context(), root, store.RerunOptions{}, ann()))
 			f.requireRecords("1 running")
 		},
+		"the rerun of a forgotten run takes its period from its args, and its position from its tick": func(f *fixture) {
+			def := atFour()
+			def.Cron = "0 4,6 * * *"
+			f.define(def)
+			f.at(march(1, 4))
+			f.endLast()
+			f.at(march(1, 6))
+			f.endLast()
+			root := f.get().Last.JobID
+			require.NoError(f.t, f.Delete(f.t.Context(), "s", ann()))
+			def.Params[0].Date = "-1d"
+			f.define(def)
+			f.succeeds(f.client.Store().RerunTree(f.t.Context(), root, store.RerunOptions{}, ann()))
+			require.Equal(f.t, []string{"2099-03-01 1 tick " + root.String()},
+				column[string](f, `SELECT concat_ws(' ', value, r.position, cause, rerun_of) FROM coppice.period_runs r`))
+		},
+		"the rerun of a forgotten trigger has a period only with the usual params": func(f *fixture) {
+			f.define(atFour())
+			for _, given := range []map[string]string{{"day": "2099-03-02", "region": "us"}, {"day": "2099-03-03"}} {
+				f.succeeds(f.TriggerWith(f.t.Context(), "s", schedule.TriggerOptions{Params: given}, ann()))
+				f.endLast()
+				root := f.get().Last.JobID
+				f.exec(`TRUNCATE coppice.periods, coppice.period_runs, coppice.period_steps, coppice.schedule_runs`)
+				rerun, err := f.client.Store().RerunTree(f.t.Context(), root, store.RerunOptions{}, ann())
+				require.NoError(f.t, err)
+				require.Equal(f.t, []string{given["day"]}, column[string](f, `SELECT coalesce(value, named_value) FROM coppice.period_runs`))
+				f.succeeds(f.client.Cancel(f.t.Context(), rerun.Tree, engine.ScopeTree, ann()))
+				require.Equal(f.t, []bool{given["region"] == ""}, column[bool](f, `SELECT count(*) = 1 FROM coppice.periods`))
+			}
+		},
 		"a wrong record is found and repaired": func(f *fixture) {
 			f.define(atFour())
 			f.at(march(1, 4))

@@ -39,7 +39,6 @@ CREATE TABLE coppice.workers (
   reload_failed_at     timestamptz,
   secret_names         text[], -- of the variables that its files list in "secrets"
   serves_folder        boolean,
-  checks_once          boolean,
   files_changed_at     timestamptz,
   files_read_at        timestamptz,
   refused_secret_names text[],

@@ -40,12 +40,9 @@ CREATE TABLE coppice.schedules (
   error_at            timestamptz,
   params              json, -- the declared ones; NULL: none
   continue_on_failure boolean NOT NULL DEFAULT false,
-  outdated_program    text, -- the last one that tried to run it without knowing these settings
-  outdated_at         timestamptz,
   covered_before      bigint[], -- These say which periods may have run although they have no record: covered as it was before there were records of this kind, and the first and last start of the records that have expired.
   expired_from        timestamptz,
   expired_through     timestamptz,
-  needs_schema        integer NOT NULL DEFAULT 0, -- The oldest program version that can run the schedule as it is now; 0: any.
   descriptions        jsonb, -- {"schedule": TEXT, "params": {NAME: TEXT}, "steps": {NAME: TEXT}}, without what is empty. NULL: there are none.
   has_needs           boolean NOT NULL DEFAULT false,
   file_digests        text[], -- of the pipeline's file, in the order in which they first appeared
@@ -121,63 +118,6 @@ END $$;
 
 CREATE TRIGGER undo_job_waits AFTER UPDATE OF job_id ON coppice.failures FOR EACH ROW
   WHEN (NEW.undoes AND NEW.job_id IS NOT NULL) EXECUTE FUNCTION coppice.hold_undo_job();
-
--- Programs up to release 0.3.0 know neither params nor continue_on_failure. They may pause and resume such a schedule, and mark it as
--- removed. Their other writes fail, which also rolls back any job that they have inserted. When one then stores its error, the schedule
--- records the program instead, because it is not failing as long as a newer scheduler runs it.
-CREATE FUNCTION coppice.guard_schedule() RETURNS trigger LANGUAGE plpgsql AS
-$$ BEGIN
-  IF current_setting('coppice.knows_schedule_params', true) = 'on' THEN
-    RETURN NEW;
-  ELSIF TG_NAME = 'note_outdated_scheduler' THEN
-    NEW.error := OLD.error;
-    NEW.error_at := OLD.error_at;
-    NEW.outdated_at := now();
-    NEW.outdated_program := format('%s (role %s, from %s)', coalesce(nullif(current_setting('application_name'), ''), 'a program'),
-      session_user, coalesce(host(inet_client_addr()), 'the database''s host'));
-  ELSIF (NEW.runs_started, NEW.version) <> (OLD.runs_started, OLD.version)
-      OR (NEW.paused_at, NEW.note) IS NOT DISTINCT FROM (OLD.paused_at, OLD.note) AND NEW.removed_at IS NULL THEN
-    RAISE EXCEPTION 'this program is too old for schedule %, which has params or continues on failure; use a release of Coppice after 0.3.0',
-      OLD.name USING ERRCODE = 'object_not_in_prerequisite_state';
-  END IF;
-  RETURN NEW;
-END $$;
-
-CREATE TRIGGER guard_schedule BEFORE UPDATE OF runs_started, cron ON coppice.schedules FOR EACH ROW
-  WHEN (OLD.params IS NOT NULL OR OLD.continue_on_failure) EXECUTE FUNCTION coppice.guard_schedule();
-
-CREATE TRIGGER note_outdated_scheduler BEFORE UPDATE OF error_at ON coppice.schedules FOR EACH ROW
-  WHEN ((OLD.params IS NOT NULL OR OLD.continue_on_failure) AND NEW.error_at = now())
-  EXECUTE FUNCTION coppice.guard_schedule();
-
--- A program that is older than needs_schema may pause and resume the schedule, and mark it as removed. It knows only part of a backfill,
--- so the rest is kept. Its other writes fail, as does a pause that would drop a queued tick. Its error is recorded as in guard_schedule.
-CREATE FUNCTION coppice.require_schema() RETURNS trigger LANGUAGE plpgsql AS
-$$ BEGIN
-  IF nullif(current_setting('coppice.knows_schema', true), '')::integer >= OLD.needs_schema THEN
-    RETURN NEW;
-  ELSIF TG_NAME = 'note_older_schema' THEN
-    NEW.error := OLD.error;
-    NEW.error_at := OLD.error_at;
-    NEW.outdated_at := now();
-    NEW.outdated_program := format('%s (role %s, from %s)', coalesce(nullif(current_setting('application_name'), ''), 'a program'),
-      session_user, coalesce(host(inet_client_addr()), 'the database''s host'));
-    RETURN NEW;
-  ELSIF (NEW.runs_started, NEW.version, NEW.params::text) IS DISTINCT FROM (OLD.runs_started, OLD.version, OLD.params::text)
-      OR ((NEW.paused_at, NEW.note) IS NOT DISTINCT FROM (OLD.paused_at, OLD.note) AND NEW.removed_at IS NULL)
-      OR (NEW.paused_at IS NOT NULL AND NEW.ticks_skipped <> OLD.ticks_skipped) THEN
-    RAISE EXCEPTION 'this program is too old for schedule %; use a release of Coppice with schema version % or later',
-      OLD.name, OLD.needs_schema USING ERRCODE = 'object_not_in_prerequisite_state';
-  END IF;
-  NEW.needs_schema := OLD.needs_schema;
-  NEW.backfill := (OLD.backfill::jsonb || jsonb_build_object('paused', NEW.backfill -> 'paused'))::json;
-  RETURN NEW;
-END $$;
-
-CREATE TRIGGER require_schema BEFORE UPDATE OF runs_started, cron, params ON coppice.schedules FOR EACH ROW
-  WHEN (OLD.needs_schema > 0) EXECUTE FUNCTION coppice.require_schema();
-CREATE TRIGGER note_older_schema BEFORE UPDATE OF error_at ON coppice.schedules FOR EACH ROW
-  WHEN (OLD.needs_schema > 0 AND NEW.error_at = now()) EXECUTE FUNCTION coppice.require_schema();
 
 -- Sets the deadlines of a run aside while it waits for its turn, so that no reaper of any release cancels it. The transaction has
 -- inserted or locked the jobs. It uses the primary keys and jobs_tree.

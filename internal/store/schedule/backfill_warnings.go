@@ -31,12 +31,8 @@ func (s *Selection) warn(ctx context.Context, running []*BackfillPeriod) error {
 	if s.state.Outdates, err = standing.Outdates(ctx, s.db, s.tx, repeated); err != nil {
 		return err
 	}
-	older, err := s.checkOlderWorkers(ctx, s.state)
-	if err != nil {
-		return err
-	}
 	stalled, err := s.warnOfStalled(ctx, running)
-	s.warning = strings.Join(slices.Concat(older, stalled, s.sumUpFindings(running), s.warnOfSkips(running), otherUnit), ". Also, ")
+	s.warning = strings.Join(slices.Concat(stalled, s.sumUpFindings(running), s.warnOfSkips(running), otherUnit), ". Also, ")
 	return err
 }
 

@@ -10,9 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
-// writesRecords tells the trigger on schedule_runs that this program records periods itself.
-const writesRecords = `set_config('coppice.records_periods', 'on', true)`
-
 // unrecorded says which periods may have run although they have no record.
 type unrecorded struct {
 	coveredBefore               coverage  // the ticks that ran before the upgrade, or while the periods were of another kind

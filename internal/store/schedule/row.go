@@ -120,7 +120,7 @@ type locked struct {
 func txOptions() pgdb.TxOptions {
 	return pgdb.TxOptions{
 		Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait, PoolWait: pgdb.ShortPoolWait,
-		Set: `set_config('idle_in_transaction_session_timeout', '20s', true), ` + writesRecords + `, ` + KnowsSettings(),
+		Set: `set_config('idle_in_transaction_session_timeout', '20s', true)`,
 	}
 }
 
@@ -253,8 +253,7 @@ const saveSQL = `UPDATE {s}.schedules SET owner = $2::text, versions = coalesce(
 	seen_at = $5::timestamptz, removed_at = $6::timestamptz, paused_at = $7::timestamptz, paused_by = $8::text, note = $9::text,
 	cursor_at = $10::timestamptz, paced_at = $11::timestamptz, due_at = $12::timestamptz, watching = $13::boolean,
 	covered = coalesce($14::bigint[], '{}'), backfill = $15::text::json, runs_started = $16::bigint, ticks_skipped = $17::bigint,
-	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz, needs_schema = $21::integer, has_needs = $22::boolean,
-	outdated_at = CASE WHEN $21::integer >= needs_schema THEN outdated_at END WHERE name = $1::text`
+	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz, has_needs = $21::boolean WHERE name = $1::text`
 
 // save queues the writes of the row and of the runs that changed.
 func (s *locked) save(ctx context.Context) error {
@@ -270,7 +269,7 @@ func (s *locked) save(ctx context.Context) error {
 		s.Name, pgdb.OrNull(s.Owner), s.versions, orNull(s.versionSeenAt), orNull(s.seenAt), orNull(s.removedAt),
 		orNull(s.PausedAt), pgdb.OrNull(s.PausedBy), pgdb.OrNull(s.Note), s.cursor, orNull(s.pacedAt), orNull(s.dueAt), s.watching,
 		[]int64(s.covered), backfill, s.RunsStarted, s.TicksSkipped, s.TicksMissed, pgdb.OrNull(s.Error), orNull(s.ErrorAt),
-		s.neededSchema(), s.hasNeeds)
+		s.hasNeeds)
 	if err != nil {
 		return err
 	}

@@ -253,7 +253,7 @@ const recordErrorSQL = `UPDATE {s}.schedules SET error = $2::text, error_at = no
 // recordError shows a failure in the schedule's status, if it can. The caller reports it too.
 func recordError(ctx context.Context, db *pgdb.DB, name string, failure error) {
 	text := tree.CleanText(failure.Error(), tree.MaxErrorBytes)
-	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: 5 * time.Second, Set: KnowsSettings()}
+	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: 5 * time.Second}
 	_ = db.Batch(ctx, o, pgdb.Step{SQL: db.SQL(recordErrorSQL), Args: []any{name, text}})
 }
 

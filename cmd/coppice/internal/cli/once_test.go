@@ -280,20 +280,6 @@ func TestOnceWarnsOfAPipelineWithoutPeriods(t *testing.T) {
 	assert.Contains(t, d.start("--dry-run").err, "each tick, trigger or insert is new work")
 }
 
-func TestStatusAndDoctorNameAnOlderWorkerOfOnceOnlyJobs(t *testing.T) {
-	t.Parallel()
-	d := newPayroll(t, payrollPipeline)
-	d.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) VALUES
-		(901, now() + interval '1 hour', 11, '', 'old', '{p}', '{}'), (902, now() + interval '1 hour', 12, '', 'old', '{mail}', '{}')`)
-	for _, command := range []string{"status", "doctor"} {
-		got := d.run(command).out
-		assert.Contains(t, got, "worker 901 (old, pid 11) of an older release", command)
-		assert.NotContains(t, got, "worker 902", command)
-	}
-	d.runWords(`job insert --kind send --queue mail --dedup-key mail:1 --once-for 1h`).ok()
-	assert.Contains(t, d.run("status").out, "worker 902")
-}
-
 func TestANewRowOfAnUnfinishedStepAsksOnlyIfAPaidRowIsGone(t *testing.T) {
 	t.Parallel()
 	for people, want := range map[string]struct {

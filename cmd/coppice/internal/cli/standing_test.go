@@ -257,8 +257,7 @@ func TestStatusSuggestsNoRunThatCannotHelp(t *testing.T) {
 	f.drain("orders", "report")
 
 	const day = `{"name": "day", "date": "-1d"}`
-	const redefine = `SELECT set_config('coppice.knows_schedule_params', 'on', true), set_config('coppice.knows_schema', '9999', true);
-		UPDATE {s}.schedules SET cron = '@manual', params = '[` + day + `, %s]' WHERE name = 'orders'`
+	const redefine = `UPDATE {s}.schedules SET cron = '@manual', params = '[` + day + `, %s]' WHERE name = 'orders'`
 	f.exec(fmt.Sprintf(redefine, `{"name": "mode", "default": "usual"}`))
 	f.schedule("trigger orders --param day=2025-03-01 --param mode=full --yes").ok()
 	f.jobs.Kill(f.worker, "orders", 1)

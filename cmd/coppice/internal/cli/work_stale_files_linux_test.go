@@ -61,19 +61,6 @@ func TestARollbackAfterACrashAppliesAtOnce(t *testing.T) {
 	assert.Equal(t, "false", w.column(`SELECT job::text LIKE '%extra%' FROM {s}.schedules`))
 }
 
-func TestTheStatusNamesAnOlderWorkerThatIgnoresLatest(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	w := startReloading(t, newFixture(t))
-	w.put("sync", "schedule: '@yearly'\nsteps: {s: {script: ':'}}")
-	w.deploy("report", "schedule: '@yearly'\nsteps: {s: {script: ':', needs: {step: sync:s, latest: true}}}")
-	w.awaitColumn("2", `SELECT count(*) FROM {s}.schedules`)
-	assert.Empty(t, w.problemsOf("old_worker"))
-	w.exec("UPDATE " + w.Schema + ".workers SET checks_once = NULL")
-	assert.Len(t, w.problemsOf("old_worker"), 1)
-	assert.Contains(t, w.run("status").out, `queue report has needs with "latest"`)
-}
-
 func TestTheSalesExampleKeepsItsTotalsThroughADeployedFix(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

@@ -48,8 +48,6 @@ func (p *Problem) canJoinGroup() bool {
 	switch p.Type {
 	case NoWorker:
 		return !strings.HasPrefix(p.Queue, backlog.LocalRunPrefix) && (p.Change == nil || p.Change.Action == "restore")
-	case NoScheduler:
-		return !slices.Contains(p.Command, "doctor") // its scheduler is running, but too old
 	case BlockedSchedule:
 		return !p.details.Repeats && (p.Change == nil || p.Change.RootID == 0)
 	case MissingPeriods:

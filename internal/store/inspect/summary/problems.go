@@ -105,7 +105,6 @@ func (p Problem) isSerious() bool {
 type findings struct {
 	jobs      []jobGroup
 	starts    []startFault
-	unchecked []uncheckedQueue
 	schedules []lateSchedule
 	missing   []missingPeriods
 	runs      []unfinishedRun
@@ -122,7 +121,6 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 	return slices.Concat([]pgdb.Step{
 		{SQL: db.SQL(jobGroupsSQL), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
-		{SQL: db.SQL(uncheckedQueuesSQL), Args: args, Rows: pgdb.ScanRows(&f.unchecked, pgx.RowToStructByPos[uncheckedQueue])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},
 		{SQL: db.SQL(unfinishedRunsSQL), Args: args, Rows: pgdb.ScanRows(&f.runs, pgx.RowToStructByPos[unfinishedRun])},
@@ -134,7 +132,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 
 // problems returns all problems, without their changes: by type, then those that need attention, then the largest.
 func (f *findings) problems() []Problem {
-	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem), uncheckedProblems(f.unchecked), f.needs.problems(),
+	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem), f.needs.problems(),
 		f.pipelines.addProblems(append(scheduleProblems(f.schedules), missingProblems(f.missing)...)),
 		droppedTickProblems(f.runs), slowStepProblems(f.longSteps), addUnwritten(pgdb.Column(f.expiring, expiring.problem), f.unwritten))
 	types := ProblemTypes()

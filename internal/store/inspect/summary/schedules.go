@@ -38,8 +38,6 @@ type lateSchedule struct {
 	Cron, Zone  string
 	Cursor, End *time.Time
 	Now         time.Time // less its jitter
-
-	Outdated bool // a program that is too old for it has tried to run it
 }
 
 // lateSchedulesSQL reads the first entries of schedules_pkey, the newest runs of each (schedule_runs_pkey), and the tree that is
@@ -47,10 +45,10 @@ type lateSchedule struct {
 var lateSchedulesSQL = `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
 	` + age("CASE WHEN s.overdue THEN s.due_at WHEN r.behind THEN r.scheduled_at END") + `,
 	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false),
-	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond', s.outdated
+	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond'
 FROM (
 	SELECT name, queues, owner, due_at, paused_at, on_overlap, coalesce(error IS NULL AND ` + jobsql.ScheduleOverdue + `, false) AS overdue,
-		cron, zone, end_at, clock_offset_us, jitter_us, continue_on_failure, (outdated_at >= due_at) IS TRUE AS outdated,
+		cron, zone, end_at, clock_offset_us, jitter_us, continue_on_failure,
 		CASE WHEN watching AND owner IS NOT NULL THEN (SELECT bool_and(w.stopping) FROM {s}.workers w
 			WHERE w.expires_at > now() AND schedules.kind = ANY (w.kinds || w.finalizes)) END AS draining,
 		CASE WHEN watching AND on_missed = 'all' THEN greatest(cursor_at, start_at) END AS cursor_at
@@ -111,11 +109,6 @@ func (l lateSchedule) problem(ticks Count) Problem {
 			p.owner = l.Owner
 			p.Text += "; start " + l.Owner + ", which declares it"
 			p.Command = []string{"schedule", "list"}
-		}
-		if l.Outdated {
-			p.Text = fmt.Sprintf("schedule %s is overdue by %s because its scheduler is too old for it; upgrade that program",
-				l.Name, human.Duration(l.Wait))
-			p.Command = []string{"doctor"}
 		}
 		return p
 	}

@@ -11,9 +11,9 @@
 //  5. One problem gets one next command, which has been checked: advice.go.
 //
 // same_work.go says which runs are a period's work at all. maybe_same.go lists those that only may be, and possibly_outdated.go
-// finds what was built on their periods.
+// finds what was built on their periods. forgotten_runs.go finds the period of a rerun whose original has no record.
 //
-// A need must stop being met in the very commit that starts a repeat, whichever release makes that commit. The parts of rules 1 to 3
+// A need must stop being met in the very commit that starts a repeat, whichever statement starts it. The parts of rules 1 to 3
 // that decide this are therefore SQL functions. Each rule has one file of them in migrations/schema: 23_standing.sql, 24_outdated.sql and
 // 25_pending.sql. This package calls them.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -96,6 +97,11 @@ func (r *Repair) rebuild(ctx context.Context, d *draft, by storetype.By) error {
 	skipped, err := r.insertRebuilt(ctx, d)
 	if err != nil {
 		return err
+	}
+	if len(r.Earlier) > 0 { // a run with needs must have a record when it supersedes another
+		if err := standing.RecordRerunOfForgotten(ctx, d.db, d.tx, r.Earlier[0], d.out.Tree); err != nil {
+			return err
+		}
 	}
 	if err := d.takeOver(ctx, d.out.Queues[0], skipped, r.Earlier, by); err != nil {
 		return err

@@ -265,6 +265,11 @@ func (d *draft) write(ctx context.Context, _ gate.Assessed, by storetype.By) (_ 
 	if err := d.setDeadlines(ctx); err != nil {
 		return d.out, err
 	}
+	if root.inSchedule {
+		if err := standing.RecordRerunOfForgotten(ctx, d.db, d.tx, root.ID, d.out.Tree); err != nil {
+			return d.out, err
+		}
+	}
 	skipped := pgdb.Column(those(d.jobs, (*job).isSkippedStep), func(j *job) tree.ID { return j.next.id })
 	if err := d.takeOver(ctx, root.queue, skipped, []tree.ID{root.ID}, by); err != nil {
 		return d.out, err

@@ -44,11 +44,8 @@ func copyRuns(ctx context.Context, from *pgdb.DB, to pgx.Tx, roots []int64) erro
 	return nil
 }
 
-// copyPeriods copies all records. It also keeps the trigger on schedule_runs from recording the copied runs again.
+// copyPeriods copies all records.
 func copyPeriods(ctx context.Context, from *pgdb.DB, to pgx.Tx) error {
-	if _, err := to.Exec(ctx, `SELECT set_config('coppice.records_periods', 'on', true)`); err != nil {
-		return err
-	}
 	names, err := pgdb.QueryAll(ctx, from, pgdb.AdHoc(), pgx.RowTo[string], `SELECT name FROM {s}.schedules`)
 	if err != nil {
 		return err

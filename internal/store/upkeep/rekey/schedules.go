@@ -10,7 +10,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
 )
 
@@ -62,7 +61,7 @@ func rewriteSchedules(ctx context.Context, db *pgdb.DB, out *Result) error {
 	}
 	for _, name := range names {
 		var r rewriter
-		err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts, Set: schedule.KnowsSettings()}, func(tx pgx.Tx) error {
+		err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
 			r = rewriter{cipher: db.Cipher(), keyID: out.KeyID}
 			return rewriteSchedule(ctx, db, tx, name, &r)
 		})

@@ -8,14 +8,13 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
 
-// scheduleNotes reports schedules that fail, that nothing runs, or that are behind, and programs that are too old for one.
+// scheduleNotes reports schedules that fail, that nothing runs, or that are behind.
 func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []string, err error) {
 	scheduler := schedule.ForStore(st, nil)
 	all, err := readAllPages(func(last schedule.Schedule) ([]schedule.Schedule, error) {
@@ -44,19 +43,6 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 			notes = append(notes, fmt.Sprintf(`schedule %s is %s behind because it runs every missed tick; to drop these, `+
 				`pause and resume it`, name, human.Duration(s.Lag)))
 		}
-	}
-	if err != nil {
-		return notes, err
-	}
-	outdated, err := schedules.ListOutdated(ctx, pgdb.Of(st))
-	for _, o := range outdated {
-		if o.Needs > 0 {
-			notes = append(notes, fmt.Sprintf("%s is too old for schedule %s; it tried to run it %s ago. Upgrade it to a release with schema "+
-				"version %d or later", human.OneLine(o.Program, 250), human.OneLine(o.Schedule, 128), human.Duration(o.Ago), o.Needs))
-			continue
-		}
-		notes = append(notes, fmt.Sprintf("%s is too old for schedule %s, which has params or continues on failure; it tried to run it %s ago. "+
-			"Upgrade it to a release after 0.3.0", human.OneLine(o.Program, 250), human.OneLine(o.Schedule, 128), human.Duration(o.Ago)))
 	}
 	return notes, err
 }
