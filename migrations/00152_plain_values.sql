@@ -93,8 +93,8 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_results ADD is_true boolean;
 
 -- Workers and schedules.
 
--- A worker of an earlier release writes checks_once, and its scheduler writes needs_schema, so neither can work from here on.
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP checks_once;
+-- A worker of an earlier release writes reads_inputs, and its scheduler writes needs_schema, so neither can work from here on.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP reads_inputs, DROP checks_once;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP needs_schema, DROP outdated_program, DROP outdated_at;
 
 -- (end of: workers and schedules.)

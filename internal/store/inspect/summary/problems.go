@@ -44,7 +44,6 @@ const (
 	DifferentFiles     = "different_files"
 	UndeclaredPipeline = "undeclared_pipeline"
 	LostPause          = "lost_pause"
-	OldWorker          = "old_worker"
 )
 
 // ProblemTypes returns the types that have gauges, in the order in which a status lists them.
@@ -95,7 +94,7 @@ func (p Problem) isSerious() bool {
 		return p.NeedsAttention && !p.underRepair
 	case UnhandledKind:
 		return p.Wait > restartTime
-	case EncryptedCondition, OldWorker, UnevenSettings:
+	case EncryptedCondition, UnevenSettings:
 		return true
 	}
 	return false

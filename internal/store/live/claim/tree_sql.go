@@ -27,7 +27,7 @@ const (
 			AND NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = q.queue AND p.paused_at IS NOT NULL OFFSET 0)`
 	// hasHandler is true if a worker of queue q.queue can run job j.
 	hasHandler = `EXISTS (` + workersOfQueue + `
-				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.` + jobsql.IsGroup + ` AND w.reads_inputs) OFFSET 0)`
+				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.` + jobsql.IsGroup + `) OFFSET 0)`
 
 	// nextOfTree lists the jobs that may use the tree's free capacity: its first contenders that a worker could claim.
 	nextOfTree = `SELECT j.id, j.parked FROM (

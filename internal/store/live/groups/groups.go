@@ -58,7 +58,7 @@ func queuesIn(index, due, order string) string {
 	) SELECT queue FROM (
 		SELECT queue FROM names n WHERE NOT EXISTS (SELECT FROM {s}.queues WHERE name = n.queue AND paused_at IS NOT NULL)
 			AND ($2::boolean OR n.queue NOT IN (SELECT unnest(queues) FROM {s}.workers
-				WHERE expires_at > now() AND NOT stopping AND reads_inputs AND kinds || finalizes <> '{}')) OFFSET 0
+				WHERE expires_at > now() AND NOT stopping AND kinds || finalizes <> '{}')) OFFSET 0
 	) q WHERE EXISTS (SELECT FROM (
 		SELECT kind FROM {s}.jobs WHERE queue = q.queue AND ` + index + due + ` ORDER BY ` + order + ` LIMIT nullif($1::integer, 0)
 	) front WHERE ` + jobsql.IsGroup + `))`

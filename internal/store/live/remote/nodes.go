@@ -14,11 +14,11 @@ import (
 // The statements of a copy use workers_pkey. The second waits only for another insert of the same worker.
 const (
 	originalSQL = `SELECT row_to_json(w)::text FROM (
-	SELECT id, started_at, pid, name, host, app_version, queues, kinds, finalizes, reads_inputs, owner
+	SELECT id, started_at, pid, name, host, app_version, queues, kinds, finalizes, owner
 	FROM {s}.workers WHERE id = $1::bigint AND NOT stopping) w`
-	copySQL = `INSERT INTO {s}.workers (id, started_at, pid, name, host, app_version, queues, kinds, finalizes, reads_inputs, owner,
+	copySQL = `INSERT INTO {s}.workers (id, started_at, pid, name, host, app_version, queues, kinds, finalizes, owner,
 		expires_at)
-	SELECT id, started_at, pid, name, host, app_version, queues, kinds, finalizes, reads_inputs, owner,
+	SELECT id, started_at, pid, name, host, app_version, queues, kinds, finalizes, owner,
 		now() + $2::bigint * interval '1 millisecond'
 	FROM json_populate_record(NULL::{s}.workers, $1::text::json) ON CONFLICT (id) DO NOTHING`
 )

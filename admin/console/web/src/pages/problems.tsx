@@ -62,7 +62,7 @@ export function Finding({ icon, tone, title, detail, children }: FindingProps) {
 const icons: Record<string, IconNode> = {
   no_worker: Cpu,
   unhandled_kind: Cpu,
-  old_worker: Cpu,
+  encrypted_condition: Cpu,
   held_jobs: CirclePause,
   backlog: Gauge,
   blocked_schedule: CalendarClock,
@@ -180,7 +180,7 @@ function NextSteps({ problem: { type, cause, queue, kind, limit, schedule, job, 
           Change concurrency
         </Button>
       )}
-      {(stranded || type === "old_worker" || cause === "workers" || cause === "circuit") && (
+      {(stranded || type === "encrypted_condition" || cause === "workers" || cause === "circuit") && (
         <Button href={href("/workers")}>Show workers</Button>
       )}
       {tree && cause === "tree_limit" ? (

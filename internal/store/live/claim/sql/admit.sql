@@ -28,7 +28,7 @@ WITH capacity AS MATERIALIZED (
 		CROSS JOIN LATERAL (
 			SELECT j.id, j.parked, j.priority, j.tree_level FROM "coppice".jobs j
 			WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
-				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group' AND w.reads_inputs) OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
+				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group') OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
 		 ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j) n
 ), examined AS MATERIALIZED (
 	SELECT j.*, f.id AS first, f.running, f.followed, f.parked_for_group, f.id IS NULL OR f.id = j.id AS is_head,

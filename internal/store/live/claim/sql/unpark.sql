@@ -60,7 +60,7 @@ WITH taken AS MATERIALIZED (
 		CROSS JOIN LATERAL (
 			SELECT j.id, j.parked, j.priority, j.tree_level FROM "coppice".jobs j
 			WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
-				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group' AND w.reads_inputs) OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
+				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group') OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
 		 ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j) n WHERE n.parked
 	UNION ALL
 	SELECT j.id FROM (WITH RECURSIVE queues AS (
@@ -74,7 +74,7 @@ WITH taken AS MATERIALIZED (
 		WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT 1) j
 	WHERE j.parked AND NOT (EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues) OFFSET 0)
 			AND NOT EXISTS (SELECT FROM "coppice".queues p WHERE p.name = q.queue AND p.paused_at IS NOT NULL OFFSET 0) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
-				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group' AND w.reads_inputs) OFFSET 0))) n
+				AND (j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OR j.kind = 'coppice.group') OFFSET 0))) n
 ), unlocked AS MATERIALIZED (
 	SELECT l.id FROM next n
 	CROSS JOIN LATERAL (SELECT l.id FROM "coppice".jobs l WHERE l.id = ANY (ARRAY[n.id]) AND l.parked FOR UPDATE SKIP LOCKED) l
