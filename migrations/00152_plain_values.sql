@@ -67,6 +67,11 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 SET LOCAL check_function_bodies = off;
 
 -- Generated from schema/ by make generate: the triggers that change or go.
+DROP TRIGGER IF EXISTS guard_schedule ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS note_outdated_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS require_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS note_older_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS follow_older_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedule_runs;
 -- End of the generated part.
 
 -- The remaining workers have died, or are frozen and may wake. Every renewal, claim and settle names the worker's id, so under a new
@@ -168,4 +173,421 @@ END $$$$;
 -- +goose StatementEnd
 
 -- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_schema;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_values;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_ticks;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_ticks;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_run;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_rerun;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._periods_of;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+  completed boolean;
+  did_work boolean; -- it is known not to have skipped itself
+  path bigint[];
+BEGIN
+  IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  ELSIF OLD.once_ms IS NOT NULL THEN
+    IF OLD.steps IS NOT NULL AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
+      UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
+      WHERE begun_by = OLD.id AND interrupted_at IS NULL;
+    END IF;
+    setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
+  END IF;
+  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
+    RETURN NULL;
+  END IF;
+  SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
+  IF NOT FOUND THEN
+    completed := OLD.closing IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = OLD.id)
+      AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
+    did_work := (SELECT outcome = 'completed' OR value IS NOT NULL FROM results WHERE parent_id = OLD.parent_id AND child_id = OLD.id);
+  END IF;
+  IF completed THEN
+    IF OLD.parent_id IS NOT NULL THEN
+      WITH RECURSIVE above (id, parent_id, parent_round) AS (
+        SELECT OLD.id, OLD.parent_id, OLD.parent_round
+        UNION ALL SELECT j.* FROM above a CROSS JOIN LATERAL (SELECT id, parent_id, parent_round FROM jobs WHERE id = a.parent_id OFFSET 0) j)
+      SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
+    END IF;
+    INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at, worked_at)
+    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
+      CASE WHEN did_work THEN statement_timestamp() END)
+    ON CONFLICT (dedup_key)
+    DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at,
+      worked_at = excluded.worked_at;
+  END IF;
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock(schema_name text, ids bigint[], parents bigint[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET enable_tidscan = on SET lock_timeout = '800ms' AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  name bytea := convert_to(schema_name, 'UTF8');
+  woken text[];
+  skipped bigint[];
+  sender text := coalesce(current_setting('coppice.sender', true), ''); -- which wakes its own workers for the given jobs
+BEGIN
+  IF parents <> '{}' THEN
+    WITH marked AS (
+      UPDATE jobs j SET closing = 'cancelled', closing_by = NULL,
+        closing_why = format('job %s cannot run without its dependency %s, which left without completing', j.id, to_json(d.lacks))
+      FROM (SELECT DISTINCT u.parent FROM unnest(parents) AS u(parent) WHERE coalesce(
+        (SELECT cancelled + removed > 0 AND closing IS NULL FROM jobs WHERE id = u.parent), true)) p,
+        unmet_dependents(schema_name, p.parent, NULL, NULL, NULL) d
+      WHERE j.id = ANY (ARRAY[d.job]) RETURNING j.root_id, j.id, j.queue, j.closing_why
+    ) INSERT INTO audit (root_id, job_id, action, queue, actor, reason) SELECT root_id, id, 'cancel', queue, 'coppice', closing_why FROM marked;
+  END IF;
+  WHILE ids <> '{}' LOOP
+    WITH decided AS MATERIALIZED (
+      SELECT j.id, k.remaining, j.fanned_out, (j.meta ->> 'coppice.open_ms')::bigint AS open_ms, CASE
+        WHEN k.remaining IS NOT NULL OR coalesce((SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
+          (SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
+        WHEN j.fanned_out THEN 'start'
+        WHEN strpos(j.meta::text, '"coppice.if":') > 0 AND j.pending + j.dead = 0 AND conditions_hold(schema_name, j.parent_id, j.meta) IS NOT TRUE
+          THEN CASE WHEN NOT conditions_hold(schema_name, j.parent_id, j.meta) THEN 'skip' ELSE 'evaluate' END
+        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND (j.seal_by > '2210-01-01Z' OR j.waits_for IS NOT NULL)
+          AND current_setting('coppice.releasing', true) IS DISTINCT FROM 'on' THEN 'wait' -- for release_needs
+        ELSE 'start' END AS next
+      FROM unnest(ids) AS u(id) CROSS JOIN LATERAL (
+        SELECT *, strpos(meta::text, '"coppice.fanned_out":"' || id || '"') > 0 AS fanned_out FROM jobs WHERE id = u.id OFFSET 0) j
+      LEFT JOIN LATERAL (SELECT a.key AS remaining FROM ( -- in an order that is unrelated to the one in which they end
+          SELECT key FROM json_array_elements_text((j.meta ->> 'coppice.after')::json) AS a(key) ORDER BY hashtext(key) OFFSET 0) a
+        WHERE CASE WHEN (SELECT true FROM results WHERE parent_id = j.parent_id AND child_key >= a.key AND child_key <= a.key
+          ORDER BY child_key LIMIT 1) IS NULL THEN coalesce( -- with AND, the planner might search all three tables for every key
+            (SELECT strpos(coalesce(meta::text, ''), '"coppice.optional":') > 0 AND parent_id = root_id FROM dead_jobs
+              WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1),
+            (SELECT j.fanned_out OR strpos(j.meta::text, '"coppice.optional":') > 0) -- a subquery reads the metadata only once
+            AND (SELECT true FROM jobs
+              WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE END
+        LIMIT 1) k ON true
+      WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL
+    ), waiting AS (
+      UPDATE jobs j SET waits_for = CASE d.next WHEN 'evaluate' THEN (j.meta ->> 'coppice.if')::json ->> 0 ELSE d.remaining END,
+        age_from = CASE WHEN d.next = 'evaluate' AND j.seal_by > '2210-01-01Z' THEN statement_timestamp() ELSE j.age_from END,
+        seal_by = CASE WHEN d.next = 'evaluate' THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
+      FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next <> 'start'
+    ), started AS (
+      UPDATE jobs j SET waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
+        round = CASE WHEN d.open_ms IS NOT NULL OR j.pending + j.dead > 0 THEN j.round ELSE 0 END, sealed = coalesce(d.open_ms, 0) = 0,
+        meta = CASE WHEN d.fanned_out THEN replace(j.meta::text, '"coppice.open_ms":"0",', '')::json ELSE j.meta END,
+        seal_by = statement_timestamp() + nullif(d.open_ms, 0) * interval '1 millisecond',
+        state = CASE WHEN d.open_ms > 0 OR j.pending > 0 OR j.on_dead <> 'proceed' AND j.dead > j.tolerate_count
+            AND (j.dead::float8 / greatest(j.completed + j.cancelled + j.removed + j.dead, 1))::real > j.tolerate_ratio THEN 'waiting'
+          WHEN j.run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
+      FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next = 'start' AND (j.closing IS NULL) IS TRUE
+      RETURNING j.id, j.root_id, j.parent_id, j.meta, j.pending, j.queue, j.state
+    ), used AS ( -- the dependent may leave no history
+      UPDATE results SET used = true WHERE ctid = ANY (ARRAY(
+        SELECT (SELECT ctid FROM results WHERE parent_id = s.parent_id AND child_key >= a.key AND child_key <= a.key ORDER BY child_key LIMIT 1)
+        FROM (SELECT * FROM started j WHERE coalesce( -- after a retry, which is audited, dead_jobs_tree is slow to search
+            (SELECT true FROM audit WHERE root_id = j.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = j.root_id LIMIT 1)) OFFSET 0) s,
+          json_array_elements_text((s.meta ->> 'coppice.after')::json) AS a(key))) AND used IS NULL
+    ) SELECT array_agg(id) FILTER (WHERE pending > 0), array_agg(DISTINCT queue) FILTER (WHERE state <> 'waiting'),
+      (SELECT array_agg(id) FROM decided WHERE next = 'skip') INTO parents, woken, skipped FROM started;
+    PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
+      CASE WHEN sender <> '' OR strpos(queue, chr(9)) > 0 THEN queue || chr(9) || sender ELSE queue END)
+    FROM unnest(woken) AS queue; -- as _wake, which only its owner may call
+    EXIT WHEN parents IS NULL AND skipped IS NULL;
+    sender := '';
+    ids := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
+      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
+    IF skipped IS NOT NULL THEN
+      ids := ids || skip_steps(schema_name, skipped);
+    END IF;
+  END LOOP;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock_after(schema_name text, parents bigint[], keys text[], doubtful bigint[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET enable_tidscan = on SET lock_timeout = '800ms' AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  name bytea := convert_to(schema_name, 'UTF8');
+  sender text := coalesce(current_setting('coppice.sender', true), '');
+  ids bigint[];
+  locations tid[]; -- of the steps of chains; the calling statement's snapshot keeps them from being reused
+  woken text[];
+BEGIN
+  IF doubtful <> '{}' THEN
+    doubtful := nullif(ARRAY(SELECT u.parent FROM unnest(doubtful) AS u(parent) WHERE (
+      SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 LIMIT 1)), '{}');
+  END IF;
+  SELECT array_agg(c.id), array_agg(c.ctid) FILTER (WHERE doubtful IS NULL AND c.has_one_dependency
+    AND (SELECT closing IS NULL AND (sealed OR seal_by < '2200-01-01Z') FROM jobs WHERE id = u.parent)
+    AND coalesce((SELECT true FROM audit WHERE root_id = c.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = c.root_id LIMIT 1)) IS NULL)
+  INTO ids, locations FROM unnest(parents, keys) AS u(parent, key) CROSS JOIN LATERAL (
+    SELECT id, ctid, root_id, waits_for IS NULL AND strpos(meta ->> 'coppice.after', ',') = 0 AS has_one_dependency
+    FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = u.key
+      AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c;
+  IF locations IS NOT NULL THEN
+    WITH started AS (
+      UPDATE jobs SET claim_seq = claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(run_at, now()), round = 0,
+        sealed = true, seal_by = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
+      WHERE ctid = ANY (locations) AND (NOT sealed AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
+        AND strpos(meta::text, '"coppice.needs":') = 0 AND strpos(meta::text, '"coppice.if":') = 0) IS TRUE
+      RETURNING id, queue
+    ) SELECT ARRAY(SELECT unnest(ids) EXCEPT SELECT id FROM started), ARRAY(SELECT DISTINCT queue FROM started) INTO ids, woken;
+    PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
+      CASE WHEN sender <> '' OR strpos(queue, chr(9)) > 0 THEN queue || chr(9) || sender ELSE queue END)
+    FROM unnest(woken) AS queue; -- as in unblock
+  END IF;
+  IF ids <> '{}' OR doubtful <> '{}' THEN
+    PERFORM unblock(schema_name, ids, doubtful);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_rerun(old_root bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  WITH added AS (
+    INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value, maybe_same)
+    SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value, r.maybe_same
+    FROM period_runs r WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
+  ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
+  IF NOT FOUND THEN
+    UPDATE period_runs SET rerun_of = old_root -- the caller has recorded the new run itself
+    WHERE root_id = new_root AND (SELECT strpos(meta::text, '"coppice.scheduled_at":') > 0 FROM jobs WHERE id = new_root);
+    IF (SELECT strpos(meta::text, '"coppice.schedule":') > 0 FROM jobs WHERE id = new_root)
+        AND NOT EXISTS (SELECT FROM period_runs WHERE root_id = new_root) AND EXISTS (SELECT FROM jobs
+          WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root AND strpos(meta::text, '"coppice.needs":') > 0) THEN
+      RAISE object_not_in_prerequisite_state USING MESSAGE = format('tree %s has steps with needs, and its schedule has been deleted', old_root);
+    END IF;
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_many(
+  batch "${COPPICE_SCHEMA:-coppice}".jobs[], policies text[], parents integer[], ordinals integer[], OUT id bigint, OUT outcome text
+) LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  job jobs := batch[1];
+  earlier bigint; -- the holder of the root's key, in case it ends during the insert
+  holder bigint;
+  path text;
+  keyed jobs[];
+  taken bigint[];
+  held boolean[];
+  omitted boolean[] := array_fill(false, ARRAY[cardinality(batch)]);
+  skipped integer[] := array_fill(0, ARRAY[cardinality(batch)]); -- of each job's children
+  rest jobs[] := '{}';
+  freed text[] := '{}'; -- the keys of the removed rows, which a later job of the tree may take
+  has_new_work boolean; -- a once-only job has got its key; otherwise the tree may be a repeated insert
+BEGIN
+  id := job.id;
+  outcome := 'inserted';
+  keyed := ARRAY(SELECT j FROM unnest(batch) AS j WHERE j.dedup_key IS NOT NULL);
+  IF cardinality(keyed) = 0 THEN
+    PERFORM _insert_rows(batch);
+    RETURN;
+  END IF;
+  IF job.dedup_key IS NOT NULL THEN
+    earlier := (_holder(job.dedup_key)).id;
+  END IF;
+  taken := _insert_rows(keyed);
+  held := ARRAY(
+    SELECT bool_or(u.has_key) AND count(*) = 1
+    FROM (SELECT j.id, j.dedup_key IS NOT NULL FROM unnest(batch) AS j UNION ALL SELECT unnest(taken), false) AS u(id, has_key)
+    GROUP BY u.id ORDER BY u.id);
+  has_new_work := EXISTS (SELECT FROM unnest(keyed) AS j WHERE j.once_key IS NOT NULL AND j.id = ANY (taken));
+
+  FOR i IN 1..cardinality(batch) LOOP
+    job := batch[i];
+    IF held[i] AND job.dedup_key = ANY (freed) AND NOT omitted[parents[i]] THEN
+      held[i] := cardinality(_insert_rows(ARRAY[job])) = 0;
+    END IF;
+    IF i > 1 AND omitted[parents[i]] THEN
+      omitted[i] := true;
+      IF job.dedup_key IS NOT NULL AND NOT held[i] THEN
+        DELETE FROM jobs j WHERE j.id = job.id;
+        freed := array_append(freed, job.dedup_key);
+      END IF;
+    ELSIF held[i] AND policies[i] <> 'skip' AND job.once_key IS NOT NULL AND has_new_work
+      AND NOT EXISTS (SELECT FROM jobs j WHERE j.dedup_key = job.dedup_key COLLATE "C" AND j.once_key IS NULL)
+    THEN -- the check at its start knows the work by that key anyway
+      job.dedup_key := NULL;
+      job.dedup_ms := NULL;
+      batch[i] := job;
+    ELSIF held[i] AND policies[i] <> 'skip' THEN
+      holder := (_holder(job.dedup_key)).id;
+      path := _path(parents, ordinals, i, 'dedup_key');
+      RAISE unique_violation USING COLUMN = path, CONSTRAINT = 'jobs_dedup',
+        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce(
+          (SELECT 'completed job ' || h.job_id || ' until its period ends' FROM completed_holders(ARRAY[job.dedup_key]) h),
+          'live job ' || holder, 'a job that has just ended')),
+        HINT = 'The tree was not inserted. Wait for that job, use another key, or set on_duplicate to skip.';
+    ELSIF held[i] AND i = 1 THEN
+      omitted[i] := true;
+      id := coalesce((_holder(job.dedup_key)).id, earlier);
+      outcome := 'duplicate';
+      IF id IS NULL THEN -- taking the key now would be out of order
+        RAISE serialization_failure USING MESSAGE = 'a dedup key was taken and released during the insert; insert again';
+      END IF;
+    ELSIF held[i] THEN
+      omitted[i] := true;
+      skipped[parents[i]] := skipped[parents[i]] + 1;
+    END IF;
+  END LOOP;
+
+  FOR i IN 1..cardinality(batch) LOOP
+    CONTINUE WHEN omitted[i];
+    job := batch[i];
+    job.pending := job.pending - skipped[i];
+    IF job.dedup_key IS NULL THEN
+      rest := array_append(rest, job);
+    ELSIF skipped[i] > 0 THEN
+      UPDATE jobs j SET pending = job.pending,
+        state = CASE WHEN job.pending > 0 OR NOT j.sealed THEN 'waiting' WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END
+      WHERE j.id = job.id;
+    END IF;
+  END LOOP;
+  PERFORM _insert_rows(rest);
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_document(
+  document text, schema_name text, notify boolean, OUT id bigint, OUT outcome text
+) LANGUAGE plpgsql SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  parents integer[];
+  ordinals integer[];
+  counts integer[];
+  levels integer[];
+  lines integer[];
+  objects text[];
+  current integer; -- the job that an error is about
+  parsed record;
+  job jobs;
+  root jobs;
+  batch jobs[];
+  ids bigint[];
+  policies text[];
+  inherited jsonb[];
+  clash record;
+  field text;
+  written record;
+  has_once_rows boolean := false;
+  blocked boolean := false;
+  checked record;
+BEGIN
+  PERFORM document::json;
+  SELECT * INTO parents, ordinals, counts, levels, lines, objects FROM _split_document(document);
+  BEGIN -- writes nothing, so its subtransaction gets no transaction id
+    FOR i IN 1..cardinality(objects) LOOP
+      current := i;
+      parsed := _read_job(objects[i], i > 1, counts[i], coalesce(inherited[parents[i]], '{}'));
+      inherited[i] := parsed.inherited;
+      blocked := blocked OR parsed.inherited ? 'coppice.after';
+      policies[i] := parsed.on_duplicate;
+      job := parsed.job;
+      has_once_rows := has_once_rows OR (i > 1 AND job.once_ms = 0) IS TRUE;
+      job.id := nextval('job_ids');
+      ids[i] := job.id;
+      IF i = 1 THEN
+        root := job;
+      END IF;
+      job.root_id := root.id;
+      job.parent_id := ids[parents[i]];
+      IF root.tree_limit IS NOT NULL THEN
+        job.tree_limit := root.tree_limit;
+        job.tree_level := levels[i];
+        job.limit_key := coalesce(job.limit_key, ' '); -- jobsql.TreeOnlyKey
+      END IF;
+      batch[i] := job;
+    END LOOP;
+    IF cardinality(batch) > 1 THEN
+      SELECT * INTO clash FROM (
+        SELECT 'key' AS field, j.child_key AS key, j.ordinality::integer AS n,
+          min(j.ordinality::integer) OVER (PARTITION BY j.parent_id, j.child_key) AS first
+        FROM unnest(batch) WITH ORDINALITY AS j WHERE j.child_key IS NOT NULL
+        UNION ALL
+        SELECT 'dedup_key', d.dedup_key, d.n, d.first FROM (
+          SELECT j.dedup_key, j.once_key, j.ordinality::integer AS n, min(j.ordinality::integer) OVER (PARTITION BY j.dedup_key) AS first
+          FROM unnest(batch) WITH ORDINALITY AS j WHERE j.dedup_key IS NOT NULL
+        ) AS d WHERE policies[d.n] IS DISTINCT FROM 'skip' AND num_nulls(d.once_key, (batch[d.first]).once_key) > 0
+      ) AS k WHERE k.n > k.first ORDER BY k.field <> 'key', k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse(clash.field, format('%s is the key of %s too; %s', _quote(clash.key),
+          coalesce(nullif(_path(parents, ordinals, clash.first, ''), ''), 'the root'),
+          CASE clash.field WHEN 'key' THEN 'keys are unique under a parent' ELSE 'only one live job holds a key' END));
+      END IF;
+    END IF;
+    IF blocked THEN
+      checked := _check_dependencies(batch, parents, policies);
+      batch := checked.batch;
+      current := checked.current;
+      IF checked.problem IS NOT NULL THEN
+        PERFORM _refuse('after', checked.problem);
+      END IF;
+    END IF;
+    IF has_once_rows THEN -- as Plan.checkOnceRows
+      SELECT * INTO clash FROM (
+        SELECT r.n, min(r.n) OVER (PARTITION BY coalesce(r.step_key, r.step_kind), r.kind, r.args::jsonb::text) AS first FROM (
+          SELECT b.*, first_value(b.child_key) OVER branch AS step_key, first_value(b.kind) OVER branch AS step_kind FROM (
+            SELECT j.ordinality::integer AS n, j.kind, j.args, j.child_key, j.once_ms,
+              max(j.ordinality) FILTER (WHERE j.parent_id = j.root_id) OVER (ORDER BY j.ordinality) AS step
+            FROM unnest(batch) WITH ORDINALITY AS j
+          ) AS b WINDOW branch AS (PARTITION BY b.step ORDER BY b.n)
+        ) AS r WHERE r.once_ms = 0 AND (r.n > r.step OR r.child_key IS NULL)
+      ) AS k WHERE k.n > k.first ORDER BY k.n LIMIT 1;
+      IF FOUND THEN
+        current := clash.n;
+        PERFORM _refuse('once', format('it has the kind and args of %s, so only one of them would run; remove one, or add an ID that tells them apart',
+          _path(parents, ordinals, clash.first, '')));
+      END IF;
+    END IF;
+  EXCEPTION WHEN invalid_parameter_value OR untranslatable_character OR character_not_in_repertoire THEN
+    GET STACKED DIAGNOSTICS field = COLUMN_NAME;
+    RAISE invalid_parameter_value USING COLUMN = _path(parents, ordinals, current, field),
+      MESSAGE = concat_ws(CASE field WHEN '' THEN ': ' ELSE '.' END, nullif(_path(parents, ordinals, current, ''), ''), SQLERRM)
+        || CASE WHEN lines[current] > 1 THEN format(' (in the job that begins on line %s)', lines[current]) ELSE '' END;
+  END;
+
+  IF schema_name IS NULL THEN
+    PERFORM _check_failure_job(batch);
+    RETURN;
+  ELSIF cardinality(batch) = 1 THEN
+    written := _insert_one(batch[1], policies[1]);
+  ELSE
+    written := _insert_many(batch, array_replace(policies, NULL, 'ignore'), parents, ordinals);
+  END IF;
+  id := written.id;
+  outcome := written.outcome;
+  IF notify AND outcome <> 'duplicate' THEN
+    PERFORM _wake(schema_name, q.queue) FROM (SELECT DISTINCT j.queue FROM unnest(batch) AS j) AS q;
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
 -- End of the generated part.
