@@ -156,8 +156,7 @@ func (b *body) watch(from *allowance) {
 func (b *body) buffer(r *http.Request) (err error) {
 	source, limits := bufio.NewReaderSize(r.Body, 16), b.limits
 	start, err := source.Peek(2)
-	isUTF16 := slices.ContainsFunc(start, func(c byte) bool { return c == 0 || c == 0xff })
-	if isUTF16 { // its values are counted once it is converted
+	if slices.Contains(start, 0xff) { // the mark of UTF-16, whose values are counted once it is converted
 		limits = bounded.Limits{Bytes: limits.Bytes}
 	}
 	if err == nil || errors.Is(err, io.EOF) {
@@ -176,7 +175,7 @@ func (b *body) buffer(r *http.Request) (err error) {
 	b.received.keep(0)
 	if len(b.data) == 0 { // for actions whose fields are all optional
 		b.data = []byte("{}")
-	} else if !utf8.Valid(b.data) || !json.Valid(b.data) { // it may be a file with a BOM, or in UTF-16
+	} else if !utf8.Valid(b.data) || !json.Valid(b.data) { // it may be a file with a byte order mark
 		if b.data, err = input.ReadJSON(bytes.NewReader(b.data), 2*len(b.data)); err != nil {
 			return problemMalformed.errorf("body: %v", err)
 		}

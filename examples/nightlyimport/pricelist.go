@@ -1,7 +1,6 @@
 package nightlyimport
 
 import (
-	"bytes"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -12,9 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding"
 	textunicode "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -56,12 +54,16 @@ func readPriceList(path string) (priceList, error) {
 	return parsePriceList(data)
 }
 
-// parsePriceList reads CSV as spreadsheets save it: in UTF-8, UTF-16 or Windows-1252, with any line ending, separated by
+// parsePriceList reads CSV as spreadsheets save it: in UTF-8 or with a byte order mark, with any line ending, separated by
 // commas, semicolons or tabs, and with its columns in any order.
 func parsePriceList(data []byte) (list priceList, err error) {
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decode(data))
+	text, _, err := transform.String(transform.Chain(textunicode.BOMOverride(transform.Nop), encoding.UTF8Validator), string(data))
+	if err != nil {
+		return list, fmt.Errorf("%w: it is not in UTF-8; save it as CSV in UTF-8", errFormat)
+	}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	if strings.ContainsRune(text, 0) {
-		return list, fmt.Errorf("%w: it is not text; save it as CSV", errFormat)
+		return list, fmt.Errorf("%w: it is not text; save it as CSV in UTF-8", errFormat)
 	}
 	if first, rest, _ := strings.Cut(text, "\n"); strings.HasPrefix(first, "sep=") { // Excel's hint
 		text = "\n" + rest
@@ -78,15 +80,6 @@ func parsePriceList(data []byte) (list priceList, err error) {
 		}
 	}
 	return list, fmt.Errorf("%w: its first row must name the columns sku, name and price", errFormat)
-}
-
-func decode(data []byte) string {
-	fallback := charmap.Windows1252.NewDecoder()
-	if utf8.Valid(data) {
-		fallback = textunicode.UTF8.NewDecoder()
-	}
-	text, _, _ := transform.Bytes(textunicode.BOMOverride(fallback), data) // these decoders replace what is invalid
-	return string(bytes.ToValidUTF8(text, []byte("\uFFFD")))
 }
 
 // nextRow returns the next row that is not blank, with its cells trimmed.

@@ -16,7 +16,7 @@ func TestFilesAreReadAsSpreadsheetsSaveThem(t *testing.T) {
 	for _, file := range []string{
 		"sku,name,price\n1,Säge,12.50",
 		"\ufeffSKU;Name;Price\r\n1;Säge;12,5 €\r\n;;\r\n\r\n",
-		"Price;Note;SKU;Name\r\x8012,50;a, b;1;S\xe4ge\r",
+		"Price;Note;SKU;Name\r€12,50;a, b;1;Säge\r",
 		"sep=,\n\n sku , name , price \n 1 , \"Säge\", $12.50,,\n",
 		utf16,
 	} {
@@ -26,7 +26,7 @@ func TestFilesAreReadAsSpreadsheetsSaveThem(t *testing.T) {
 		require.Len(t, list.products, 1, file)
 		require.Equal(t, product{list.products[0].line, "1", "Säge", 1250}, list.products[0], file)
 	}
-	for _, file := range []string{"", "1,Säge,12.50", "sku,name\n", "PK\x03\x04\x00"} {
+	for _, file := range []string{"", "1,Säge,12.50", "sku,name\n", "sku,name,price\n1,S\xe4ge,12.50", "PK\x03\x04\x00"} {
 		_, err := parsePriceList([]byte(file))
 		require.ErrorIs(t, err, errFormat, file)
 	}

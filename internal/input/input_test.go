@@ -152,14 +152,13 @@ func TestJSONFilesAreDecodedOrTheErrorIsLocated(t *testing.T) {
 	}, map[string][]string{
 		`"é"`: {
 			`"é"`, "\ufeff\"é\"\r\n", "\xff\xfe\"\x00\xe9\x00\"\x00",
-			"\xfe\xff\x00\"\x00\xe9\x00\"", "\"\x00\xe9\x00\"\x00", "\x00\"\x00\xe9\x00\"",
+			"\xfe\xff\x00\"\x00\xe9\x00\"",
 		},
 
 		"!line 2, column 6: trailing comma":  {"\r\n[\"é\",]"},
 		"!line 1, column 4: unexpected end":  {"[1,"},
-		"!line 1, column 2: the byte 0xe9":   {"\"\xe9\""},
-		"!line 1, column 2: invalid UTF-16":  {"\xff\xfe\"\x00\x00\xd8\"\x00", "\xff\xfe\"\x00\""},
-		"!UTF-32":                            {"\xff\xfe\x00\x001\x00\x00\x00"},
+		"!line 1, column 2: undecodable":     {"\"\xe9\"", "\"\x00a\x00\"\x00", "\xff\xfe\"\x00\x00\xd8\"\x00", "\xff\xfe\"\x00\""},
+		"!save the input as UTF-8":           {"\xff\xfe\x00\x001\x00\x00\x00"},
 		"!plain double quotes":               {"{'a':1}", "{“a”:1}"},
 		"!keys need double quotes":           {"{a:1}"},
 		"!code fence":                        {"```json\n1\n```"},

@@ -10,19 +10,15 @@ import (
 	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
-// readText reads a file in UTF-8 or UTF-16, with or without a byte order mark. It fails as soon as it has read more than limit bytes.
+// readText reads a file in UTF-8, or in UTF-16 with a byte order mark. It fails as soon as it has read more than limit bytes.
 func readText(r io.Reader, limit int) (string, error) {
 	raw, err := bounded.ReadAll(r, bounded.Limits{Bytes: int64(limit)})
 	if err != nil {
 		return "", err
 	}
-	decoded, _, err := Decode(bytes.NewReader(raw), Encoding{})
-	if err != nil {
-		return "", err
-	}
-	text, err := io.ReadAll(decoded)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: save the input as UTF-8", position(string(text), len(text)), err)
+	text, err := DecodeBytes(raw, nil)
+	if valid, _, hasNUL := bytes.Cut(text, []byte{0}); hasNUL || err != nil { // UTF-16 without its mark has NUL bytes
+		return "", fmt.Errorf("%s: undecodable text: save the input as UTF-8", position(string(valid), len(valid)))
 	}
 	return string(text), nil
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// TextFile reads a file of at most limit bytes in UTF-8 or UTF-16, with or without a byte order mark. Errors name the file.
+// TextFile reads a file of at most limit bytes in UTF-8, or in UTF-16 with a byte order mark. Errors name the file.
 func TextFile(path string, limit int) (string, error) {
 	file, err := os.Open(path) //nolint:gosec // G304: the user names the file
 	if err != nil {

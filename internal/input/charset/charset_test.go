@@ -10,47 +10,54 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/input/charset"
 )
 
 func TestDecodeReadsAcrossBufferBoundaries(t *testing.T) {
-	want := "名前\n" + strings.Repeat("aé😀\ufffd", 3_000)
+	want := "名前\n" + strings.Repeat("aé😀", 3_000)
+	files := []string{want, "\ufeff" + want}
 	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
-		for _, mark := range []unicode.BOMPolicy{unicode.UseBOM, unicode.IgnoreBOM} {
-			raw, err := unicode.UTF16(order, mark).NewEncoder().String(want)
+		raw, err := unicode.UTF16(order, unicode.UseBOM).NewEncoder().String(want)
+		require.NoError(t, err)
+		files = append(files, raw)
+	}
+	for _, raw := range files {
+		for _, r := range []io.Reader{strings.NewReader(raw), iotest.OneByteReader(strings.NewReader(raw))} {
+			got, err := io.ReadAll(input.Decode(r, nil))
 			require.NoError(t, err)
-			for _, raw := range []string{raw, want, "\ufeff" + want} {
-				text, _, err := charset.Decode(iotest.OneByteReader(strings.NewReader(raw)), "")
-				require.NoError(t, err)
-				got, err := io.ReadAll(text)
-				require.NoError(t, err)
-				assert.Equal(t, want, string(got))
-			}
+			assert.Equal(t, want, string(got))
 		}
 	}
 }
 
-func TestDecodeReplacesNothing(t *testing.T) {
-	for _, c := range []struct{ encoding, raw, text, err string }{
-		{"", "caf\xe9", "caf", "the byte 0xe9 is not UTF-8"},
-		{"", "\xe9", "", "the byte 0xe9 is not UTF-8"},
-		{"CP1252", "caf\xe9 \x80", "café €", ""},
-		{"cp850", "caf\x82", "café", ""},
-		{"mac-roman", "caf\x8e", "café", ""},
-		{"latin1", "a\x81", "a", "invalid windows-1252"},
-		{"utf-16", "\xfe\xff\x00a", "a", ""},
-		{"latin1", "\ufeffa", "", "the input has the byte order mark of UTF-8, so it is not windows-1252"},
+func TestDecodeTakesTheMarkOrTheNameOrUTF8AndReplacesNothing(t *testing.T) {
+	long := strings.Repeat("a", 10_000)
+	for _, c := range []struct {
+		encoding, raw, text string
+		err                 error
+	}{
+		{"", "caf\xe9", "caf", input.ErrEncoding},
+		{"", long + "\xe9" + long, long, input.ErrEncoding},
+		{"", "\ufeffcaf\xe9", "caf", input.ErrEncoding},
+		{"", "a\ufffd", "a\ufffd", nil},
+		{"", "a\x00b\x00", "a\x00b\x00", nil},
+		{"", "\xff\xfea\x00\x00\xd8b\x00", "a", input.ErrEncoding},
+		{"", "\xff\xfea\x00b", "a", input.ErrEncoding},
+		{"UTF8", "caf\xe9", "caf", input.ErrEncoding},
+		{"CP1252", "caf\xe9 \x80", "café €", nil},
+		{"cp850", "caf\x82", "café", nil},
+		{"mac-roman", "caf\x8e", "café", nil},
+		{"latin1", long + "\x81" + long, long, input.ErrEncoding},
+		{"utf-16", "\xfe\xff\x00a", "a", nil},
+		{"utf-16", "a\x00", "a", nil},
+		{"utf-16be", "\x00a", "a", nil},
+		{"latin1", "\ufeffé", "é", nil},
 	} {
-		var got []byte
-		text, _, err := charset.Decode(strings.NewReader(c.raw), c.encoding)
-		if err == nil {
-			got, err = io.ReadAll(text)
-		}
+		table, _, err := charset.Lookup(c.encoding)
+		require.NoError(t, err)
+		got, err := input.DecodeBytes([]byte(c.raw), table)
 		assert.Equal(t, c.text, string(got))
-		if c.err == "" {
-			assert.NoError(t, err)
-		} else {
-			assert.EqualError(t, err, c.err)
-		}
+		assert.ErrorIs(t, err, c.err, c.encoding)
 	}
 }

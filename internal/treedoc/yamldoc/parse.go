@@ -18,7 +18,7 @@ func Parse(text string) ([]*yaml.Node, error) {
 	if len(text) > MaxBytes {
 		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML is larger than %d MiB; use JSON for a tree of this size", MaxBytes>>20)}
 	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, "\ufeff"))
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	if estimateNodes(text) > maxNodes {
 		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML has more than %d keys and values; use JSON for a tree of this size", maxNodes)}
 	}

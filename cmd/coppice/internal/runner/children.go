@@ -9,7 +9,6 @@ import (
 	"io"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -76,17 +75,15 @@ func eachDocument(text io.ReadSeeker, visit func(document []byte) error) error {
 	if _, err := text.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	decoded, _, err := charset.Decode(text, "")
-	if err != nil {
-		return err
-	}
-	for i, values := 0, input.NewValues(decoded, maxDocumentBytes); ; i++ {
+	for i, values := 0, input.NewValues(input.Decode(text, nil), maxDocumentBytes); ; i++ {
 		document, err := values.Next()
 		switch {
 		case err == nil:
 			err = visit(document)
 		case errors.Is(err, io.EOF):
 			return nil
+		case errors.Is(err, input.ErrEncoding):
+			err = errors.New("undecodable text; write it as UTF-8")
 		case errors.As(err, new(*bounded.Error)):
 			err = fmt.Errorf("the document is larger than %s", human.Bytes(maxDocumentBytes))
 		}

@@ -26,6 +26,10 @@ import (
 // pgx neither sets client_encoding nor converts text. A connection with another encoding than UTF8 therefore reads what
 // such connections wrote as UTF-8, and what all others wrote in its own encoding. Pinning client_encoding would garble
 // the former, so the latter is converted here (docs/reference/database-settings.md, Encodings).
+//
+// No migration can convert what is stored instead. A value does not record who wrote it: in EUC_JP, the bytes C3 BC are the kanji of
+// a converting client, and the "ü" of a plain one. Unconverted UTF-8 may also have characters that the database's encoding lacks, and
+// the two forms of a queue's name or a dedup key would collide.
 
 // Charset returns the encoding that PostgreSQL knows by name, or nil if it needs no conversion or is not supported.
 func Charset(name string) encoding.Encoding {

@@ -58,7 +58,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.null, "null", false, "like --lines, but NUL ends a line, as from find -print0")
 	flags.StringVar(&f.sheet, "sheet", "", "name of the sheet, if a workbook has several")
 	flags.StringVar(&f.delimiter, "delimiter", "", `one character, "tab", or "none" for one column`)
-	flags.StringVar(&f.encoding, "encoding", "", "encoding other than UTF-8 or UTF-16, e.g. windows-1252")
+	flags.StringVar(&f.encoding, "encoding", "", "encoding of a file without a byte order mark, e.g. windows-1252")
 	flags.StringVar(&f.quotes, "quotes", "", `"double" if quotes enclose cells, "none" if they are text`)
 	flags.IntVar(&f.headerRow, "header-row", 0, "line of the header, from 1; 0 if there is none")
 	flags.StringVar(&f.columns, "columns", "", "column names, with commas; needs --header-row or --lines")
@@ -155,7 +155,7 @@ func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err err
 		return o, app.Usage(cmd, "invalid --delimiter %q: %v", f.delimiter, err)
 	}
 	if given("encoding") {
-		if _, err := charset.Lookup(f.encoding); err != nil {
+		if _, _, err := charset.Lookup(f.encoding); err != nil {
 			return o, app.Usage(cmd, "--encoding: %v", err)
 		}
 	}

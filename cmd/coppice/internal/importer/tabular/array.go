@@ -19,7 +19,7 @@ func (t *Table) readArray(text io.Reader, emit func(Row) (bool, error)) error {
 			return nil
 		case errors.As(err, new(*bounded.Error)):
 			return errTooLong(values.Line())
-		case errors.As(err, new(*input.EncodingError)):
+		case errors.Is(err, input.ErrEncoding):
 			return (&scanner{line: values.Line()}).explain(err)
 		case err != nil:
 			return fmt.Errorf("line %d: %w", values.Line(), err)

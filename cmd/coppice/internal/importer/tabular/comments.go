@@ -72,10 +72,7 @@ func (t *Table) adjoiningComments(ctx context.Context, start int, table *reading
 
 // scanComments visits the comments and blank lines from line start, and returns the line after them.
 func (t *Table) scanComments(ctx context.Context, start int, visit func(line int, text []byte)) (end int, err error) {
-	text, err := t.open(ctx)
-	if err != nil {
-		return 0, err
-	}
+	text := t.open(ctx)
 	for s := (scanner{text: text}); ; {
 		line, _, err := s.nextLine()
 		bare := bytes.Trim(line, " "+delimiters)

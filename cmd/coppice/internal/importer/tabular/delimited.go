@@ -91,12 +91,9 @@ func (t *Table) quotesHeader(ctx context.Context) bool {
 
 // describe sets the columns and the notes.
 func (t *Table) describe(ctx context.Context, p pass) error {
-	text, err := t.open(ctx)
-	if err != nil {
-		return err
-	}
+	text := t.open(ctx)
 	s, skipped := &scanner{text: text}, 0
-	err = s.skipTo(t.layout.start, func(line int, text []byte) {
+	err := s.skipTo(t.layout.start, func(line int, text []byte) {
 		if bare := bytes.Trim(text, ` "`+delimiters); len(bare) > 0 {
 			if text = bytes.Trim(text, " "+delimiters); !bytes.Contains(bare, []byte(`"`)) {
 				text = bare

@@ -37,18 +37,16 @@ func (t *Table) findFormat(ctx context.Context) error {
 		return fmt.Errorf("the input is %s", what)
 	case t.options.Sheet != "" || t.options.Format == XLSX:
 		return errors.New("the input is not an .xlsx workbook; omit --sheet and --format")
-	case t.options.Format == Null, t.options.Format == Lines && (len(head) == 0 || head[0] < 0xfe): // no byte order mark of UTF-16
-		t.options.Encoding = cmp.Or(t.options.Encoding, "utf-8") // its NUL bytes are no sign of UTF-16
 	}
-	text, encoding, err := charset.Decode(t.source.reader(ctx), t.options.Encoding)
+	table, name, err := charset.Lookup(t.options.Encoding)
 	if err != nil {
 		return err
 	}
-	t.Encoding, t.Format = encoding, t.options.Format
+	t.charset, t.Encoding, t.Format = table, cmp.Or(markedEncoding(head), name), t.options.Format
 	if t.Format == Lines || t.Format == Null {
 		return nil
 	}
-	head, _ = bufio.NewReader(text).Peek(4 << 10)
+	head, _ = t.open(ctx).Peek(4 << 10)
 	if at := bytes.IndexByte(head, 0); at >= 0 {
 		return errorAt(1+bytes.Count(head[:at], []byte("\n")), nulCause)
 	}
@@ -64,6 +62,16 @@ func (t *Table) findFormat(ctx context.Context) error {
 		t.Format = JSONL
 	}
 	return nil
+}
+
+// markedEncoding names the encoding of a byte order mark, for the description of a file.
+func markedEncoding(head []byte) string {
+	for mark, name := range map[string]string{"\xff\xfe": "UTF-16LE", "\xfe\xff": "UTF-16BE", "\ufeff": "UTF-8"} {
+		if bytes.HasPrefix(head, []byte(mark)) {
+			return name
+		}
+	}
+	return ""
 }
 
 const nulCause = "a NUL byte, so the input is not text; if it is UTF-16, use --encoding utf-16le or utf-16be, " +

@@ -135,10 +135,7 @@ func (t *Table) bestReading(ctx context.Context, candidates []byte, start int) (
 
 // readPreamble returns the first line after those that describe the file, and the delimiter that they declare, if any.
 func (t *Table) readPreamble(ctx context.Context) (start int, delimiter byte, err error) {
-	text, err := t.open(ctx)
-	if err != nil {
-		return 0, 0, err
-	}
+	text := t.open(ctx)
 	for s := (scanner{text: text}); ; {
 		line, _, err := s.nextLine()
 		if errors.Is(err, io.EOF) {
@@ -170,12 +167,9 @@ func (t *Table) sample(ctx context.Context, delimiter byte, start int) (*reading
 }
 
 func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, error) {
-	text, err := t.open(ctx)
-	if err != nil {
-		return nil, err
-	}
+	text := t.open(ctx)
 	r, s := &reading{dialect: d}, scanner{text: text}
-	err = s.skipTo(start, func(int, []byte) {})
+	err := s.skipTo(start, func(int, []byte) {})
 	for size, blank := 0, false; err == nil && len(r.records) < sampleRecords && (size < sampleBytes || len(r.records) < 3); {
 		var next record
 		if next, err = s.next(d); err != nil {

@@ -59,10 +59,7 @@ func mayListTables(name string, rows []sampled) bool {
 // refuseLateTable returns an error if a file that was taken for one column ends in a table, below more lines than are searched
 // for a header.
 func (t *Table) refuseLateTable(ctx context.Context, start int) error {
-	text, err := t.open(ctx)
-	if err != nil {
-		return err
-	}
+	text := t.open(ctx)
 	var runs [len(delimiters)]struct{ from, lines int } // the last lines, which have the delimiter
 	for s := (scanner{text: text}); ; {
 		line, _, err := s.nextLine()

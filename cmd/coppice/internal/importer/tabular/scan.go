@@ -106,14 +106,10 @@ func (s *scanner) takeLineFeed() {
 }
 
 func (s *scanner) explain(err error) error {
-	invalid, ok := errors.AsType[*input.EncodingError](err)
-	switch {
-	case !ok:
-		return err
-	case invalid.Encoding == "UTF-8":
-		return errorAt(s.line, "%v; save the file as UTF-8, or name its encoding, such as --encoding windows-1252", err)
+	if errors.Is(err, input.ErrEncoding) {
+		return errorAt(s.line, "undecodable text; save the file as UTF-8, or name its encoding, such as --encoding windows-1252")
 	}
-	return errorAt(s.line, "%v; the input is cut short, or needs another --encoding", err)
+	return err
 }
 
 // skipTo skips the lines before one, and passes them to visit.

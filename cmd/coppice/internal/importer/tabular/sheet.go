@@ -36,7 +36,7 @@ func (t *Table) convertSheet(ctx context.Context) error {
 	t.source.Close()
 	*t.source = Source{data: spool, spool: spool, seed: t.source.seed}
 	t.Format, t.Encoding = XLSX, "UTF-8"
-	t.options.Encoding, t.options.Delimiter, t.options.PadRows = t.Encoding, ',', true
+	t.options.Delimiter, t.options.PadRows = ',', true
 
 	out, oneLine := csv.NewWriter(spool), strings.NewReplacer("\n", sheetLF, "\r", sheetCR)
 	limits := xlsx.Limits{Expanded: expansionLimit(int64(len(data))), Row: maxRecordBytes}

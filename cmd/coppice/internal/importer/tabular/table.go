@@ -19,7 +19,9 @@ import (
 	"iter"
 	"strconv"
 
-	"github.com/coppicehq/coppice/internal/input/charset"
+	"golang.org/x/text/encoding"
+
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,7 +52,7 @@ type Options struct {
 	Format     string   // one of the formats; JSONL also stands for JSON
 	Sheet      string   // of a workbook
 	AllowEmpty bool     // there may be no rows
-	Encoding   string   // a name that [charset.Lookup] accepts
+	Encoding   string   // a name that charset.Lookup accepts
 	Delimiter  byte     // an ASCII character, or NoDelimiter
 	Quoting    *bool    // whether double quotes enclose cells
 	HeaderLine int      // counted from 1, or NoHeader
@@ -88,6 +90,7 @@ type Table struct {
 
 	source     *Source
 	options    Options
+	charset    encoding.Encoding // of the options; nil: UTF-8
 	layout     layout
 	extra      extra
 	sheetWidth int // the columns of a workbook's sheet
@@ -166,10 +169,7 @@ type pass struct {
 
 // read passes each row to visit, until that returns false.
 func (t *Table) read(ctx context.Context, visit func(Row) bool) (p pass, err error) {
-	text, err := t.open(ctx)
-	if err != nil {
-		return p, err
-	}
+	text := t.open(ctx)
 	emit := func(row Row) (bool, error) {
 		p.rows++
 		row.Args = t.extra.addTo(row.Args)
@@ -217,10 +217,6 @@ func (t *Table) count(ctx context.Context) (*Table, pass, error) {
 }
 
 // open returns the text from its beginning.
-func (t *Table) open(ctx context.Context) (*bufio.Reader, error) {
-	text, _, err := charset.Decode(t.source.reader(ctx), t.options.Encoding)
-	if err != nil {
-		return nil, err
-	}
-	return bufio.NewReaderSize(text, 64<<10), nil
+func (t *Table) open(ctx context.Context) *bufio.Reader {
+	return bufio.NewReaderSize(input.Decode(t.source.reader(ctx), t.charset), 64<<10)
 }

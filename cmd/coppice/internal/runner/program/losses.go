@@ -47,7 +47,7 @@ func (a *attempt) wroteChildren() (wrote bool) {
 func endsWithInvalidCheckpoint(text string) bool {
 	for _, line := range slices.Backward(slices.Collect(strings.Lines(text))) {
 		if strings.Contains(line, "checkpoint") || len(line) >= progressWindow {
-			_, err := parseProgress(strings.Trim(line, "\ufeff \t\r\n"), true)
+			_, err := parseProgress(strings.TrimSpace(line), true)
 			return err != nil
 		}
 	}

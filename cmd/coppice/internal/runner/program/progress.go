@@ -113,6 +113,9 @@ func readEnd(path string, limit int64) string {
 	if _, rest, _ := bytes.Cut(data, []byte("\n")); offset > 0 && len(rest) > 0 {
 		data = rest
 	}
+	if text, err := input.DecodeBytes(data, nil); err == nil { // one invalid line must not hide the others
+		data = text
+	}
 	return string(data)
 }
 
@@ -121,7 +124,7 @@ func readEnd(path string, limit int64) string {
 func latestProgress(text string, complete bool) (latest progress, invalid error) {
 	for _, line := range slices.Backward(slices.Collect(strings.Lines(text))) {
 		partial := !complete && !strings.HasSuffix(line, "\n")
-		line = strings.Trim(line, "\ufeff \t\r\n")
+		line = strings.TrimSpace(line)
 		isObject := strings.HasPrefix(line, "{")
 		if line == "" || !isObject && (partial || latest.Fraction != nil) {
 			continue

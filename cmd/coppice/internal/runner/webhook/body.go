@@ -18,6 +18,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 )
@@ -27,8 +28,8 @@ const maxCodings = 4
 
 var errCoding = errors.New("only gzip and deflate are supported")
 
-// readBody returns a body without its compression, and in UTF-8 if it declares another charset. With an error, it returns
-// what it has read. Errors: [*bounded.Error], errCoding, and those of a body that is cut short.
+// readBody returns a body without its compression. It converts text to UTF-8 by its byte order mark or its charset. With an error, it
+// returns what it has read. Errors: [*bounded.Error], errCoding, and those of a body that is cut short.
 func readBody(response *http.Response, limit int64) ([]byte, error) {
 	body := bufio.NewReader(response.Body)
 	if _, err := body.Peek(1); errors.Is(err, io.EOF) { // middleware labels even an empty body as compressed
@@ -52,8 +53,12 @@ func readBody(response *http.Response, limit int64) ([]byte, error) {
 	if err != nil {
 		return data, err
 	}
-	_, encoding := contentType(response)
-	return toUTF8(data, encoding), nil
+	_, name := contentType(response)
+	table, _, _ := charset.Lookup(name) // an unknown one counts as none
+	if text, err := input.DecodeBytes(data, table); err == nil && isText(text) {
+		return text, nil
+	}
+	return data, nil
 }
 
 // codingsOf returns the compressions of a body. Like a browser, it ignores other words, such as "identity" and "UTF-8".
@@ -91,22 +96,6 @@ func isJSON(media string) bool {
 
 func isText(data []byte) bool { return utf8.Valid(data) && bytes.IndexByte(data, 0) < 0 }
 
-// toUTF8 converts data if it can. Valid UTF-8 is kept, because many servers declare ISO-8859-1 by default.
-func toUTF8(data []byte, encoding string) []byte {
-	if encoding == "" || isText(data) {
-		return data
-	}
-	decoded, _, err := charset.Decode(bytes.NewReader(data), encoding)
-	if err != nil {
-		return data
-	}
-	text, err := io.ReadAll(decoded)
-	if err != nil {
-		return data
-	}
-	return text
-}
-
 // output returns the body as text. One that is not text, and does not claim to be JSON, becomes a data URL.
 func (r *reply) output() []byte {
 	if len(r.body) == 0 || isText(r.body) && !r.opaque || isJSON(r.media) {
@@ -122,5 +111,5 @@ func looksCut(response *http.Response, r *reply) bool {
 	if response.ContentLength >= 0 || len(response.TransferEncoding) > 0 || decompressed || r.status == http.StatusResetContent {
 		return false
 	}
-	return (isJSON(r.media) || r.outcome == outcomeFanOut) && !json.Valid(bytes.TrimPrefix(r.body, []byte("\ufeff")))
+	return (isJSON(r.media) || r.outcome == outcomeFanOut) && !json.Valid(r.body)
 }

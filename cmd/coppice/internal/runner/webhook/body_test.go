@@ -35,7 +35,9 @@ func TestEverySuccessCompletes(t *testing.T) {
 		"early hints":      {"103 Early Hints\r\n\r\nHTTP/1.1 200 OK", "[1]", "[1]"},
 		"byte order mark":  {typed + "application/json", "\ufeff[1]", "[1]"},
 		"Latin-1":          {typed + "text/plain; charset=ISO-8859-1", "Zo\xeb", `"Zoë"`},
-		"UTF-8 as Latin-1": {typed + "text/plain; charset=ISO-8859-1", "Zoë", `"Zoë"`},
+		"UTF-8 as Latin-1": {typed + "text/plain; charset=ISO-8859-1", "Zoë", `"ZoÃ«"`},
+		"mark and charset": {typed + "text/plain; charset=ISO-8859-1", "\ufeffZoë", `"Zoë"`},
+		"not its charset":  {typed + "image/gif; charset=ISO-8859-1", "\x81", `"data:image/gif;base64,gQ=="`},
 		"UTF-16":           {typed + "application/json; charset=utf-16", "\xff\xfe[\x001\x00]\x00", "[1]"},
 		"binary":           {typed + "image/gif", "GIF\x00\xff\x01", `"data:image/gif;base64,R0lGAP8B"`},
 	} {

@@ -213,7 +213,7 @@ func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
 	if err := secret.From(ctx).Check(r.body); err != nil {
 		return nil, fmt.Errorf("the response: %w", err)
 	}
-	body := bytes.TrimSpace(bytes.TrimPrefix(r.body, []byte("\ufeff")))
+	body := bytes.TrimSpace(r.body)
 	if !bytes.HasPrefix(body, []byte("[")) {
 		return nil, errors.New(`the response must be a JSON list of jobs, such as [{"kind": "resize"}]`)
 	}
