@@ -26,14 +26,18 @@ const tokenOwner = "token"
 // ErrNoToken is wrapped by the error for a token that does not exist.
 var ErrNoToken = credentials.ErrNoToken
 
-// Token describes a bearer token, without its secret. Fields:
-//
-//   - ID (int64).
-//   - Name, Role (string) and Queues ([]string): its [Identity].
-//   - CreatedAt (time.Time) and CreatedBy (string).
-//   - ExpiresAt and RevokedAt (*time.Time): nil if it does not expire, and if it has not been revoked.
-//   - Active (bool): it had neither expired nor been revoked when it was read.
-type Token = credentials.Token
+// Token describes a bearer token, without its secret. Name, Role and Queues are its [Identity].
+type Token struct {
+	ID        int64
+	Name      string
+	Role      string
+	Queues    []string // nil: all
+	CreatedAt time.Time
+	CreatedBy string
+	ExpiresAt *time.Time // nil: never
+	RevokedAt *time.Time // nil: it has not been revoked
+	Active    bool       // it had neither expired nor been revoked when it was read
+}
 
 // Tokens manages the bearer tokens of one schema, and is the [Authenticator] that accepts them. Only their hashes are
 // stored. A revocation applies to the next request on every server.
@@ -59,19 +63,20 @@ func (t *Tokens) Create(ctx context.Context, by store.By, identity Identity, lif
 		return Token{}, "", err
 	}
 	secret := rand.Text()
-	wanted := Token{Name: identity.Actor, Role: string(identity.Role), Queues: identity.Queues}
-	token, err := cluster.CallHome(ctx, t.db, func(home *pgdb.DB) (Token, error) {
+	wanted := credentials.Token{Name: identity.Actor, Role: string(identity.Role), Queues: identity.Queues}
+	token, err := cluster.CallHome(ctx, t.db, func(home *pgdb.DB) (credentials.Token, error) {
 		return credentials.CreateToken(ctx, home, wanted, lifetime, hashSecret(secret), by)
 	})
 	if err != nil {
 		return Token{}, "", err
 	}
-	return token, fmt.Sprintf("%s%d_%s", tokenPrefix, token.ID, secret), nil
+	return Token(token), fmt.Sprintf("%s%d_%s", tokenPrefix, token.ID, secret), nil
 }
 
 // List returns the active tokens, or with all set also the expired and revoked ones, oldest first.
 func (t *Tokens) List(ctx context.Context, all bool) ([]Token, error) {
-	return cluster.CallHome(ctx, t.db, func(home *pgdb.DB) ([]Token, error) { return credentials.Tokens(ctx, home, all) })
+	tokens, err := cluster.CallHome(ctx, t.db, func(home *pgdb.DB) ([]credentials.Token, error) { return credentials.Tokens(ctx, home, all) })
+	return pgdb.Column(tokens, func(token credentials.Token) Token { return Token(token) }), err
 }
 
 // Revoke ends a token and its sessions, and records that in the audit log. Its event streams end within about five

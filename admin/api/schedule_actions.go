@@ -165,9 +165,9 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	options.RepeatOnceOnly = in.Body.RepeatOnceOnly
 	if c.limited() { // an earlier run of a period may be in other queues than the schedule is now
 		options.DryRun = true
-		plan, err := c.scheduler().Backfill(ctx, in.Name, options, by)
+		plan, err := c.scheduler().Backfill(ctx, in.Name, schedule.BackfillOptions(options), by)
 		if err == nil {
-			err = c.checkTrees(ctx, schedules.UnfinishedTrees(plan)...)
+			err = c.checkTrees(ctx, plan.Preview.UnfinishedTrees...)
 		}
 		if err != nil {
 			return out, err
@@ -176,7 +176,7 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	options.DryRun = in.Body.DryRun
 	options.Strict = in.Body.Strict
 	options.Allow = in.Body.Allow.String()
-	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
+	backfill, err := c.scheduler().Backfill(ctx, in.Name, schedule.BackfillOptions(options), by)
 	if c.limited() { // those steps may be in any queue
 		backfill.Outdates = 0
 	}

@@ -101,7 +101,7 @@ func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillO
 	if err != nil {
 		return Backfill{}, err
 	}
-	backfill, err := home.runner.StartBackfill(ctx, name, options, by)
+	backfill, err := home.runner.StartBackfill(ctx, name, rows.BackfillOptions(options), by)
 	s.wake()
 	return backfill, err
 }
@@ -131,7 +131,7 @@ func (s *Scheduler) List(ctx context.Context, options ListOptions) ([]Schedule, 
 	if err != nil {
 		return nil, "", err
 	}
-	return rows.List(ctx, home.db, options)
+	return rows.List(ctx, home.db, rows.ListOptions(options))
 }
 
 // Runs returns up to limit of a schedule's runs and skipped ticks, newest first; zero means all. A schedule keeps its
@@ -150,7 +150,8 @@ func (s *Scheduler) Summary(ctx context.Context) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
-	return rows.Summarize(ctx, home.db)
+	summary, err := rows.Summarize(ctx, home.db)
+	return Summary(summary), err
 }
 
 // changed returns a schedule after a change that ended with err.

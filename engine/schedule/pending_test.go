@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -76,14 +77,14 @@ func TestAWaitingRunIsInProgressForItsOwnPeriod(t *testing.T) {
 		"other params are other work": func(n *neighbors) {
 			n.addReport(schedule.Definition{Cron: "0 4 * * *", Params: []schedule.Param{{Name: "day", Date: "0d"}, {Name: "region", Default: new("eu")}}})
 			n.runNights(1, 1, "load")
-			var states []schedule.RunState
+			var states []scheduletype.RunState
 			for _, region := range []string{"us", "asia", "us"} {
 				run, err := n.TriggerWith(n.t.Context(), "s", schedule.TriggerOptions{Params: map[string]string{"region": region}}, ann())
 				require.NoError(n.t, err)
 				states = append(states, run.State)
 				n.runScheduler()
 			}
-			require.Equal(n.t, []schedule.RunState{schedule.RunRunning, schedule.RunRunning, schedule.RunSkipped}, states)
+			require.Equal(n.t, []scheduletype.RunState{schedule.RunRunning, schedule.RunRunning, schedule.RunSkipped}, states)
 		},
 		"without a date param": func(n *neighbors) {
 			n.addReport(schedule.Definition{Cron: "0 4 * * *"})

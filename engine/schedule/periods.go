@@ -2,48 +2,14 @@ package schedule
 
 import (
 	"context"
-	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Period is the record of one period of a schedule. It outlasts the history.
-type Period struct {
-	// Value is that of the schedule's first date or time param. Without such a param, it is the tick in RFC 3339.
-	Value string
-	// Position counts the ticks that share the value, from 0.
-	Position int
-	// Tick is in the schedule's zone.
-	Tick time.Time
-	// State is that of the current run. [RunEnded] means that its outcome is unknown.
-	State RunState
-	// Reason says why the tick was skipped, if it was.
-	Reason SkipReason
-	// JobID is the root of the current run, or 0 if none has started.
-	JobID tree.ID
-	// Missing means that the tick was skipped or missed, or that a run failed or was cancelled. It holds until a run completes or
-	// the period is given up, and only in a schedule with a date or time param.
-	Missing bool
-	// Partial means that the run completed without some of its jobs, such as a dead optional step or tolerated rows.
-	Partial bool
-	// GivenUpAt is zero unless an operator has given the period up.
-	GivenUpAt time.Time
-	// GivenUpBy is that operator.
-	GivenUpBy string
-	// Note is that operator's reason.
-	Note string
-
-	// Waiting means that its state is [RunRunning], but its run has nothing to do until a need is met.
-	Waiting bool
-	// Outdated counts its steps whose needs have run again since. [Scheduler.StepNeeds] names them.
-	Outdated int
-	// PossiblyOutdated counts its steps whose needs may have run again since, as in a trigger with other params.
-	PossiblyOutdated int
-	// Waived counts its steps that do without a need. [Scheduler.StepNeeds] names the waived periods.
-	Waived int
-}
+type Period = scheduletype.Period
 
 // PeriodOptions selects periods.
 type PeriodOptions struct {
@@ -65,8 +31,7 @@ func (s *Scheduler) Periods(ctx context.Context, name string, options PeriodOpti
 	if err != nil {
 		return nil, "", err
 	}
-	page, next, err := rows.Periods(ctx, home.db, name, rows.PeriodOptions(options))
-	return pgdb.Column(page, func(p rows.Period) Period { return Period(p) }), next, err
+	return rows.Periods(ctx, home.db, name, rows.PeriodOptions(options))
 }
 
 // GiveUpOptions selects the periods to give up. It needs Periods or Missing.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
@@ -25,7 +26,7 @@ const (
 type Tick struct {
 	Schedule string    // the schedule's name
 	Time     time.Time // in UTC and without jitter, however late the job runs; for a trigger, when it was requested
-	Cause    Cause
+	Cause    scheduletype.Cause
 	Zone     string // the schedule's time zone when the run started, such as Europe/Berlin or +05:30; "": UTC
 }
 
@@ -64,5 +65,5 @@ func TickOf(ctx context.Context, job *engine.JobInfo) (tick Tick, err error) {
 	if _, err := cron.LoadZone(meta[MetaZone]); err != nil {
 		return tick, fmt.Errorf("coppice: invalid metadata %s of job %d: %w", MetaZone, job.ID, err)
 	}
-	return Tick{Schedule: meta[MetaName], Time: at, Cause: Cause(meta[MetaCause]), Zone: meta[MetaZone]}, nil
+	return Tick{Schedule: meta[MetaName], Time: at, Cause: scheduletype.Cause(meta[MetaCause]), Zone: meta[MetaZone]}, nil
 }

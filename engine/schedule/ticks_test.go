@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -225,13 +226,13 @@ func TestOverlap(t *testing.T) { //nolint:tparallel // the scenarios share a dat
 		},
 		"a trigger follows the policy or its own": func(f *fixture) {
 			f.create(schedule.Definition{Paused: true})
-			var states []schedule.RunState
+			var states []scheduletype.RunState
 			for _, overlap := range []schedule.OverlapPolicy{"", "", schedule.OverlapAllow, schedule.OverlapQueue, schedule.OverlapCancel} {
 				run, err := f.Trigger(f.t.Context(), "s", overlap, ann())
 				require.NoError(f.t, err)
 				states = append(states, run.State)
 			}
-			require.Equal(f.t, []schedule.RunState{"running", "skipped", "running", "queued", "queued"}, states)
+			require.Equal(f.t, []scheduletype.RunState{"running", "skipped", "running", "queued", "queued"}, states)
 			f.runDue(f.Scheduler)
 			f.requireRuns("trigger cancelled", "trigger overlap", "trigger cancelled", "trigger overlap", "trigger running")
 		},

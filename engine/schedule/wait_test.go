@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -46,7 +47,7 @@ func (f *fixture) redefineWith(edit func(*schedule.Definition)) {
 	require.NoError(f.t, err)
 }
 
-func (f *fixture) triggerUnder(policy schedule.OverlapPolicy) schedule.RunState {
+func (f *fixture) triggerUnder(policy schedule.OverlapPolicy) scheduletype.RunState {
 	f.t.Helper()
 	run, err := f.TriggerWith(f.t.Context(), "s", schedule.TriggerOptions{Overlap: policy}, ann())
 	require.NoError(f.t, err)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +37,7 @@ func FromArgs(args []byte) map[string]string {
 		return nil
 	}
 	for name := range values {
-		if (Param{Name: name}).check() != nil {
+		if checkParam((scheduletype.Param{Name: name})) != nil {
 			return nil
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,36 +25,16 @@ const (
 	MaxValueBytes = 4096
 )
 
-// Param declares a parameter. One that has no default, date or time is required.
-type Param struct {
-	Name    string  `json:"name"`
-	Default *string `json:"default,omitempty"`
-	// Date makes the value a date, written as 2006-01-02. It is the offset of the default from the day of the run: a whole number of
-	// days, weeks or months, as in "0d", "-1d", "+2w" and "-1mo".
-	Date string `json:"date,omitempty"`
-	// Time makes the value a time, in RFC 3339 with the offset of the run's zone. It is the offset of the default from the time of the
-	// run, as in "0h", "-1h" and "-15m". Every value is cut to that unit.
-	Time string `json:"time,omitempty"`
-	// Description is shown to whoever gives the value.
-	Description string `json:"description,omitempty"`
-}
-
-// Required reports whether every run must be given a value.
-func (p Param) Required() bool { return p.Default == nil && !p.FromClock() }
-
-// FromClock reports whether the param is a date or a time, whose default depends on when the run is due.
-func (p Param) FromClock() bool { return p.Date != "" || p.Time != "" }
-
 // Period returns the param that names the period of a run, which is the first date or time.
-func Period(declared []Param) (Param, bool) {
-	if i := slices.IndexFunc(declared, Param.FromClock); i >= 0 {
+func Period(declared []scheduletype.Param) (scheduletype.Param, bool) {
+	if i := slices.IndexFunc(declared, scheduletype.Param.FromClock); i >= 0 {
 		return declared[i], true
 	}
-	return Param{}, false
+	return scheduletype.Param{}, false
 }
 
-// At returns the default of a date or time param for a run that is due at a time, in that time's zone.
-func (p Param) At(at time.Time) (string, error) {
+// DefaultAt returns the default of a date or time param for a run that is due at a time, in that time's zone.
+func DefaultAt(p scheduletype.Param, at time.Time) (string, error) {
 	if p.Time != "" {
 		return timeAt(at, p.Time)
 	}
@@ -61,23 +42,23 @@ func (p Param) At(at time.Time) (string, error) {
 }
 
 // Normalize checks a value that someone has typed, and returns it as a run in the zone stores it.
-func (p Param) Normalize(value string, zone *time.Location) (string, error) {
+func Normalize(p scheduletype.Param, value string, zone *time.Location) (string, error) {
 	if p.Time != "" && len(value) <= MaxValueBytes {
 		return normalizeTime(value, p.Time, zone)
 	}
-	return value, p.checkValue(value)
+	return value, checkValue(p, value)
 }
 
 // validName accepts what a shell accepts as the name of a variable.
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`) })
 
 // Check returns the first fault in a list of declarations.
-func Check(declared []Param) error {
+func Check(declared []scheduletype.Param) error {
 	if len(declared) > MaxParams {
 		return fmt.Errorf("there are %d params, but at most %d are allowed", len(declared), MaxParams)
 	}
 	for i, p := range declared {
-		if err := p.check(); err != nil {
+		if err := checkParam(p); err != nil {
 			return fmt.Errorf("invalid param %q: %w", clip(p.Name), err)
 		}
 		if index(declared[:i], p.Name) >= 0 {
@@ -87,7 +68,7 @@ func Check(declared []Param) error {
 	return nil
 }
 
-func (p Param) check() error {
+func checkParam(p scheduletype.Param) error {
 	switch {
 	case !validName().MatchString(p.Name):
 		return errors.New("expected a name of 1 to 64 letters, digits and underscores that does not begin with a digit")
@@ -100,16 +81,16 @@ func (p Param) check() error {
 	case p.Date != "" && p.Time != "":
 		return errors.New("it has both a date and a time; remove one")
 	case p.Default != nil:
-		return p.checkValue(*p.Default)
+		return checkValue(p, *p.Default)
 	case p.FromClock():
-		_, err := p.At(time.Time{})
+		_, err := DefaultAt(p, time.Time{})
 		return err
 	}
 	return nil
 }
 
 // checkValue does not quote the value, which may be confidential.
-func (p Param) checkValue(value string) error {
+func checkValue(p scheduletype.Param, value string) error {
 	switch {
 	case len(value) > MaxValueBytes:
 		return fmt.Errorf("the value has %d bytes, but at most %d are allowed", len(value), MaxValueBytes)
@@ -131,16 +112,16 @@ func (p Param) checkValue(value string) error {
 
 // Resolve returns the value of every declared parameter: the given one, or else its default. Dates and times count from at, in the
 // zone of at. It refuses unknown names, invalid values, and required parameters that are not given.
-func Resolve(declared []Param, given map[string]string, at time.Time) (map[string]string, error) {
-	return resolve(declared, given, at, func(p Param, value string) (string, error) { return p.Normalize(value, at.Location()) })
+func Resolve(declared []scheduletype.Param, given map[string]string, at time.Time) (map[string]string, error) {
+	return resolve(declared, given, at, func(p scheduletype.Param, value string) (string, error) { return Normalize(p, value, at.Location()) })
 }
 
 // Complete is [Resolve] for the values that a run has stored. It keeps them as they are, even if the zone or the unit has changed.
-func Complete(declared []Param, stored map[string]string, at time.Time) (map[string]string, error) {
-	return resolve(declared, stored, at, func(p Param, value string) (string, error) { return value, p.checkValue(value) })
+func Complete(declared []scheduletype.Param, stored map[string]string, at time.Time) (map[string]string, error) {
+	return resolve(declared, stored, at, func(p scheduletype.Param, value string) (string, error) { return value, checkValue(p, value) })
 }
 
-func resolve(declared []Param, given map[string]string, at time.Time, read func(Param, string) (string, error)) (map[string]string, error) {
+func resolve(declared []scheduletype.Param, given map[string]string, at time.Time, read func(scheduletype.Param, string) (string, error)) (map[string]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if index(declared, name) < 0 {
 			return nil, unknown(declared, name)
@@ -157,7 +138,7 @@ func resolve(declared []Param, given map[string]string, at time.Time, read func(
 		case p.Default != nil:
 			value = *p.Default
 		case p.FromClock():
-			value, err = p.At(at)
+			value, err = DefaultAt(p, at)
 		default:
 			missing = append(missing, p.Name)
 		}
@@ -175,7 +156,7 @@ func resolve(declared []Param, given map[string]string, at time.Time, read func(
 	return nil, fmt.Errorf("these params are required: %s", strings.Join(missing, ", "))
 }
 
-func unknown(declared []Param, name string) error {
+func unknown(declared []scheduletype.Param, name string) error {
 	if len(declared) == 0 {
 		return fmt.Errorf("unknown param %q: no params are declared", clip(name))
 	}
@@ -205,8 +186,8 @@ func ParseFlags(flags []string) (map[string]string, error) {
 	return given, nil
 }
 
-func index(declared []Param, name string) int {
-	return slices.IndexFunc(declared, func(p Param) bool { return p.Name == name })
+func index(declared []scheduletype.Param, name string) int {
+	return slices.IndexFunc(declared, func(p scheduletype.Param) bool { return p.Name == name })
 }
 
 func clip(text string) string { return tree.Clip(text, 80) }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 )
 
@@ -23,7 +24,7 @@ func TestDatesCountInTheCalendarOfTheZone(t *testing.T) {
 	} {
 		at, err := time.Parse(time.RFC3339, c[0])
 		require.NoError(t, err)
-		values, err := params.Resolve([]params.Param{{Name: "day", Date: c[1]}}, nil, at)
+		values, err := params.Resolve([]scheduletype.Param{{Name: "day", Date: c[1]}}, nil, at)
 		require.NoError(t, err)
 		assert.Equal(t, c[2], values["day"], c)
 	}
@@ -31,14 +32,14 @@ func TestDatesCountInTheCalendarOfTheZone(t *testing.T) {
 
 func TestFaultyDeclarationsAreRefused(t *testing.T) {
 	t.Parallel()
-	for want, declared := range map[string][]params.Param{
+	for want, declared := range map[string][]scheduletype.Param{
 		"expected a name": {{Name: "a-b"}},
 		"reserved":        {{Name: "COPPICE_JOB_ID"}},
 		"twice":           {{Name: "a"}, {Name: "a"}},
 		"both":            {{Name: "a", Default: new(""), Date: "0d"}},
 		"-1mo":            {{Name: "a", Date: "-1m"}},
 		"NUL":             {{Name: "a", Default: new("\x00")}},
-		"at most 64":      make([]params.Param, params.MaxParams+1),
+		"at most 64":      make([]scheduletype.Param, params.MaxParams+1),
 	} {
 		assert.ErrorContains(t, params.Check(declared), want)
 	}
@@ -46,7 +47,7 @@ func TestFaultyDeclarationsAreRefused(t *testing.T) {
 
 func TestFaultyValuesAreRefused(t *testing.T) {
 	t.Parallel()
-	declared := []params.Param{{Name: "day", Date: "-1d"}, {Name: "region"}}
+	declared := []scheduletype.Param{{Name: "day", Date: "-1d"}, {Name: "region"}}
 	for flags, want := range map[string]string{
 		"":                                    `"region" is required`,
 		"regoin=eu":                           `did you mean "region"?`,
@@ -76,7 +77,7 @@ func FuzzAcceptedValuesSurviveTheArgs(f *testing.F) {
 	f.Add("-1d", `note=a "b", c=$d`)
 	f.Fuzz(func(t *testing.T, offset, flag string) {
 		given, _ := params.ParseFlags([]string{flag})
-		values, err := params.Resolve([]params.Param{{Name: "day", Date: offset}, {Name: "note"}}, given, time.Unix(0, 0))
+		values, err := params.Resolve([]scheduletype.Param{{Name: "day", Date: offset}, {Name: "note"}}, given, time.Unix(0, 0))
 		if err != nil {
 			return
 		}

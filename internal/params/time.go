@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 )
 
@@ -72,7 +73,7 @@ func (o timeOffset) elapsed(at time.Time, unit time.Duration) time.Time {
 }
 
 // CountsDays reports whether the param is a date, or a time that is cut to a day, a week or a month.
-func (p Param) CountsDays() bool { return p.Date != "" || validOffset().MatchString(p.Time) }
+func CountsDays(p scheduletype.Param) bool { return p.Date != "" || validOffset().MatchString(p.Time) }
 
 // timeAt returns the default of a time param.
 func timeAt(at time.Time, offset string) (string, error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
@@ -32,7 +33,7 @@ func TestTimeIsCutToItsUnitOnTheClockOfTheZone(t *testing.T) {
 		require.NoError(t, err)
 		at, err := time.Parse(time.RFC3339, c.at)
 		require.NoError(t, err)
-		declared := []params.Param{{Name: "at", Time: c.offset}}
+		declared := []scheduletype.Param{{Name: "at", Time: c.offset}}
 		values, err := params.Resolve(declared, nil, at.In(zone))
 		require.NoError(t, err)
 		assert.Equal(t, c.want, values["at"], c)
@@ -46,24 +47,24 @@ func TestTypedTimesHaveOneForm(t *testing.T) {
 	t.Parallel()
 	zone, err := cron.LoadZone("Europe/Berlin")
 	require.NoError(t, err)
-	hour := params.Param{Name: "hour", Time: "-1h"}
+	hour := scheduletype.Param{Name: "hour", Time: "-1h"}
 	for _, text := range []string{
 		"2026-03-10T14:00:00+01:00", "2026-03-10T13:00:00.000Z", "2026-03-10 14:00", " 2026-03-10t14 ", "2026-03-10T13Z",
 		"2026-03-10 14:59:59", "2026-03-10 2pm", "2026-03-10 13:00:00+00", "2026-03-10T18:30+05:30",
 	} {
-		value, err := hour.Normalize(text, zone)
+		value, err := params.Normalize(hour, text, zone)
 		assert.NoError(t, err, text)
 		assert.Equal(t, "2026-03-10T14:00:00+01:00", value, text)
 	}
 	for _, text := range []string{"", "14:00", "now", "2h", "-1h", "2026-02-30T14:00", "2026-03-10T25", "0001-01-01", "secret"} {
-		_, err := hour.Normalize(text, zone)
+		_, err := params.Normalize(hour, text, zone)
 		assert.ErrorContains(t, err, "expected a time that exists", text)
 	}
 }
 
 func TestStoredTimesAreNotRewritten(t *testing.T) {
 	t.Parallel()
-	declared := []params.Param{{Name: "hour", Time: "-1h"}}
+	declared := []scheduletype.Param{{Name: "hour", Time: "-1h"}}
 	stored := map[string]string{"hour": "2026-03-10T10:00:00+05:30"}
 	values, err := params.Complete(declared, stored, time.Time{})
 	require.NoError(t, err)
@@ -75,9 +76,9 @@ func TestStoredTimesAreNotRewritten(t *testing.T) {
 func TestInvalidTimeParams(t *testing.T) {
 	t.Parallel()
 	for _, offset := range []string{"0", "h", "1h30m", "1.5h", "10000h", "-1y"} {
-		assert.ErrorContains(t, params.Check([]params.Param{{Name: "at", Time: offset}}), "invalid time offset", offset)
+		assert.ErrorContains(t, params.Check([]scheduletype.Param{{Name: "at", Time: offset}}), "invalid time offset", offset)
 	}
-	assert.ErrorContains(t, params.Check([]params.Param{{Name: "at", Time: "0h", Date: "0d"}}), "both a date and a time")
-	assert.ErrorContains(t, params.Check([]params.Param{{Name: "at", Time: "0h", Default: new("")}}), "both a default and a time")
-	assert.ErrorContains(t, params.Check([]params.Param{{Name: "at", Date: "-1h"}}), `use "time"`)
+	assert.ErrorContains(t, params.Check([]scheduletype.Param{{Name: "at", Time: "0h", Date: "0d"}}), "both a date and a time")
+	assert.ErrorContains(t, params.Check([]scheduletype.Param{{Name: "at", Time: "0h", Default: new("")}}), "both a default and a time")
+	assert.ErrorContains(t, params.Check([]scheduletype.Param{{Name: "at", Date: "-1h"}}), `use "time"`)
 }

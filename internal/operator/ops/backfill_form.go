@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -22,7 +23,7 @@ type BackfillForm struct {
 
 // Parse returns the options. Times without an offset are in the schedule's zone, and both dates are included. A range ends now at
 // the latest, so that a count of its ticks stays true.
-func (f BackfillForm) Parse(def schedule.Definition, now time.Time) (schedule.BackfillOptions, error) {
+func (f BackfillForm) Parse(def scheduletype.Definition, now time.Time) (schedule.BackfillOptions, error) {
 	options := schedule.BackfillOptions{Missing: f.Missing, Rerun: f.Rerun}
 	expr, err := cron.Parse(def.Cron, def.Zone)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
@@ -63,19 +64,19 @@ func effectsOfRejection(ctx context.Context, db *pgdb.DB, steps ...tree.ID) (fai
 // PlanTrigger returns the dry run of a trigger. st is the store of the schedule's node. An empty overlap means the schedule's.
 // waiting is the result of [schedule.WaitingRunsOf].
 func PlanTrigger(
-	ctx context.Context, st *store.Store, s schedule.Schedule, overlap schedule.OverlapPolicy, waiting ...tree.ID,
+	ctx context.Context, st *store.Store, s scheduletype.Schedule, overlap scheduletype.OverlapPolicy, waiting ...tree.ID,
 ) (view.ScheduleTrigger, error) {
 	db := pgdb.Of(st)
 	s.Overlap = cmp.Or(overlap, s.Overlap)
 	runs, err := schedule.InProgress(ctx, db, s.Definition)
 	for _, root := range waiting {
-		runs = append(runs, schedule.Run{JobID: root})
+		runs = append(runs, scheduletype.Run{JobID: root})
 	}
 	plan := view.NewScheduleTrigger(s, runs, overlap)
 	if err != nil || plan.Overlap != string(schedule.OverlapCancel) {
 		return plan, err
 	}
-	roots := pgdb.Column(runs, func(r schedule.Run) int64 { return int64(r.JobID) })
+	roots := pgdb.Column(runs, func(r scheduletype.Run) int64 { return int64(r.JobID) })
 	if plan.Undoing, err = schedule.CountUndoing(ctx, db, roots); err != nil {
 		return plan, err
 	}

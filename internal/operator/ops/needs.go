@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
@@ -102,7 +103,7 @@ func (s *Session) planCancelledNeeds(ctx context.Context, a *view.JobAction) err
 }
 
 // BlockedByPeriods counts the steps that wait for a list of a schedule's periods, which may be empty.
-func (s *Session) BlockedByPeriods(ctx context.Context, of schedule.Schedule, periods []string) (*tree.Blocks, error) {
+func (s *Session) BlockedByPeriods(ctx context.Context, of scheduletype.Schedule, periods []string) (*tree.Blocks, error) {
 	if len(periods) == 0 {
 		return nil, nil
 	}

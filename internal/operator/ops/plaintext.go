@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
@@ -88,7 +89,7 @@ func (g *PlaintextGuard) CheckSignal(ctx context.Context, st *store.Store, d sto
 }
 
 // CheckTrigger checks the values that a trigger gives to the params of a schedule.
-func (g *PlaintextGuard) CheckTrigger(ctx context.Context, st *store.Store, s schedules.Schedule, values map[string]string) error {
+func (g *PlaintextGuard) CheckTrigger(ctx context.Context, st *store.Store, s scheduletype.Schedule, values map[string]string) error {
 	if len(values) == 0 || !g.applies(st) {
 		return nil
 	}
@@ -96,7 +97,7 @@ func (g *PlaintextGuard) CheckTrigger(ctx context.Context, st *store.Store, s sc
 }
 
 // CheckDefinition checks the args and defaults that a schedule gains. For a new schedule, before is the zero value.
-func (g *PlaintextGuard) CheckDefinition(ctx context.Context, st *store.Store, before, after schedules.Definition) error {
+func (g *PlaintextGuard) CheckDefinition(ctx context.Context, st *store.Store, before, after scheduletype.Definition) error {
 	if !g.applies(st) {
 		return nil
 	}
@@ -110,12 +111,12 @@ func (g *PlaintextGuard) CheckDefinition(ctx context.Context, st *store.Store, b
 }
 
 // CheckUpdate is [PlaintextGuard.CheckDefinition] for the edit of a stored schedule.
-func (g *PlaintextGuard) CheckUpdate(ctx context.Context, st *store.Store, name string, edit func(*schedules.Definition) error, by store.By) error {
+func (g *PlaintextGuard) CheckUpdate(ctx context.Context, st *store.Store, name string, edit func(*scheduletype.Definition) error, by store.By) error {
 	if !g.applies(st) {
 		return nil
 	}
-	var before, after schedules.Definition // unlike those of the preview, these are not redacted
-	_, failed := schedules.PreviewUpdate(ctx, pgdb.Of(st), name, func(def *schedules.Definition) error {
+	var before, after scheduletype.Definition // unlike those of the preview, these are not redacted
+	_, failed := schedules.PreviewUpdate(ctx, pgdb.Of(st), name, func(def *scheduletype.Definition) error {
 		before = *def
 		before.Params = slices.Clone(def.Params)
 		err := edit(def)
@@ -129,7 +130,7 @@ func (g *PlaintextGuard) CheckUpdate(ctx context.Context, st *store.Store, name 
 }
 
 // checkSchedule also looks at the stored definition, since the schedule may have no runs yet.
-func (g *PlaintextGuard) checkSchedule(ctx context.Context, st *store.Store, stored schedules.Definition, queues []string) error {
+func (g *PlaintextGuard) checkSchedule(ctx context.Context, st *store.Store, stored scheduletype.Definition, queues []string) error {
 	if slices.ContainsFunc(payloadsOf(stored), func(value string) bool { return payload.IsEncrypted([]byte(value)) }) {
 		return &PlaintextError{Encrypted: fmt.Sprintf("the schedule %s is encrypted", stored.Name)}
 	}
@@ -137,7 +138,7 @@ func (g *PlaintextGuard) checkSchedule(ctx context.Context, st *store.Store, sto
 }
 
 // payloadsOf returns the values of a definition that keys would encrypt.
-func payloadsOf(def schedules.Definition) (values []string) {
+func payloadsOf(def scheduletype.Definition) (values []string) {
 	for _, p := range def.Params {
 		if p.Default != nil && *p.Default != "" {
 			values = append(values, *p.Default)

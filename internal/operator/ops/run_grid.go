@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
@@ -139,7 +140,7 @@ func (r GridRequest) page(list []runs.Run) (page []runs.Run, next string, err er
 
 // gridSource says where the runs of a grid come from. Either the schedule or the pipeline may be zero.
 type gridSource struct {
-	schedule schedule.Schedule
+	schedule scheduletype.Schedule
 	pipeline string
 	known    []runs.Run // to the schedule
 }

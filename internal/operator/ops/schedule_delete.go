@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -25,7 +26,7 @@ func (s *Session) warnOfPipelineDelete(ctx context.Context, name string) (warnin
 		warnings = append(warnings, fmt.Sprintf("%s has %s, which will be forgotten", name, human.Plural(stored.MissingPeriods, "missing period")))
 	}
 	runs, err := schedule.Runs(ctx, s.db(), name, 0)
-	live := slices.DeleteFunc(runs, func(r schedule.Run) bool { return r.State != schedule.RunRunning && r.State != schedule.RunStalled })
+	live := slices.DeleteFunc(runs, func(r scheduletype.Run) bool { return r.State != schedule.RunRunning && r.State != schedule.RunStalled })
 	if len(live) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%s has %s, which only a worker with its file can finish", name, human.Plural(len(live), "live run")))
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
@@ -23,7 +23,7 @@ type ScheduleForm struct {
 	Missed, Overlap      string
 	PauseOnFailure       *bool
 	ContinueOnFailure    *bool
-	Params               []params.Param // replaces the declared ones, unless it is nil
+	Params               []scheduletype.Param // replaces the declared ones, unless it is nil
 
 	Description      *string           // likewise
 	StepDescriptions map[string]string // likewise
@@ -32,7 +32,7 @@ type ScheduleForm struct {
 }
 
 // Apply changes a definition. Relative times count from now.
-func (f ScheduleForm) Apply(def *schedule.Definition, now time.Time) error {
+func (f ScheduleForm) Apply(def *scheduletype.Definition, now time.Time) error {
 	expr, err := f.expression(def)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (f ScheduleForm) Apply(def *schedule.Definition, now time.Time) error {
 }
 
 // expression parses the expression that the definition will have. The zone prefix of a new expression replaces the stored zone.
-func (f ScheduleForm) expression(def *schedule.Definition) (*cron.Schedule, error) {
+func (f ScheduleForm) expression(def *scheduletype.Definition) (*cron.Schedule, error) {
 	if _, err := cron.LoadZone(f.Zone); err != nil {
 		return nil, &input.FieldError{Field: "zone", Err: err}
 	}
@@ -128,15 +128,15 @@ func parsePace(text string) (float64, error) {
 	return rate, err
 }
 
-func parseMissed(text string) (schedule.MissedPolicy, error) {
-	return input.Name("policy", text, []schedule.MissedPolicy{schedule.MissedLatest, schedule.MissedSkip, schedule.MissedAll})
+func parseMissed(text string) (scheduletype.MissedPolicy, error) {
+	return input.Name("policy", text, []scheduletype.MissedPolicy{schedule.MissedLatest, schedule.MissedSkip, schedule.MissedAll})
 }
 
 // ParseOverlap parses an overlap policy. Empty text gives the empty policy.
-func ParseOverlap(text string) (schedule.OverlapPolicy, error) {
+func ParseOverlap(text string) (scheduletype.OverlapPolicy, error) {
 	if text == "" {
 		return "", nil
 	}
 	return input.Name("policy", text,
-		[]schedule.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait})
+		[]scheduletype.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait})
 }

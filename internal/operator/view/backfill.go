@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
@@ -54,7 +56,7 @@ type BackfillNote struct {
 	Command string   `json:"command,omitempty"` // the usual next step
 }
 
-func backfillState(b schedule.Backfill) string {
+func backfillState(b scheduletype.Backfill) string {
 	switch {
 	case b.StartedAt.IsZero():
 		return "planned"
@@ -71,10 +73,10 @@ func backfillState(b schedule.Backfill) string {
 }
 
 // NewScheduleBackfill returns the view of a backfill.
-func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
+func NewScheduleBackfill(b scheduletype.Backfill) ScheduleBackfill {
 	return ScheduleBackfill{
 		State: backfillState(b), From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
-		Completed: b.Completed, Live: b.Live, Failed: b.Failed + b.Dropped, Shortfall: schedule.Shortfall(b),
+		Completed: b.Completed, Live: b.Live, Failed: b.Failed + b.Dropped, Shortfall: b.Shortfall(),
 		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
 		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
 		Skip: schedule.SplitList(b.Skip), Repeat: schedule.SplitList(b.Repeat), Omitted: b.Omitted, Outdates: b.Outdates,
@@ -85,10 +87,10 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 const maxCommandItems = 50
 
 // NewBackfillPlan returns the view of a backfill that was just planned or started, with its notes.
-func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
+func NewBackfillPlan(name string, b scheduletype.Backfill) ScheduleBackfill {
 	out := NewScheduleBackfill(b)
 	out.Findings = b.Findings()
-	out.Unstated = schedule.FindingsBeyondWarning(b)
+	out.Unstated = b.Preview.BeyondWarning
 	note := func(reason, list, text, command string) {
 		if periods := schedule.SplitList(list); periods != nil {
 			out.Notes = append(out.Notes, BackfillNote{reason, periods, DescribePeriods(b.Param, periods) + ": " + text, command})
@@ -106,7 +108,7 @@ func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
 		return command("give-up", list) + " --why REASON"
 	}
 	retry := "coppice dlq retry --where " + shell.Quote("schedule="+name)
-	if trees := schedule.RetryTrees(b); len(trees) <= maxCommandItems {
+	if trees := pgdb.Column(b.Preview.RetryTrees, tree.ID.String); len(trees) <= maxCommandItems {
 		retry = "coppice dlq retry --tree " + strings.Join(trees, ",")
 	}
 	rerun := command("backfill", b.PartlyDone) + " --rerun"

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -46,10 +47,10 @@ type ScheduleGiveUp struct {
 }
 
 // NewSchedulePeriod returns the view of a period.
-func NewSchedulePeriod(p schedule.Period) SchedulePeriod {
+func NewSchedulePeriod(p scheduletype.Period) SchedulePeriod {
 	out := SchedulePeriod{
 		Period: p.Value, Position: p.Position, Tick: p.Tick, State: string(p.State), Reason: string(p.Reason), Job: p.JobID,
-		Missing: p.Missing, Partial: p.Partial, Explanation: explainRun(schedule.Run{State: p.State, Reason: p.Reason}),
+		Missing: p.Missing, Partial: p.Partial, Explanation: explainRun(scheduletype.Run{State: p.State, Reason: p.Reason}),
 	}
 	switch p.State {
 	case schedule.RunQueued:

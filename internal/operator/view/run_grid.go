@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -115,7 +116,7 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 			}
 			row.Seconds, row.Unlisted = secondsBetween(&r.Root.CreatedAt, end), r.Root.Children
 		} else if r.Tree() != 0 && allNodes {
-			row.Expired, row.Explanation = true, explainRun(schedule.Run{State: schedule.RunEnded})
+			row.Expired, row.Explanation = true, explainRun(scheduletype.Run{State: schedule.RunEnded})
 		}
 		for _, c := range cells[i] {
 			cell := GridCell{Step: c.Column, StepStatus: newStepStatus(c.Step, now)}

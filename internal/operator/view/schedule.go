@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -134,7 +135,7 @@ type SchedulePass struct {
 }
 
 // NewSchedule returns the view of a schedule. Its ticks have the offset of its zone.
-func NewSchedule(s schedule.Schedule) Schedule {
+func NewSchedule(s scheduletype.Schedule) Schedule {
 	out := Schedule{
 		Name: s.Name, State: string(s.State), Cron: s.Cron, Zone: s.Zone, Owner: s.Owner, Kind: s.Kind, Queues: orEmpty(s.Queues),
 		Job: s.Document, JitterSeconds: s.Jitter.Seconds(), Start: encodable(orNil(s.Start)), End: encodable(orNil(s.End)),
@@ -163,12 +164,12 @@ func NewSchedule(s schedule.Schedule) Schedule {
 }
 
 // NewScheduleDetail returns the view of a schedule with its runs.
-func NewScheduleDetail(s schedule.Schedule, runs []schedule.Run) ScheduleDetail {
+func NewScheduleDetail(s scheduletype.Schedule, runs []scheduletype.Run) ScheduleDetail {
 	return ScheduleDetail{Schedule: NewSchedule(s), Runs: List(runs, NewScheduleRun)}
 }
 
 // NewScheduleRun returns the view of a run.
-func NewScheduleRun(r schedule.Run) ScheduleRun {
+func NewScheduleRun(r scheduletype.Run) ScheduleRun {
 	out := ScheduleRun{
 		ID: r.ID, ScheduledAt: r.ScheduledAt, Through: r.Through, Ticks: r.Ticks, Cause: string(r.Cause), State: string(r.State),
 		Reason: string(r.Reason), Job: r.JobID, StartedAt: orNil(r.StartedAt), Explanation: explainRun(r), Waiting: r.Waiting,
@@ -179,7 +180,7 @@ func NewScheduleRun(r schedule.Run) ScheduleRun {
 	return out
 }
 
-func explainRun(r schedule.Run) string {
+func explainRun(r scheduletype.Run) string {
 	switch r.State {
 	case schedule.RunRequested:
 		return "waiting for the program that declares the schedule"
@@ -190,7 +191,7 @@ func explainRun(r schedule.Run) string {
 	case schedule.RunEnded:
 		return "its job is no longer in the history"
 	}
-	reason := map[schedule.SkipReason]string{
+	reason := map[scheduletype.SkipReason]string{
 		schedule.SkipMissed: "no scheduler handled it in time", schedule.SkipOverlap: "an earlier run was in progress",
 		schedule.SkipWithheld: "its earlier run has a job that an operator dismissed or completed, or an undo that did not complete",
 		schedule.SkipPaused:   "the schedule was paused", schedule.SkipDuplicate: "another job held its dedup key, or its period already had a tick",
@@ -206,6 +207,6 @@ func explainRun(r schedule.Run) string {
 }
 
 // NewScheduleTrigger returns the dry run of a trigger, given the runs in progress. An empty overlap means the schedule's.
-func NewScheduleTrigger(s schedule.Schedule, runs []schedule.Run, overlap schedule.OverlapPolicy) ScheduleTrigger {
+func NewScheduleTrigger(s scheduletype.Schedule, runs []scheduletype.Run, overlap scheduletype.OverlapPolicy) ScheduleTrigger {
 	return ScheduleTrigger{DryRun: true, Overlap: string(cmp.Or(overlap, s.Overlap)), InProgress: len(runs)}
 }

@@ -1,7 +1,7 @@
 package view
 
 import (
-	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,7 +18,7 @@ type RecentPeriod struct {
 	Waived           int `json:"waived,omitempty"`            // steps that do without a need
 }
 
-func newRecentPeriod(p schedule.Period) RecentPeriod {
+func newRecentPeriod(p scheduletype.Period) RecentPeriod {
 	return RecentPeriod{
 		Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Outdated: p.Outdated, Partial: p.Partial,
 		PossiblyOutdated: p.PossiblyOutdated, Waived: p.Waived,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
@@ -14,7 +15,7 @@ import (
 
 // backfillState is schedules.backfill. Its methods accept nil, which means that there never was one.
 type backfillState struct {
-	Backfill
+	scheduletype.Backfill
 	PacedAt time.Time     `json:"paced_at"`       // the next run does not start before
 	Plan    *backfillPlan `json:"plan,omitempty"` // nil once it has finished, or if a release up to 0.4.0 wrote the row
 	Runs    startedRuns   `json:"runs,omitzero"`
@@ -26,22 +27,22 @@ type backfillState struct {
 
 // backfillPlan is what a backfill may run. It keeps the settings that its periods follow from, because the schedule's may change.
 type backfillPlan struct {
-	Cron      string         `json:"cron"`
-	Zone      string         `json:"zone,omitempty"`
-	Params    []params.Param `json:"params,omitempty"`    // only the param of the period
-	ByPeriod  bool           `json:"by_period,omitempty"` // it was given periods, or takes the missing ones
-	Unchecked bool           `json:"unchecked,omitempty"` // Remaining is a whole range, with the ticks that the count left out
-	Strict    bool           `json:"strict,omitempty"`    // a period that has a finding at its turn is left out
-	Allow     tree.Allow     `json:"allow,omitempty"`
-	Reason    string         `json:"reason,omitempty"` // the operator's
-	Started   []stretch      `json:"started,omitempty"`
-	Remaining []stretch      `json:"remaining"`
+	Cron      string               `json:"cron"`
+	Zone      string               `json:"zone,omitempty"`
+	Params    []scheduletype.Param `json:"params,omitempty"`    // only the param of the period
+	ByPeriod  bool                 `json:"by_period,omitempty"` // it was given periods, or takes the missing ones
+	Unchecked bool                 `json:"unchecked,omitempty"` // Remaining is a whole range, with the ticks that the count left out
+	Strict    bool                 `json:"strict,omitempty"`    // a period that has a finding at its turn is left out
+	Allow     tree.Allow           `json:"allow,omitempty"`
+	Reason    string               `json:"reason,omitempty"` // the operator's
+	Started   []stretch            `json:"started,omitempty"`
+	Remaining []stretch            `json:"remaining"`
 }
 
 func (s *locked) newPlan() *backfillPlan {
 	plan := &backfillPlan{Cron: s.Cron, Zone: s.Zone}
 	if p, ok := params.Period(s.Params); ok {
-		plan.Params = []params.Param{p}
+		plan.Params = []scheduletype.Param{p}
 	}
 	return plan
 }
@@ -70,22 +71,22 @@ func (b *backfillState) finish(now time.Time) {
 
 // StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
 // the plan with a [*tree.StrictError], and has then started nothing.
-func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by storetype.By) (Backfill, error) {
+func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by storetype.By) (scheduletype.Backfill, error) {
 	p, err := planBackfill(ctx, r.DB, name, o, backfillRules{continueRun: r.Client.Continue})
 	if err != nil {
-		return Backfill{}, err
+		return scheduletype.Backfill{}, err
 	}
 	p.state.Actor = by.Actor
 	p.state.Plan.Reason = by.Reason
 	p.state.Plan.Allow = AllowOf(o.Allow)
 	if err := cmp.Or(p.checkInputs(), p.checkEffects(ctx, r.DB, o)); err != nil {
-		return Backfill{}, wrap(r.DB, "backfill", name, err)
+		return scheduletype.Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	if err := gate.StrictPlan(o.Strict, p.state.Findings(), p.LeftOut()); err != nil || o.DryRun {
 		return p.Plan(), err
 	}
 	if err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, p.state, by) }); err != nil {
-		return Backfill{}, err
+		return scheduletype.Backfill{}, err
 	}
 	return p.Plan(), nil
 }
@@ -136,7 +137,7 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by storety
 }
 
 // CancelBackfill ends the backfill in progress.
-func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by storetype.By) (b Backfill, err error) {
+func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by storetype.By) (b scheduletype.Backfill, err error) {
 	if err := by.Check(); err != nil {
 		return b, err
 	}

@@ -5,9 +5,9 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
@@ -43,7 +43,7 @@ func planBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptio
 
 func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	t := s.timeline()
-	b := &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: Backfill{
+	b := &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: scheduletype.Backfill{
 		From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun, Zone: t.cron.Location().String(),
 		Param: t.Param(), Missing: o.Missing, Skip: o.Skip, Repeat: o.Repeat,
 	}}
@@ -272,25 +272,22 @@ func (s *Selection) RunsLeftOut() (partlyDone, withheld []tree.ID) {
 }
 
 // Plan returns the backfill with the fields that only a plan has.
-func (s *Selection) Plan() Backfill {
+func (s *Selection) Plan() scheduletype.Backfill {
 	b := s.state.Backfill
 	b.Warning = s.warning
-	b.planShortfall = s.Shortfall((*BackfillPeriod).Runs)
+	b.Preview.Shortfall = s.Shortfall((*BackfillPeriod).Runs)
 	b.Continued = s.list(runRest)
 	b.Retryable = s.list(leaveToRetry)
 	b.PartlyDone = s.list(leavePartlyDone)
 	b.GivenUp = s.list(leaveGivenUp)
 	b.WithheldPeriods = s.list(leaveWithheld)
 	b.OutOfBounds = s.list(leaveOutOfBounds)
-	var retry, unfinished []string
 	for _, c := range s.Periods {
 		if c.verdict == leaveToRetry {
-			retry = append(retry, c.old.retry.String())
+			b.Preview.RetryTrees = append(b.Preview.RetryTrees, c.old.retry)
 		} else if c.Runs() && c.record.State != period.Completed {
-			unfinished = append(unfinished, pgdb.Column(c.Trees, tree.ID.String)...)
+			b.Preview.UnfinishedTrees = append(b.Preview.UnfinishedTrees, c.Trees...)
 		}
 	}
-	b.retryTrees = strings.Join(retry, ",")
-	b.unfinishedTrees = strings.Join(unfinished, ",")
 	return b
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
@@ -17,8 +18,8 @@ func TestWhichPeriodsABackfillAsksFor(t *testing.T) {
 	options := []*backfillState{
 		{Plan: &backfillPlan{}},
 		{Plan: &backfillPlan{ByPeriod: true}},
-		{Plan: &backfillPlan{ByPeriod: true}, Backfill: Backfill{Missing: true, Rerun: true}},
-		{Plan: &backfillPlan{}, Backfill: Backfill{Rerun: true}},
+		{Plan: &backfillPlan{ByPeriod: true}, Backfill: scheduletype.Backfill{Missing: true, Rerun: true}},
+		{Plan: &backfillPlan{}, Backfill: scheduletype.Backfill{Rerun: true}},
 	}
 	for state, want := range map[period.State][]bool{
 		"":               {false, false, false, true}, // it ran, and its record has expired

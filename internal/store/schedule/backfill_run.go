@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
@@ -15,7 +16,7 @@ import (
 )
 
 func (p *backfillPlan) timeline() (timeline, error) {
-	t, err := newTiming(Definition{Cron: p.Cron, Zone: p.Zone, Params: p.Params})
+	t, err := newTiming(scheduletype.Definition{Cron: p.Cron, Zone: p.Zone, Params: p.Params})
 	if err != nil {
 		return timeline{}, err
 	}

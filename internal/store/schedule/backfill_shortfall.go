@@ -2,11 +2,11 @@ package schedule
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -60,32 +60,6 @@ func (s *Selection) Shortfall(runs func(*BackfillPeriod) bool) string {
 	return ""
 }
 
-// Shortfall says what selected work a backfill has left undone so far, or returns "".
-func Shortfall(b Backfill) string {
-	var reasons []string
-	if b.Cancelled {
-		reasons = append(reasons, "it was cancelled")
-	}
-	if b.planShortfall != "" {
-		reasons = append(reasons, b.planShortfall)
-	}
-	if b.Dropped > 0 {
-		reasons = append(reasons, "it could not start "+human.Plural(b.Dropped, "period"))
-	}
-	if b.Failed > 0 {
-		reasons = append(reasons, human.Inflect(b.Failed, "run has failed or was cancelled", "runs have failed or were cancelled"))
-	}
-	return strings.Join(reasons, "; ")
-}
-
-// Err returns an error if the backfill has a [Shortfall]. Package engine/schedule documents the cases.
-func (b Backfill) Err() error {
-	if text := Shortfall(b); text != "" {
-		return errors.New("coppice: the backfill is incomplete: " + text)
-	}
-	return nil
-}
-
 // startedRuns bounds the runs that a backfill has started, so that they can be counted without a list.
 type startedRuns struct {
 	FirstStart time.Time `json:"first_start"` // of their periods
@@ -120,8 +94,8 @@ const backfillOutcomesSQL = `SELECT u.name, count(*) FILTER (WHERE outcome = 'co
 	GROUP BY u.name`
 
 // addBackfillOutcomes counts what has become of the runs of the schedules' backfills.
-func addBackfillOutcomes(ctx context.Context, db *pgdb.DB, schedules []Schedule) error {
-	backfills := map[string]*Backfill{}
+func addBackfillOutcomes(ctx context.Context, db *pgdb.DB, schedules []scheduletype.Schedule) error {
+	backfills := map[string]*scheduletype.Backfill{}
 	var names []string
 	for _, s := range schedules {
 		if s.Backfill != nil && s.Backfill.Done > 0 {

@@ -62,8 +62,7 @@ func (r *backfillRules) sumUpFindings(running []*BackfillPeriod) []string {
 			}
 		}
 	}
-	b.findings = gate.ListOf(gate.Merge(all))
-	b.beyondWarning = gate.ListOf(gate.Merge(beyond))
+	b.Preview.Findings, b.Preview.BeyondWarning = gate.Merge(all), gate.Merge(beyond)
 	var warnings []string
 	if len(stopped) > 0 {
 		remedy := "to leave a tick out, narrow the range"

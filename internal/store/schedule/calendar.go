@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -56,7 +57,7 @@ type CalendarRow struct {
 
 // PlacedPeriod is a period with its place on the axis. The times are those of the schedule's clock, as if that were in UTC.
 type PlacedPeriod struct {
-	Period
+	scheduletype.Period
 
 	Start, End time.Time
 	Unfinished time.Duration // since its tick, if the run of that tick is still in progress
@@ -210,8 +211,8 @@ func markCalendar(ctx context.Context, db *pgdb.DB, names []string, rows []Calen
 	if err != nil {
 		return err
 	}
-	lists := pgdb.Column(rows, func(row CalendarRow) []Period {
-		return pgdb.Column(row.Periods, func(p PlacedPeriod) Period { return p.Period })
+	lists := pgdb.Column(rows, func(row CalendarRow) []scheduletype.Period {
+		return pgdb.Column(row.Periods, func(p PlacedPeriod) scheduletype.Period { return p.Period })
 	})
 	err = markPeriods(ctx, db, marks, lists...)
 	for i, periods := range lists {

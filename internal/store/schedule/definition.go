@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -38,7 +38,7 @@ var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 
 // Prepared is a valid definition in the form in which it is stored.
 type Prepared struct {
-	def      Definition // with defaults, and with a Document instead of a Job
+	def      scheduletype.Definition // with defaults, and with a Document instead of a Job
 	kind     string
 	queues   []string
 	version  string
@@ -52,7 +52,7 @@ func (p *Prepared) Name() string { return p.def.Name }
 
 // Prepare validates a definition, fills in its defaults and encrypts its args. declared says whether it is in a program's
 // code. Errors: [ErrInvalid].
-func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, error) {
+func Prepare(def scheduletype.Definition, cipher payload.Cipher, declared bool) (*Prepared, error) {
 	def.Cron, def.Zone = strings.TrimSpace(def.Cron), strings.TrimSpace(def.Zone)
 	if def.Overlap == OverlapWait { // every tick runs, unless the definition says otherwise
 		def.Missed = cmp.Or(def.Missed, MissedAll)
@@ -112,7 +112,7 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 	}, nil
 }
 
-func checkSettings(def Definition) error {
+func checkSettings(def scheduletype.Definition) error {
 	switch {
 	case !validName().MatchString(def.Name):
 		return invalidf(`invalid name: expected 1 to 128 letters, digits and characters of "._:@-", beginning with a letter or digit`)
@@ -124,14 +124,14 @@ func checkSettings(def Definition) error {
 		return invalidf("invalid window %v: expected a duration from 0 to 10 years", def.Window)
 	case !def.End.IsZero() && def.End.Before(def.Start):
 		return invalidf("the end, %s, is before the start, %s", def.End.Format(time.RFC3339), def.Start.Format(time.RFC3339))
-	case !slices.Contains([]MissedPolicy{MissedSkip, MissedLatest, MissedAll}, def.Missed):
+	case !slices.Contains([]scheduletype.MissedPolicy{MissedSkip, MissedLatest, MissedAll}, def.Missed):
 		return invalidf("invalid policy for missed ticks %q: expected skip, latest or all", tree.Clip(string(def.Missed), 60))
 	}
 	return cmp.Or(checkOverlap(def.Overlap), checkPace(def.Pace), checkTime("start", def.Start), checkTime("end", def.End))
 }
 
-func checkOverlap(policy OverlapPolicy) error {
-	if !slices.Contains([]OverlapPolicy{OverlapSkip, OverlapQueue, OverlapWait, OverlapCancel, OverlapAllow}, policy) {
+func checkOverlap(policy scheduletype.OverlapPolicy) error {
+	if !slices.Contains([]scheduletype.OverlapPolicy{OverlapSkip, OverlapQueue, OverlapWait, OverlapCancel, OverlapAllow}, policy) {
 		return invalidf("invalid overlap policy %q: expected wait, skip, queue, cancel or allow", tree.Clip(string(policy), 60))
 	}
 	return nil
@@ -152,7 +152,7 @@ func checkTime(what string, at time.Time) error {
 }
 
 // encodeJob returns the job as a valid document, and the plan of one run. Args are stored in schedules.job, and nowhere else.
-func encodeJob(def Definition, zone string) (json.RawMessage, *tree.Plan, error) {
+func encodeJob(def scheduletype.Definition, zone string) (json.RawMessage, *tree.Plan, error) {
 	document := def.Document
 	if def.Job != nil {
 		plan, err := tree.NewPlan(def.Job)
@@ -194,7 +194,7 @@ func encodeJob(def Definition, zone string) (json.RawMessage, *tree.Plan, error)
 }
 
 // decodeJob returns the job of one run, with the tick in the metadata of every node. An empty zone means UTC.
-func decodeJob(document []byte, name, zone string, tick time.Time, cause Cause) (*treedoc.Job, error) {
+func decodeJob(document []byte, name, zone string, tick time.Time, cause scheduletype.Cause) (*treedoc.Job, error) {
 	root, err := treedoc.Parse(document)
 	if err != nil {
 		return nil, err
@@ -214,21 +214,21 @@ func decodeJob(document []byte, name, zone string, tick time.Time, cause Cause) 
 }
 
 // settingsOf returns a definition without its job and the defaults of its params, as the audit log shows it. Durations are in seconds.
-func settingsOf(def Definition) any {
+func settingsOf(def scheduletype.Definition) any {
 	return struct {
-		Cron           string        `json:"cron"`
-		Zone           string        `json:"zone,omitzero"`
-		Jitter         float64       `json:"jitter,omitzero"`
-		Start          time.Time     `json:"start,omitzero"`
-		End            time.Time     `json:"end,omitzero"`
-		Missed         MissedPolicy  `json:"missed"`
-		Window         float64       `json:"window,omitzero"`
-		Pace           float64       `json:"pace"`
-		Overlap        OverlapPolicy `json:"overlap"`
-		PauseOnFailure bool          `json:"pause_on_failure,omitzero"`
+		Cron           string                     `json:"cron"`
+		Zone           string                     `json:"zone,omitzero"`
+		Jitter         float64                    `json:"jitter,omitzero"`
+		Start          time.Time                  `json:"start,omitzero"`
+		End            time.Time                  `json:"end,omitzero"`
+		Missed         scheduletype.MissedPolicy  `json:"missed"`
+		Window         float64                    `json:"window,omitzero"`
+		Pace           float64                    `json:"pace"`
+		Overlap        scheduletype.OverlapPolicy `json:"overlap"`
+		PauseOnFailure bool                       `json:"pause_on_failure,omitzero"`
 
-		Params            []params.Param `json:"params,omitempty"`
-		ContinueOnFailure bool           `json:"continue_on_failure,omitzero"`
+		Params            []scheduletype.Param `json:"params,omitempty"`
+		ContinueOnFailure bool                 `json:"continue_on_failure,omitzero"`
 	}{
 		def.Cron, def.Zone, def.Jitter.Seconds(), def.Start, def.End,
 		def.Missed, def.Window.Seconds(), def.Pace, def.Overlap, def.PauseOnFailure, HideDefaults(def.Params, true), def.ContinueOnFailure,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -24,7 +25,7 @@ const retireSQL = `UPDATE {s}.schedules SET versions = array_remove(versions, ve
 
 // RetireUnserved prepares the declaration of pipeline files with some digests, by name. Where no worker has the version that is in effect
 // any more, the declaration then replaces it at once, even if it is an earlier one. The crashed workers do not count.
-func RetireUnserved(ctx context.Context, db *pgdb.DB, declared []Definition, digests map[string]string, crashed []int64) error {
+func RetireUnserved(ctx context.Context, db *pgdb.DB, declared []scheduletype.Definition, digests map[string]string, crashed []int64) error {
 	var names, versions, ownDigests []string
 	for _, def := range declared {
 		if p, err := Prepare(def, db.Cipher(), true); err == nil { // the declaration reports the error

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
@@ -45,7 +46,7 @@ func CleanDescription(text string) (string, error) {
 }
 
 // takeDescriptions checks the descriptions of a definition that has a valid Document, and removes them from it.
-func takeDescriptions(def *Definition) (d descriptions, err error) {
+func takeDescriptions(def *scheduletype.Definition) (d descriptions, err error) {
 	if d.Schedule, err = CleanDescription(def.Description); err != nil {
 		return d, invalidf("invalid description: %w", err)
 	}
@@ -125,7 +126,7 @@ func (d *descriptions) Scan(value any) error {
 }
 
 // addTo puts the descriptions into a definition, whose params it changes in place.
-func (d descriptions) addTo(def *Definition) {
+func (d descriptions) addTo(def *scheduletype.Definition) {
 	def.Description = d.Schedule
 	def.StepDescriptions = maps.Clone(d.Steps)
 	for i, p := range def.Params {
@@ -134,7 +135,7 @@ func (d descriptions) addTo(def *Definition) {
 }
 
 // dropRemovedSteps lets an edit replace the job without also removing the stored descriptions of its old steps.
-func (d descriptions) dropRemovedSteps(edited *Definition) {
+func (d descriptions) dropRemovedSteps(edited *scheduletype.Definition) {
 	if len(d.Steps) == 0 {
 		return
 	}

@@ -1,5 +1,5 @@
 // Package schedule stores recurring jobs and runs their ticks. docs/internals/schedules.md describes the protocol, and
-// package engine/schedule documents the types.
+// packages engine/schedule and scheduletype document the types.
 //
 // Every change locks the schedule's row, decides in Go, and writes the row back (row.go, runs.go). definition.go
 // and encrypt.go prepare definitions, timing.go computes ticks, and step.go and ticks.go start them. declare.go reconciles

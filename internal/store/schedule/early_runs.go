@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -24,7 +25,7 @@ func (s *locked) isTooEarly(at time.Time, k period.Key) bool {
 func (s *locked) lostTicks() map[period.Key]period.Record {
 	lost := map[period.Key]period.Record{}
 	for _, r := range slices.Concat(s.added.notStarted, s.added.dropped) {
-		isLost := r.State == period.Skipped && !r.OnlyPaused() && SkipReason(r.Reason) != SkipDuplicate
+		isLost := r.State == period.Skipped && !r.OnlyPaused() && scheduletype.SkipReason(r.Reason) != SkipDuplicate
 		if isLost && !s.isTooEarly(r.Tick, r.Key) && !s.startedNow(r.Key) {
 			lost[r.Key] = r
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -40,7 +41,7 @@ const comparedTicks = 400
 //
 // A job keeps its dedup key from its completion on. With "@daily" and a period of 24 hours, the job that completes at 00:05 still has the
 // key at the next midnight, so only every other night runs.
-func Warnings(def Definition, after time.Time) []string {
+func Warnings(def scheduletype.Definition, after time.Time) []string {
 	kept := longestDedupPeriod(def)
 	if kept == 0 {
 		return nil
@@ -62,7 +63,7 @@ func Warnings(def Definition, after time.Time) []string {
 }
 
 // longestDedupPeriod returns zero if no job of a definition keeps its key, or if the job is hidden.
-func longestDedupPeriod(def Definition) (longest time.Duration) {
+func longestDedupPeriod(def scheduletype.Definition) (longest time.Duration) {
 	var plan *tree.Plan
 	var err error
 	switch {

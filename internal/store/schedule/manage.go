@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -48,7 +49,7 @@ func (p *Prepared) args() []any {
 }
 
 // Create adds a schedule that is managed at run time.
-func Create(ctx context.Context, db *pgdb.DB, def Definition, by storetype.By) error {
+func Create(ctx context.Context, db *pgdb.DB, def scheduletype.Definition, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -95,12 +96,12 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner str
 }
 
 // Update changes a schedule that is managed at run time.
-func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by storetype.By) error {
+func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*scheduletype.Definition) error, by storetype.By) error {
 	return UpdateSeen(ctx, db, name, time.Time{}, edit, by)
 }
 
 // UpdateSeen is [Update] with [CheckSeen], under the schedule's lock.
-func UpdateSeen(ctx context.Context, db *pgdb.DB, name string, seen time.Time, edit func(*Definition) error, by storetype.By) error {
+func UpdateSeen(ctx context.Context, db *pgdb.DB, name string, seen time.Time, edit func(*scheduletype.Definition) error, by storetype.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func CheckSeen(seen, updatedAt time.Time) error {
 		jobsql.ErrEditConflict, updatedAt.UTC().Format(time.RFC3339Nano))
 }
 
-func (s *locked) update(ctx context.Context, edit func(*Definition) error, by storetype.By) (err error) {
+func (s *locked) update(ctx context.Context, edit func(*scheduletype.Definition) error, by storetype.By) (err error) {
 	if s.Owner != "" {
 		return conflictf("it is declared in the code of %s; change it there, or pause it", s.Owner)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needgraph"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -33,7 +34,7 @@ func CheckNeeds(declared []*Prepared) error {
 func (p *Prepared) mentionsNeeds() bool { return bytes.Contains(p.def.Document, []byte(`"needs":`)) }
 
 // outlineOf returns the steps and the calendar of a definition. It fails for one that only a newer release can read.
-func outlineOf(def Definition) (needgraph.Schedule, error) {
+func outlineOf(def scheduletype.Definition) (needgraph.Schedule, error) {
 	outline := needgraph.Schedule{Name: def.Name}
 	timing, err := newTiming(def)
 	if err != nil {
@@ -94,12 +95,12 @@ func readNeededOutlines(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, own needgr
 		if len(names) == 0 {
 			return found[1:], nil
 		}
-		var def Definition
+		var def scheduletype.Definition
 		add := func() {
 			if outline, err := outlineOf(def); err == nil {
 				found = append(found, outline)
 			}
-			def = Definition{}
+			def = scheduletype.Definition{}
 		}
 		columns := []any{&def.Name, &def.Cron, &def.Zone, &def.Params, (*[]byte)(&def.Document)}
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(outlinesSQL), []any{names}, pgdb.ScanEach(columns, add)); err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -85,7 +86,7 @@ func (s *step) readOrderLimits(ctx context.Context) error {
 
 // isBehindIdleRun reports whether the order of OverlapWait keeps a period from starting. A trigger may make up what the idle run
 // needs, and so never waits for it.
-func (s *locked) isBehindIdleRun(tick time.Time, cause Cause) bool {
+func (s *locked) isBehindIdleRun(tick time.Time, cause scheduletype.Cause) bool {
 	if len(s.orderLimits) == 0 || cause == CauseTrigger {
 		return false
 	}

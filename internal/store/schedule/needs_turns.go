@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -27,7 +28,7 @@ func IsIdle(root string) string {
 // examinedRun is a run with needs, before or after a transaction that releases steps.
 type examinedRun struct {
 	RestoredRun
-	overlap   OverlapPolicy
+	overlap   scheduletype.OverlapPolicy
 	continues bool // its schedule continues on failure
 	tickIsDue bool
 

@@ -1,6 +1,10 @@
 package schedule
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+)
 
 // Under OverlapWait, each tick or trigger that cannot start is a queued run of its own. Such a tick has been handled, so neither
 // the policy for missed ticks, a pause nor a new expression drops it. Besides these runs, a schedule has at most one queued run.
@@ -59,8 +63,8 @@ func (s *locked) obstacles(r *run) []*run {
 
 // adaptBacklog applies a new definition to the queued ticks. It skips those for which that definition would not wait. If the
 // old policy queues no ticks by itself, they are behind runs that waited for needs, and stay.
-func (s *locked) adaptBacklog(old OverlapPolicy) {
-	keepsTicks := func(p OverlapPolicy) bool { return p == OverlapWait || p == OverlapAllow }
+func (s *locked) adaptBacklog(old scheduletype.OverlapPolicy) {
+	keepsTicks := func(p scheduletype.OverlapPolicy) bool { return p == OverlapWait || p == OverlapAllow }
 	for _, r := range s.runs {
 		if r.State != RunQueued || r.Cause != CauseTick {
 			continue

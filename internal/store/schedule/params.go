@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -31,13 +32,13 @@ func GivenField() payload.Field { return payload.Field{Type: "params of a trigge
 // errParamsUnfit means that a run cannot have the params that the definition declares.
 var errParamsUnfit = errors.New("the params do not fit the definition")
 
-func hasEncryptedDefault(p params.Param) bool {
+func hasEncryptedDefault(p scheduletype.Param) bool {
 	return p.Default != nil && payload.IsEncrypted([]byte(*p.Default))
 }
 
 // prepareParams checks the params of a definition whose root has the given args. It returns them as they are stored, and the id of
 // the key that encrypts their defaults, if any does.
-func prepareParams(t *timing, rootArgs []byte, cipher payload.Cipher) (stored []params.Param, keyID string, err error) {
+func prepareParams(t *timing, rootArgs []byte, cipher payload.Cipher) (stored []scheduletype.Param, keyID string, err error) {
 	if len(t.def.Params) == 0 {
 		return nil, "", nil
 	}
@@ -81,8 +82,8 @@ func prepareParams(t *timing, rootArgs []byte, cipher payload.Cipher) (stored []
 func (s *locked) keepPeriodParam(p *Prepared) *Prepared {
 	was, _ := params.Period(s.Params)
 	declared := p.def.Params
-	first := slices.IndexFunc(declared, params.Param.FromClock)
-	i := slices.IndexFunc(declared, func(d params.Param) bool { return d.Name == was.Name && d.FromClock() })
+	first := slices.IndexFunc(declared, scheduletype.Param.FromClock)
+	i := slices.IndexFunc(declared, func(d scheduletype.Param) bool { return d.Name == was.Name && d.FromClock() })
 	kind := period.KindOf(s.Params)
 	if i <= first || period.KindOf(declared) != kind || period.KindOf(declared[i:]) != kind {
 		return p
@@ -97,7 +98,7 @@ func errPlaceholder(name string) error {
 }
 
 // HideDefaults returns params with a placeholder for the defaults that are encrypted, or for all defaults.
-func HideDefaults(declared []params.Param, all bool) []params.Param {
+func HideDefaults(declared []scheduletype.Param, all bool) []scheduletype.Param {
 	shown := slices.Clone(declared)
 	for i, p := range shown {
 		if hasEncryptedDefault(p) || all && p.Default != nil {
@@ -108,7 +109,7 @@ func HideDefaults(declared []params.Param, all bool) []params.Param {
 }
 
 // CheckGiven checks the values for a trigger. It needs no keys. Errors: [ErrInvalid].
-func CheckGiven(declared []params.Param, given map[string]string) error {
+func CheckGiven(declared []scheduletype.Param, given map[string]string) error {
 	if _, err := params.Resolve(declared, given, time.Time{}); err != nil {
 		return invalidf("%w", err)
 	}

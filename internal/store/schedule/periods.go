@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
@@ -35,7 +36,7 @@ func snapshot(ctx context.Context, db *pgdb.DB, name string) (*locked, error) {
 }
 
 // Periods returns a page of a schedule's periods, newest first, and the After of the next page.
-func Periods(ctx context.Context, db *pgdb.DB, name string, o PeriodOptions) (page []Period, next string, err error) {
+func Periods(ctx context.Context, db *pgdb.DB, name string, o PeriodOptions) (page []scheduletype.Period, next string, err error) {
 	s, err := snapshot(ctx, db, name)
 	if err == nil {
 		page, next, err = s.listPeriods(ctx, o)
@@ -43,7 +44,7 @@ func Periods(ctx context.Context, db *pgdb.DB, name string, o PeriodOptions) (pa
 	return page, next, wrap(db, "list the periods of", name, err)
 }
 
-func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []Period, next string, err error) {
+func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []scheduletype.Period, next string, err error) {
 	t := s.timeline()
 	list, err := t.parseList(o.Periods)
 	if err != nil {
@@ -67,7 +68,7 @@ func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []Perio
 		last := records[limit-1]
 		next = fmt.Sprintf("%d_%d_%s", last.Start.UnixMicro(), last.Position, last.Kind)
 	}
-	page = pgdb.Column(records, func(r period.Record) Period { return newPeriod(r, t.cron.Location()) })
+	page = pgdb.Column(records, func(r period.Record) scheduletype.Period { return newPeriod(r, t.cron.Location()) })
 	marks, err := needs.ReadMarks(ctx, s.db, s.Name)
 	if err != nil {
 		return nil, "", err

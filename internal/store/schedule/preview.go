@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store/storetype"
 )
@@ -13,7 +14,7 @@ import (
 // The dry runs in this file make their change and roll it back, so they fail exactly when the change would.
 
 // PreviewCreate returns the schedule that [Create] would add.
-func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by storetype.By) (out Schedule, err error) {
+func PreviewCreate(ctx context.Context, db *pgdb.DB, def scheduletype.Definition, by storetype.By) (out scheduletype.Schedule, err error) {
 	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
 		err = pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
@@ -28,7 +29,7 @@ func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by storetyp
 }
 
 // PreviewUpdate returns a schedule as [Update] would leave it.
-func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by storetype.By) (out Schedule, err error) {
+func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*scheduletype.Definition) error, by storetype.By) (out scheduletype.Schedule, err error) {
 	err = modify(ctx, db, "update", name, func(s *locked) error {
 		if err := s.update(ctx, edit, by); err != nil {
 			return err
@@ -38,7 +39,7 @@ func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Def
 	if err != nil {
 		return out, err
 	}
-	found := []Schedule{out}
+	found := []scheduletype.Schedule{out}
 	err = addRecent(ctx, db, found)
 	return found[0], err
 }
@@ -49,7 +50,7 @@ func PreviewDelete(ctx context.Context, db *pgdb.DB, name string) error {
 }
 
 // preview saves the schedule, reads it as [Get] does, and asks for a rollback.
-func (s *locked) preview(ctx context.Context, out *Schedule) error {
+func (s *locked) preview(ctx context.Context, out *scheduletype.Schedule) error {
 	s.plan()
 	err := s.save(ctx)
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
@@ -38,22 +39,22 @@ var (
 )
 
 // Get returns a schedule.
-func Get(ctx context.Context, db *pgdb.DB, name string) (Schedule, error) {
+func Get(ctx context.Context, db *pgdb.DB, name string) (scheduletype.Schedule, error) {
 	if !validName().MatchString(name) {
-		return Schedule{}, wrap(db, "read", name, ErrNotFound)
+		return scheduletype.Schedule{}, wrap(db, "read", name, ErrNotFound)
 	}
 	found, err := read(ctx, db, getSQL, name)
 	if err == nil && len(found) == 0 {
 		err = ErrNotFound
 	}
 	if err != nil {
-		return Schedule{}, wrap(db, "read", name, err)
+		return scheduletype.Schedule{}, wrap(db, "read", name, err)
 	}
 	return found[0], nil
 }
 
 // List returns a page of schedules, and the After of the next.
-func List(ctx context.Context, db *pgdb.DB, o ListOptions) ([]Schedule, string, error) {
+func List(ctx context.Context, db *pgdb.DB, o ListOptions) ([]scheduletype.Schedule, string, error) {
 	for _, term := range append([]string{o.After}, o.Queues...) {
 		if err := jobsql.CheckSearchTerm("name", term); err != nil {
 			return nil, "", invalidf("list schedules: %w", err)
@@ -72,10 +73,10 @@ func List(ctx context.Context, db *pgdb.DB, o ListOptions) ([]Schedule, string, 
 		page = page[:limit]
 		next = page[limit-1].Name
 	}
-	return slices.DeleteFunc(page, func(s Schedule) bool { return o.Missing && s.MissingPeriods == 0 }), next, nil
+	return slices.DeleteFunc(page, func(s scheduletype.Schedule) bool { return o.Missing && s.MissingPeriods == 0 }), next, nil
 }
 
-func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedule, error) {
+func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]scheduletype.Schedule, error) {
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToSchedule, text, args...)
 	if err != nil || len(found) == 0 {
 		return nil, err
@@ -86,7 +87,7 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 	if err := addBackfillOutcomes(ctx, db, found); err != nil {
 		return nil, err
 	}
-	names := pgdb.Column(found, func(s Schedule) string { return s.Name })
+	names := pgdb.Column(found, func(s scheduletype.Schedule) string { return s.Name })
 	owners := map[*run]string{}
 	last, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(row pgx.CollectableRow) (*run, error) {
 		var name string
@@ -104,13 +105,13 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 	return found, markSchedules(ctx, db, found)
 }
 
-func rowToSchedule(from pgx.CollectableRow) (Schedule, error) {
+func rowToSchedule(from pgx.CollectableRow) (scheduletype.Schedule, error) {
 	var hidden bool
 	var document *string
 	var described descriptions
 	r, err := scanRow(from, &hidden, &document, &described)
 	if err != nil {
-		return Schedule{}, err
+		return scheduletype.Schedule{}, err
 	}
 	s := r.status()
 	described.addTo(&s.Definition)
@@ -129,7 +130,7 @@ func rowToSchedule(from pgx.CollectableRow) (Schedule, error) {
 }
 
 // status returns the schedule with its derived fields.
-func (r *row) status() Schedule {
+func (r *row) status() scheduletype.Schedule {
 	s := r.Schedule
 	if r.backfill != nil {
 		s.Backfill = &r.backfill.Backfill
@@ -164,7 +165,7 @@ func (r *row) status() Schedule {
 }
 
 // Runs returns up to limit runs of a schedule, newest first.
-func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, error) {
+func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]scheduletype.Run, error) {
 	var exists bool
 	var runs []*run
 	var err error
@@ -184,7 +185,7 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, erro
 	}
 	readElsewhere(ctx, db, runs)
 	marks, err := needs.ReadMarks(ctx, db, name)
-	return pgdb.Column(runs, func(r *run) Run { return markRun(r.public(), marks) }), err
+	return pgdb.Column(runs, func(r *run) scheduletype.Run { return markRun(r.public(), marks) }), err
 }
 
 // summarySQL reads the whole table, without locks.

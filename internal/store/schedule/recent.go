@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -13,12 +15,12 @@ import (
 const recentPeriods = 14
 
 // addRecent gives schedules their last periods, and counts their failed and missing ones. It needs one statement for all.
-func addRecent(ctx context.Context, db *pgdb.DB, schedules []Schedule) error {
-	byName := make(map[string]*Schedule, len(schedules))
+func addRecent(ctx context.Context, db *pgdb.DB, schedules []scheduletype.Schedule) error {
+	byName := make(map[string]*scheduletype.Schedule, len(schedules))
 	for i := range schedules {
 		byName[schedules[i].Name] = &schedules[i]
 	}
-	summaries, err := period.Summaries(ctx, db, pgdb.Column(schedules, func(s Schedule) string { return s.Name }), recentPeriods)
+	summaries, err := period.Summaries(ctx, db, pgdb.Column(schedules, func(s scheduletype.Schedule) string { return s.Name }), recentPeriods)
 	for _, summary := range summaries {
 		s := byName[summary.Schedule]
 		zone := time.UTC
@@ -44,12 +46,12 @@ func OverdueAsMissed(r period.Record) period.Record {
 	return r
 }
 
-func newPeriod(r period.Record, zone *time.Location) Period {
+func newPeriod(r period.Record, zone *time.Location) scheduletype.Period {
 	if r.Kind == period.ByTick {
 		r.Value = r.Start.In(zone).Format(time.RFC3339Nano)
 	}
-	return Period{
-		Value: r.Value, Position: r.Position, Tick: r.Tick.In(zone), State: RunState(r.State), Reason: SkipReason(r.Reason), JobID: r.Root,
+	return scheduletype.Period{
+		Value: r.Value, Position: r.Position, Tick: r.Tick.In(zone), State: scheduletype.RunState(r.State), Reason: scheduletype.SkipReason(r.Reason), JobID: r.Root,
 		Missing: r.Missing, Partial: r.Partial, GivenUpAt: r.GivenUpAt, GivenUpBy: r.GivenUpBy, Note: r.GivenUpWhy,
 	}
 }
@@ -63,7 +65,7 @@ func (t *timing) defaultDates(at time.Time) (values map[string]string) {
 		if values == nil {
 			values = map[string]string{}
 		}
-		if value, err := p.At(at.In(t.cron.Location())); err == nil {
+		if value, err := params.DefaultAt(p, at.In(t.cron.Location())); err == nil {
 			values[p.Name] = value
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -58,7 +59,7 @@ func (s *locked) ranUnrecorded(p period.Period) bool {
 }
 
 // noteNotStarted records that the ticks of r are skipped or queued. A trigger or a backfill that does not start changes no period.
-func (s *locked) noteNotStarted(r *run, state period.State, reason SkipReason) {
+func (s *locked) noteNotStarted(r *run, state period.State, reason scheduletype.SkipReason) {
 	if r.Cause != CauseTick || s.timing == nil {
 		return
 	}
@@ -76,7 +77,7 @@ func (s *locked) noteNotStarted(r *run, state period.State, reason SkipReason) {
 	}
 }
 
-func (s *locked) notePeriod(p period.Period, state period.State, reason SkipReason) {
+func (s *locked) notePeriod(p period.Period, state period.State, reason scheduletype.SkipReason) {
 	if !s.coveredBefore.contains(p.Tick) { // otherwise a backfill was faster
 		s.added.notStarted = append(s.added.notStarted, period.Record{Period: p, State: state, Reason: string(reason)})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -22,7 +23,7 @@ const systemActor = "coppice"
 
 // row is a row of schedules, without its document. Schedule's derived fields are not set.
 type row struct {
-	Schedule
+	scheduletype.Schedule
 	version       string
 	versions      []string
 	versionSeenAt time.Time

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -20,7 +21,7 @@ type pendingStart struct {
 }
 
 // checkRunOnStart refuses RunOnStart where it could have no effect.
-func checkRunOnStart(def Definition, declared bool) error {
+func checkRunOnStart(def scheduletype.Definition, declared bool) error {
 	if !def.RunOnStart {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -24,15 +25,15 @@ const (
 
 // run is a row of schedule_runs. Its ID is zero until it is saved.
 type run struct {
-	Run
-	overlap OverlapPolicy // while it waits
-	given   []byte        // while it waits, the params of its trigger as they are stored; nil: none
-	current RunState      // of its tree when it was read; State is what a scheduler last saw
-	closing bool          // its root is already terminating
-	retried bool          // it was restored, and waits for its turn
-	held    bool          // it is retried, and no operator has released it
-	undoing bool          // its tree has ended, and its undo job is live
-	stopped bool          // see HasStopped
+	scheduletype.Run
+	overlap scheduletype.OverlapPolicy // while it waits
+	given   []byte                     // while it waits, the params of its trigger as they are stored; nil: none
+	current scheduletype.RunState      // of its tree when it was read; State is what a scheduler last saw
+	closing bool                       // its root is already terminating
+	retried bool                       // it was restored, and waits for its turn
+	held    bool                       // it is retried, and no operator has released it
+	undoing bool                       // its tree has ended, and its undo job is live
+	stopped bool                       // see HasStopped
 	changed bool
 
 	idle       bool      // see IsIdle
@@ -104,7 +105,7 @@ func CountUndoing(ctx context.Context, db *pgdb.DB, roots []int64) (int, error) 
 }
 
 // public returns the run with the current state of its tree. It counts as running until its undo job has ended.
-func (r *run) public() Run {
+func (r *run) public() scheduletype.Run {
 	out := r.Run
 	out.State = r.current
 	if r.undoing && r.current != RunStalled {
@@ -114,22 +115,24 @@ func (r *run) public() Run {
 }
 
 // inProgress reports whether the run is in the way of others.
-func (r *run) inProgress(def Definition) bool {
+func (r *run) inProgress(def scheduletype.Definition) bool {
 	if r.givesWay || (r.stopped && def.ContinueOnFailure) || (r.idle && r.current == RunRunning) {
 		return false
 	}
-	return r.current.inProgress() || r.undoing
+	return isLiveRun(r.current) || r.undoing
 }
 
-func (r *run) setState(state RunState) { r.State, r.current, r.changed = state, state, true }
+func (r *run) setState(state scheduletype.RunState) {
+	r.State, r.current, r.changed = state, state, true
+}
 
 // newRun returns a run that is not recorded until it is started, queued or skipped.
-func newRun(tick time.Time, cause Cause, policy OverlapPolicy) *run {
-	return &run{Run: Run{ScheduledAt: tick, Through: tick, Ticks: 1, Cause: cause}, overlap: policy}
+func newRun(tick time.Time, cause scheduletype.Cause, policy scheduletype.OverlapPolicy) *run {
+	return &run{Run: scheduletype.Run{ScheduledAt: tick, Through: tick, Ticks: 1, Cause: cause}, overlap: policy}
 }
 
 // record sets the state of a run, and adds it to the schedule's if it is new.
-func (s *locked) record(r *run, state RunState) {
+func (s *locked) record(r *run, state scheduletype.RunState) {
 	if state == RunQueued {
 		s.noteNotStarted(r, period.Queued, "")
 	}
@@ -140,7 +143,7 @@ func (s *locked) record(r *run, state RunState) {
 }
 
 // skip records that a run does not start. Consecutive ticks that are skipped for one reason share a record.
-func (s *locked) skip(r *run, reason SkipReason, obstacle tree.ID) {
+func (s *locked) skip(r *run, reason scheduletype.SkipReason, obstacle tree.ID) {
 	s.noteNotStarted(r, period.Skipped, reason)
 	s.withdrew = s.withdrew || r.Cause != CauseTick
 	if s.TicksSkipped += r.Ticks; reason == SkipMissed {
@@ -157,24 +160,24 @@ func (s *locked) skip(r *run, reason SkipReason, obstacle tree.ID) {
 }
 
 // skipLeading skips the pending ticks up to now, as far as they match.
-func (s *locked) skipLeading(reason SkipReason, match func(tick time.Time) bool) {
+func (s *locked) skipLeading(reason scheduletype.SkipReason, match func(tick time.Time) bool) {
 	if s.timing == nil {
 		return
 	}
 	if ticks := s.timing.leading(s.cursor, s.now, match); ticks.ticks > 0 {
-		s.skip(&run{Run: Run{ScheduledAt: ticks.first, Through: ticks.last, Ticks: ticks.ticks, Cause: CauseTick}}, reason, 0)
+		s.skip(&run{Run: scheduletype.Run{ScheduledAt: ticks.first, Through: ticks.last, Ticks: ticks.ticks, Cause: CauseTick}}, reason, 0)
 		s.cursor = ticks.last
 	}
 }
 
 // skipPending skips all pending ticks up to now.
-func (s *locked) skipPending(reason SkipReason) {
+func (s *locked) skipPending(reason scheduletype.SkipReason) {
 	s.skipLeading(reason, func(time.Time) bool { return true })
 	s.cursor = latest(s.cursor, s.now)
 }
 
 // find returns the oldest run in a state, or nil.
-func (s *locked) find(state RunState) *run {
+func (s *locked) find(state scheduletype.RunState) *run {
 	for _, r := range s.runs {
 		if r.State == state {
 			return r
@@ -186,7 +189,7 @@ func (s *locked) find(state RunState) *run {
 // inProgress returns the runs in progress, oldest first.
 func (s *locked) inProgress() (busy []*run) {
 	for _, r := range s.runs {
-		if r.inProgress(s.Definition) || r.State.inProgress() && r.State != r.current { // a step has yet to observe its end
+		if r.inProgress(s.Definition) || isLiveRun(r.State) && r.State != r.current { // a step has yet to observe its end
 			busy = append(busy, r)
 		}
 	}
@@ -217,7 +220,7 @@ func (s *locked) saveRuns(ctx context.Context) error {
 		if !r.changed {
 			continue
 		}
-		if !r.State.waiting() {
+		if !waitsToStart(r.State) {
 			r.overlap, r.given = "", nil
 		}
 		args := []any{
@@ -239,12 +242,12 @@ func (s *locked) saveRuns(ctx context.Context) error {
 	for _, r := range slices.Backward(s.runs) {
 		room := &finished
 		switch {
-		case r.State.waiting(), r.inProgress(s.Definition) && s.Overlap != OverlapAllow:
+		case waitsToStart(r.State), r.inProgress(s.Definition) && s.Overlap != OverlapAllow:
 			continue
 		case r.State == RunSkipped:
 			room = &skipped
 		case r.stopped && s.ContinueOnFailure: // like a dead run, it is recorded again if it is retried
-		case r.State.inProgress() || r.current.inProgress() || r.undoing:
+		case isLiveRun(r.State) || isLiveRun(r.current) || r.undoing:
 			room = &inProgress
 		}
 		if *room--; *room < 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -35,7 +36,7 @@ func (s *step) skipSecondTick(ctx context.Context, r *run) (bool, error) {
 	if same, err := s.keepsItsLength(ctx, p); err != nil || !same {
 		return false, err
 	}
-	if first := records[0]; !first.GivenUpAt.IsZero() && s.isOtherTick(p, Cause(first.Cause), first.Tick) {
+	if first := records[0]; !first.GivenUpAt.IsZero() && s.isOtherTick(p, scheduletype.Cause(first.Cause), first.Tick) {
 		s.skip(r, SkipDuplicate, first.Root)
 		return true, nil
 	}
@@ -58,7 +59,7 @@ func (s *locked) looksBack() bool {
 
 // isOtherTick reports whether a run was that of another tick of a period. Runs that may have had incomplete data do not count:
 // triggers, inserts, and ticks that came sooner than the current offset and zone allow.
-func (s *step) isOtherTick(p period.Period, cause Cause, tick time.Time) bool {
+func (s *step) isOtherTick(p period.Period, cause scheduletype.Cause, tick time.Time) bool {
 	return (cause == CauseTick || cause == CauseBackfill) && !tick.Equal(p.Tick) && !s.isTooEarly(tick, p.Key)
 }
 
@@ -66,7 +67,7 @@ func (s *step) isOtherTick(p period.Period, cause Cause, tick time.Time) bool {
 func (s *step) findEarlierTick(ctx context.Context, p period.Period) (period.Run, error) {
 	runs, err := s.readRuns(ctx, p.Kind, p.Start, p.Start)
 	for _, r := range slices.Backward(runs[p.Key]) {
-		if s.isOtherTick(p, Cause(r.Cause), r.Tick) {
+		if s.isOtherTick(p, scheduletype.Cause(r.Cause), r.Tick) {
 			return r, err
 		}
 	}

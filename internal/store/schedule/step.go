@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -83,11 +84,11 @@ const tryLockSQL = `SELECT ` + lockColumns + ` FROM {s}.schedules WHERE name = $
 
 // Result is what a step did.
 type Result struct {
-	Handled bool   // the schedule was locked and saved
-	Started []Run  // oldest first
-	Missed  int64  // ticks that were dropped
-	Paused  string // the note, if a failure paused the schedule
-	Stalled []Run  // runs that have newly stalled, and so hold up later ticks
+	Handled bool               // the schedule was locked and saved
+	Started []scheduletype.Run // oldest first
+	Missed  int64              // ticks that were dropped
+	Paused  string             // the note, if a failure paused the schedule
+	Stalled []scheduletype.Run // runs that have newly stalled, and so hold up later ticks
 
 	HasNeeds bool // the runs that it started have steps with needs
 }
@@ -184,7 +185,7 @@ func (s *step) observe(ctx context.Context) error {
 		if r.current == r.State {
 			continue
 		}
-		if r.current.failed() && !r.State.failed() {
+		if hasFailed(r.current) && !hasFailed(r.State) {
 			failed = r
 		}
 		if r.current == RunStalled {

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
@@ -20,11 +21,11 @@ const (
 
 // timing computes the ticks of a definition, without I/O.
 type timing struct {
-	def  Definition
+	def  scheduletype.Definition
 	cron *cron.Schedule
 }
 
-func newTiming(def Definition) (*timing, error) {
+func newTiming(def scheduletype.Definition) (*timing, error) {
 	parsed, err := cron.Parse(def.Cron, def.Zone)
 	if err != nil {
 		return nil, err
@@ -41,7 +42,7 @@ func (t *timing) zone() string {
 }
 
 // sameTicks reports whether two definitions have the same expression and zone, however these are spelled.
-func sameTicks(a, b Definition) bool {
+func sameTicks(a, b scheduletype.Definition) bool {
 	x, errX := cron.Parse(a.Cron, a.Zone)
 	y, errY := cron.Parse(b.Cron, b.Zone)
 	if errX != nil || errY != nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 )
 
 func TestCoverageMatchesASetAndNeverForgetsATick(t *testing.T) {
@@ -36,9 +38,9 @@ func TestCoverageMatchesASetAndNeverForgetsATick(t *testing.T) {
 func TestALongOutageEndsAtTheRightTick(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 5e8, time.UTC)
-	ages := map[MissedPolicy]time.Duration{MissedLatest: 1500 * time.Millisecond, MissedAll: time.Hour + 500*time.Millisecond}
+	ages := map[scheduletype.MissedPolicy]time.Duration{MissedLatest: 1500 * time.Millisecond, MissedAll: time.Hour + 500*time.Millisecond}
 	for policy, last := range ages {
-		timing, err := newTiming(Definition{Cron: "@every 1s", Missed: policy, Window: time.Hour})
+		timing, err := newTiming(scheduletype.Definition{Cron: "@every 1s", Missed: policy, Window: time.Hour})
 		require.NoError(t, err)
 		dropped := timing.leading(now.AddDate(-3, 0, 0), now, func(tick time.Time) bool { return timing.isDropped(tick, now) })
 		require.Equal(t, []any{now.Add(-last), int64(maxTicks)}, []any{dropped.last, dropped.ticks})
@@ -47,7 +49,7 @@ func TestALongOutageEndsAtTheRightTick(t *testing.T) {
 
 func TestJitterIsSpreadAndStaysBeforeTheNextTick(t *testing.T) {
 	t.Parallel()
-	timing, err := newTiming(Definition{Name: "report", Cron: "@hourly", Jitter: 5 * time.Hour})
+	timing, err := newTiming(scheduletype.Definition{Name: "report", Cron: "@hourly", Jitter: 5 * time.Hour})
 	require.NoError(t, err)
 	quarters := map[time.Duration]bool{}
 	for tick := range 100 {

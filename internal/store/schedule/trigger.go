@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -19,17 +20,17 @@ const maxRequested = 100
 
 // TriggerOptions has the fields of the public type with that name.
 type TriggerOptions struct {
-	Overlap OverlapPolicy     // "": that of the schedule
-	Params  map[string]string // the values that differ from the defaults
-	DryRun  bool              // only assess the run
-	Strict  bool              // refuse if there is a finding, or the run is skipped
-	Allow   tree.Allow        // the findings that do not stop it
+	Overlap scheduletype.OverlapPolicy // "": that of the schedule
+	Params  map[string]string          // the values that differ from the defaults
+	DryRun  bool                       // only assess the run
+	Strict  bool                       // refuse if there is a finding, or the run is skipped
+	Allow   tree.Allow                 // the findings that do not stop it
 }
 
 // Trigger runs a schedule now, or requests that if another program declares it.
-func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by storetype.By) (Run, error) {
+func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by storetype.By) (scheduletype.Run, error) {
 	if err := cmp.Or(by.Check(), checkOverlap(cmp.Or(o.Overlap, OverlapSkip))); err != nil {
-		return Run{}, err
+		return scheduletype.Run{}, err
 	}
 	var s *step
 	var triggered *run
@@ -70,10 +71,10 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 		return CheckNotSkipped(triggered.Run, o.Strict) // the error rolls the trigger back
 	})
 	if err != nil || o.DryRun {
-		return Run{findings: gate.ListOf(findings)}, err
+		return scheduletype.Run{Preview: scheduletype.Preview{Findings: findings}}, err
 	}
 	out := triggered.public()
-	out.findings = gate.ListOf(findings)
+	out.Preview.Findings = findings
 	return out, wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx))
 }
 
@@ -100,12 +101,9 @@ func (s *locked) assessTrigger(ctx context.Context, r *run, o TriggerOptions) ([
 }
 
 // CheckNotSkipped fails a strict trigger whose run was skipped.
-func CheckNotSkipped(r Run, strict bool) error {
+func CheckNotSkipped(r scheduletype.Run, strict bool) error {
 	return gate.Strict(strict && r.State == RunSkipped, nil, "the run was skipped ("+string(r.Reason)+")")
 }
-
-// Findings says what a trigger does to earlier work. Only the run that the trigger returns has them.
-func (r Run) Findings() []tree.Finding { return r.findings.Findings() }
 
 // request records a requested run, or returns the one that is already requested with the same values.
 func (s *locked) request(given map[string]string) (*run, error) {
@@ -140,7 +138,7 @@ func (s *locked) request(given map[string]string) (*run, error) {
 }
 
 // InProgress returns the runs that a trigger of the schedule would overlap. It takes no locks.
-func InProgress(ctx context.Context, db *pgdb.DB, def Definition) ([]Run, error) {
+func InProgress(ctx context.Context, db *pgdb.DB, def scheduletype.Definition) ([]scheduletype.Run, error) {
 	runs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToRun, runsSQL(), def.Name)
 	if err != nil {
 		return nil, wrap(db, "list the runs of", def.Name, err)

@@ -1,163 +1,71 @@
 package schedule
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 )
-
-// Definition says what a schedule inserts, and when.
-type Definition struct {
-	Name           string
-	Cron           string
-	Zone           string
-	Job            *tree.Node
-	Document       json.RawMessage
-	Jitter         time.Duration
-	Start, End     time.Time
-	Missed         MissedPolicy
-	Window         time.Duration
-	Pace           float64
-	Overlap        OverlapPolicy
-	PauseOnFailure bool
-	Paused         bool
-
-	Params            []params.Param
-	ContinueOnFailure bool
-	RunOnStart        bool
-
-	Description      string
-	StepDescriptions map[string]string
-}
-
-// MissedPolicy decides what happens to missed ticks.
-type MissedPolicy string
 
 // The policies for missed ticks.
 const (
-	MissedSkip   MissedPolicy = "skip"
-	MissedLatest MissedPolicy = "latest"
-	MissedAll    MissedPolicy = "all"
+	MissedSkip   scheduletype.MissedPolicy = "skip"
+	MissedLatest scheduletype.MissedPolicy = "latest"
+	MissedAll    scheduletype.MissedPolicy = "all"
 )
-
-// OverlapPolicy decides what happens to a tick while an earlier run is in progress.
-type OverlapPolicy string
 
 // The policies for overlapping runs.
 const (
-	OverlapSkip   OverlapPolicy = "skip"
-	OverlapQueue  OverlapPolicy = "queue"
-	OverlapWait   OverlapPolicy = "wait"
-	OverlapCancel OverlapPolicy = "cancel"
-	OverlapAllow  OverlapPolicy = "allow"
+	OverlapSkip   scheduletype.OverlapPolicy = "skip"
+	OverlapQueue  scheduletype.OverlapPolicy = "queue"
+	OverlapWait   scheduletype.OverlapPolicy = "wait"
+	OverlapCancel scheduletype.OverlapPolicy = "cancel"
+	OverlapAllow  scheduletype.OverlapPolicy = "allow"
 )
-
-// Schedule is a stored schedule and its status.
-type Schedule struct {
-	Definition
-	State        State
-	Owner        string
-	Kind         string
-	Queues       []string
-	CreatedAt    time.Time
-	UpdatedAt    time.Time
-	PausedAt     time.Time
-	PausedBy     string
-	Note         string
-	Next         []time.Time
-	Last         *Run
-	Backfill     *Backfill
-	Lag          time.Duration
-	Overdue      bool
-	Error        string
-	ErrorAt      time.Time
-	RunsStarted  int64
-	TicksSkipped int64
-	TicksMissed  int64
-
-	Recent         []Period
-	FailedPeriods  int64
-	MissingPeriods int64
-	OutdatedSteps  int64
-	DefaultDates   map[string]string
-}
-
-// State says whether a schedule ticks.
-type State string
 
 // The states of a schedule.
 const (
-	Active  State = "active"
-	Paused  State = "paused"
-	Ended   State = "ended"
-	Removed State = "removed"
+	Active  scheduletype.State = "active"
+	Paused  scheduletype.State = "paused"
+	Ended   scheduletype.State = "ended"
+	Removed scheduletype.State = "removed"
 )
-
-// Run records what became of a tick, or of consecutive ticks that were skipped for the same reason.
-type Run struct {
-	ID          int64
-	ScheduledAt time.Time
-	Through     time.Time
-	Ticks       int64
-	Cause       Cause
-	State       RunState
-	Reason      SkipReason
-	JobID       tree.ID
-	StartedAt   time.Time
-
-	Waiting bool
-
-	findings gate.List
-}
-
-// Cause is what made a run.
-type Cause string
 
 // The causes of a run.
 const (
-	CauseTick     Cause = "tick"
-	CauseTrigger  Cause = "trigger"
-	CauseBackfill Cause = "backfill"
+	CauseTick     scheduletype.Cause = "tick"
+	CauseTrigger  scheduletype.Cause = "trigger"
+	CauseBackfill scheduletype.Cause = "backfill"
 )
-
-// RunState is the state of a run.
-type RunState string
 
 // The states of a run.
 const (
-	RunRequested RunState = "requested"
-	RunQueued    RunState = "queued"
-	RunSkipped   RunState = "skipped"
-	RunRunning   RunState = "running"
-	RunStalled   RunState = "stalled"
-	RunCompleted RunState = "completed"
-	RunCancelled RunState = "cancelled"
-	RunDead      RunState = "dead"
-	RunEnded     RunState = "ended"
+	RunRequested scheduletype.RunState = "requested"
+	RunQueued    scheduletype.RunState = "queued"
+	RunSkipped   scheduletype.RunState = "skipped"
+	RunRunning   scheduletype.RunState = "running"
+	RunStalled   scheduletype.RunState = "stalled"
+	RunCompleted scheduletype.RunState = "completed"
+	RunCancelled scheduletype.RunState = "cancelled"
+	RunDead      scheduletype.RunState = "dead"
+	RunEnded     scheduletype.RunState = "ended"
 )
 
-func (s RunState) inProgress() bool { return s == RunRunning || s == RunStalled }
+func isLiveRun(s scheduletype.RunState) bool { return s == RunRunning || s == RunStalled }
 
-func (s RunState) failed() bool { return s == RunDead || s == RunStalled }
+func hasFailed(s scheduletype.RunState) bool { return s == RunDead || s == RunStalled }
 
-func (s RunState) waiting() bool { return s == RunRequested || s == RunQueued }
-
-// SkipReason says why a tick did not run.
-type SkipReason string
+func waitsToStart(s scheduletype.RunState) bool { return s == RunRequested || s == RunQueued }
 
 // The reasons for skipping a tick.
 const (
-	SkipMissed    SkipReason = "missed"
-	SkipWithheld  SkipReason = "withheld"
-	SkipOverlap   SkipReason = "overlap"
-	SkipPaused    SkipReason = "paused"
-	SkipDuplicate SkipReason = "duplicate"
-	SkipParams    SkipReason = "params"
+	SkipMissed    scheduletype.SkipReason = "missed"
+	SkipWithheld  scheduletype.SkipReason = "withheld"
+	SkipOverlap   scheduletype.SkipReason = "overlap"
+	SkipPaused    scheduletype.SkipReason = "paused"
+	SkipDuplicate scheduletype.SkipReason = "duplicate"
+	SkipParams    scheduletype.SkipReason = "params"
 )
 
 // ListOptions selects schedules.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -91,7 +92,7 @@ func (l *scheduleLedger) isTooLate(t *ledgerTick) bool {
 
 func (l *scheduleLedger) comparePeriod(p *ledgerPeriod, got schedule.Period) {
 	var root tree.ID
-	states := []schedule.RunState{schedule.RunSkipped}
+	states := []scheduletype.RunState{schedule.RunSkipped}
 	unsure := p.unsure
 	switch {
 	case p.current != nil:
@@ -185,7 +186,7 @@ func (l *scheduleLedger) compareBulk() {
 	if len(l.bulkRuns) == 0 {
 		return
 	}
-	want := map[schedule.RunState]int64{}
+	want := map[scheduletype.RunState]int64{}
 	for _, r := range l.bulkRuns {
 		want[r.state()]++
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -183,7 +184,7 @@ func (l *scheduleLedger) enterRun(root newRoot, jobs map[string]seenJob) {
 	r.waived = map[neededStep]bool{}
 	r.idleSince = l.now
 	value := valueInUTC(root.Args[periodParam])
-	cause := schedule.Cause(root.Meta[schedule.MetaCause])
+	cause := scheduletype.Cause(root.Meta[schedule.MetaCause])
 	var source tree.ID
 	_, _ = fmt.Sscan(root.Meta["coppice.rerun_of"], &source) // most trees have none
 	r.isRepair = cause != schedule.CauseTick || source != 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -71,7 +72,7 @@ func (r *ledgerRun) isInProgress() bool {
 	return r.isLive() && r.waitingSince.IsZero() && (!r.hasFailed() || !r.schedule.def.ContinueOnFailure)
 }
 
-func (r *ledgerRun) state() schedule.RunState {
+func (r *ledgerRun) state() scheduletype.RunState {
 	switch {
 	case r.isLive() && slices.ContainsFunc(r.schedule.steps, func(step string) bool { return r.jobs[step].Dead }):
 		return schedule.RunStalled

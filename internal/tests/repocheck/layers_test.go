@@ -19,6 +19,7 @@ tree
 store/storetype
 dlq/dlqtype
 internal/util/...
+engine/schedule/scheduletype
 internal/input/...  internal/store/base/payload  admin/console
 internal/params
 internal/treedoc/...

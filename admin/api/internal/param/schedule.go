@@ -1,10 +1,10 @@
 package param
 
 import (
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
-	"github.com/coppicehq/coppice/internal/params"
 )
 
 // SchedulePath is the name of a schedule in a path.
@@ -33,9 +33,9 @@ type ScheduleSettings struct {
 
 // Form returns the settings with an expression and a job, either of which may be empty.
 func (s ScheduleSettings) Form(cron string, job []byte) ops.ScheduleForm {
-	var declared []params.Param
+	var declared []scheduletype.Param
 	if s.Params != nil {
-		declared = view.List(s.Params, func(p view.ScheduleParam) params.Param { return params.Param(p) })
+		declared = view.List(s.Params, func(p view.ScheduleParam) scheduletype.Param { return scheduletype.Param(p) })
 	}
 	return ops.ScheduleForm{
 		Cron: cron, Zone: s.Zone, Job: job, Jitter: string(s.Jitter), Window: string(s.Window), Pace: string(s.Pace), Start: s.Start,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -17,14 +18,14 @@ const maxCells = 6_000
 
 // The causes of runs that no schedule started.
 const (
-	causeInsert schedule.Cause = "insert"
-	causeLocal  schedule.Cause = "local"
+	causeInsert scheduletype.Cause = "insert"
+	causeLocal  scheduletype.Cause = "local"
 )
 
 // Run is one row of a grid: a tree, or ticks that have none. Its ID is zero unless it is among the last runs of a schedule.
 // If it has no tick, ScheduledAt is when the first of its chain of reruns was inserted.
 type Run struct {
-	schedule.Run
+	scheduletype.Run
 	Root  *Root // nil: no tree was found
 	Rerun bool
 
@@ -85,15 +86,15 @@ func Merge(known []Run, roots []Root) []Run {
 }
 
 // asRecord describes a root as a schedule would. at takes the place of a missing tick.
-func (r Root) asRecord(at time.Time) schedule.Run {
+func (r Root) asRecord(at time.Time) scheduletype.Run {
 	cause := causeInsert
 	if tick, err := time.Parse(time.RFC3339Nano, r.Tick); err == nil {
-		at, cause = tick, schedule.Cause(r.Cause)
+		at, cause = tick, scheduletype.Cause(r.Cause)
 	} else if IsLocal(r.Queue) {
 		cause = causeLocal
 	}
-	return schedule.Run{
-		ScheduledAt: at.UTC(), Through: at.UTC(), Ticks: 1, Cause: cause, State: schedule.RunState(r.State), JobID: r.ID, StartedAt: r.CreatedAt,
+	return scheduletype.Run{
+		ScheduledAt: at.UTC(), Through: at.UTC(), Ticks: 1, Cause: cause, State: scheduletype.RunState(r.State), JobID: r.ID, StartedAt: r.CreatedAt,
 	}
 }
 

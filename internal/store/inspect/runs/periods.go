@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -16,7 +17,7 @@ import (
 
 // OfSchedule returns the rows that a schedule knows of, in no order: its last runs and skipped ticks, and all that the records of
 // its periods add to those.
-func OfSchedule(ctx context.Context, db *pgdb.DB, s schedule.Schedule) ([]Run, error) {
+func OfSchedule(ctx context.Context, db *pgdb.DB, s scheduletype.Schedule) ([]Run, error) {
 	recent, err := schedule.Runs(ctx, db, s.Name, 0)
 	if err != nil {
 		return nil, err
@@ -39,12 +40,12 @@ func OfSchedule(ctx context.Context, db *pgdb.DB, s schedule.Schedule) ([]Run, e
 			records = append(records, pgdb.Column(overdue, schedule.OverdueAsMissed)...)
 		}
 	}
-	list := pgdb.Column(recent, func(r schedule.Run) Run { return Run{Run: r} })
+	list := pgdb.Column(recent, func(r scheduletype.Run) Run { return Run{Run: r} })
 	return nameTicks(addUnstarted(addTrees(list, trees, records), records), s), nil
 }
 
 // nameTicks gives the periods of the remaining ticks that did not run, such as those of a pause.
-func nameTicks(list []Run, s schedule.Schedule) []Run {
+func nameTicks(list []Run, s scheduletype.Schedule) []Run {
 	parsed, err := cron.Parse(s.Cron, s.Zone)
 	if err != nil || period.KindOf(s.Params) == period.ByTick { // only another host may know the zone
 		return list
@@ -70,18 +71,18 @@ func addTrees(list []Run, trees []period.Run, records []period.Record) []Run {
 			at := t.Tick
 			if original, known := rowOf[t.RerunOf]; known && t.RerunOf != 0 {
 				at = list[original].ScheduledAt
-			} else if schedule.Cause(t.Cause) == causeInsert {
+			} else if scheduletype.Cause(t.Cause) == causeInsert {
 				at = t.StartedAt
 			}
 			i = len(list)
 			rowOf[t.Root] = i
-			list = append(list, Run{Run: schedule.Run{
-				ScheduledAt: at, Through: at, Ticks: 1, Cause: schedule.Cause(t.Cause), JobID: t.Root, StartedAt: t.StartedAt,
+			list = append(list, Run{Run: scheduletype.Run{
+				ScheduledAt: at, Through: at, Ticks: 1, Cause: scheduletype.Cause(t.Cause), JobID: t.Root, StartedAt: t.StartedAt,
 			}})
 		}
 		r := &list[i]
 		if !found || r.State == schedule.RunEnded {
-			r.State = schedule.RunState(t.State)
+			r.State = scheduletype.RunState(t.State)
 		}
 		r.Recorded = &t
 		r.Rerun = t.RerunOf != 0
@@ -117,9 +118,9 @@ func addUnstarted(list []Run, records []period.Record) []Run {
 			continue
 		}
 		if !found {
-			own := schedule.Run{
+			own := scheduletype.Run{
 				ScheduledAt: record.Tick, Through: record.Tick, Ticks: 1, Cause: schedule.CauseTick,
-				State: schedule.RunState(record.State), Reason: schedule.SkipReason(record.Reason),
+				State: scheduletype.RunState(record.State), Reason: scheduletype.SkipReason(record.Reason),
 			}
 			for _, j := range ranges {
 				if r := &list[j]; r.Reason == own.Reason && !record.Tick.Before(r.ScheduledAt) && !record.Tick.After(r.Through) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -24,9 +25,9 @@ type unfinishedRun struct {
 	Schedule, Queue string
 	Tick            time.Time // the last one
 	Ticks           int64
-	Cause           schedule.Cause
-	State           schedule.RunState
-	Reason          schedule.SkipReason
+	Cause           scheduletype.Cause
+	State           scheduletype.RunState
+	Reason          scheduletype.SkipReason
 	Job             tree.ID // the run, or the job that was in its way
 	EndedBy         string  // the last action in the audit log that can have ended the run
 	KeyWasKept      bool    // the job that held its dedup key had completed before the tick

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -54,7 +54,7 @@ type schedule struct {
 	conditions map[string][]string // by step, those that it names in "if"
 
 	kind   string // of its root
-	params []params.Param
+	params []scheduletype.Param
 	cron   *cron.Schedule // nil: this host lacks its zone
 	now    time.Time
 }

@@ -3,6 +3,7 @@ package gate
 import (
 	"strings"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
@@ -44,7 +45,7 @@ func (c *runCase) mixedDates() []tree.Finding {
 
 // countsFromNow reports whether a date or time was left to its default. An insert arrives with all values filled in, so there it is one
 // that has today's value although the period's tick would give it another.
-func (c *runCase) countsFromNow(p params.Param) bool {
+func (c *runCase) countsFromNow(p scheduletype.Param) bool {
 	if c.Params[p.Name] == "" {
 		return true
 	}
@@ -53,8 +54,8 @@ func (c *runCase) countsFromNow(p params.Param) bool {
 		return false
 	}
 	zone := c.schedule.cron.Location()
-	today, _ := p.At(c.schedule.now.In(zone)) // the definition was checked
-	own, _ := p.At(named.Tick.In(zone))
+	today, _ := params.DefaultAt(p, c.schedule.now.In(zone)) // the definition was checked
+	own, _ := params.DefaultAt(p, named.Tick.In(zone))
 	return c.Params[p.Name] == today && today != own
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -158,7 +159,7 @@ func TestFindings(t *testing.T) {
 	today := func(c *runCase) { c.Period.Value = "2026-03-08" }
 	plainTree := func(c *runCase) { c.schedule.kind = "report" }
 	since := func(c *runCase) {
-		c.schedule.params = append(c.schedule.params, params.Param{Name: "since", Date: "-7d"})
+		c.schedule.params = append(c.schedule.params, scheduletype.Param{Name: "since", Date: "-7d"})
 	}
 	given := func(since string) fact {
 		return func(c *runCase) { c.Params = map[string]string{"day": c.Period.Value, "since": since} }
@@ -279,7 +280,7 @@ func TestFindings(t *testing.T) {
 	} {
 		c := &runCase{Intent: test.intent, schedule: schedule{
 			kind: params.RootKindPrefix + "report", steps: reportSteps(), changed: true,
-			cron: daily, params: []params.Param{{Name: "day", Date: "-1d"}}, now: minute(60),
+			cron: daily, params: []scheduletype.Param{{Name: "day", Date: "-1d"}}, now: minute(60),
 		}}
 		c.Schedule = "report"
 		c.Period = period.Period{Key: period.Key{Kind: period.ByDate}, Value: "2026-03-02"}

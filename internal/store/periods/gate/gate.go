@@ -192,22 +192,3 @@ func StrictPlan(strict bool, findings []tree.Finding, leftOut string) error {
 	}
 	return Strict(strict, findings, leftOut)
 }
-
-// List holds findings in a struct that must stay comparable. Lists without findings are equal.
-type List struct{ findings *[]tree.Finding }
-
-// ListOf returns a list of findings.
-func ListOf(findings []tree.Finding) List {
-	if len(findings) == 0 {
-		return List{}
-	}
-	return List{&findings}
-}
-
-// Findings returns a copy of the list.
-func (l List) Findings() []tree.Finding {
-	if l.findings == nil {
-		return nil
-	}
-	return slices.Clone(*l.findings)
-}

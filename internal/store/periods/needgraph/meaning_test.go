@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/needgraph"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -21,12 +21,12 @@ func timetable(t *testing.T, shape string) period.Timetable {
 	expression, param, _ := strings.Cut(shape, "; ")
 	ticks, err := cron.Parse(expression, "")
 	require.NoError(t, err)
-	var declared []params.Param
+	var declared []scheduletype.Param
 	switch kind, offset, _ := strings.Cut(param, " "); kind {
 	case "date":
-		declared = []params.Param{{Name: "p", Date: offset}}
+		declared = []scheduletype.Param{{Name: "p", Date: offset}}
 	case "time":
-		declared = []params.Param{{Name: "p", Time: offset}}
+		declared = []scheduletype.Param{{Name: "p", Time: offset}}
 	}
 	return period.Timetable{Calendar: period.NewCalendar(ticks, declared)}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -42,7 +42,7 @@ func readTimetables(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []step) 
 		if err := row.Scan(&name, &expression, &zone, &text, &start, &end, &redefined, &cursor); err != nil {
 			return err
 		}
-		var declared []params.Param
+		var declared []scheduletype.Param
 		parsed, err := cron.Parse(expression, zone)
 		if err := errors.Join(err, json.Unmarshal([]byte(text), &declared)); err != nil {
 			return fmt.Errorf("schedule %s: %w", name, err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
@@ -14,20 +15,20 @@ import (
 // moves no position. It is not safe for concurrent use.
 type Calendar struct {
 	cron  *cron.Schedule
-	param params.Param
+	param scheduletype.Param
 	kind  Kind
 	last  Period // the latest result of Of, from which the next tick's position follows
 }
 
 // NewCalendar returns the calendar of a schedule whose params have been checked.
-func NewCalendar(c *cron.Schedule, declared []params.Param) *Calendar {
+func NewCalendar(c *cron.Schedule, declared []scheduletype.Param) *Calendar {
 	param, _ := params.Period(declared)
 	return &Calendar{cron: Ticks(c, declared), param: param, kind: KindOf(declared)}
 }
 
 // Ticks returns the ticks that an expression has in a schedule with these params. An hour that the clock skips has no value of a
 // time param, so a tick for that hour would repeat another hour.
-func Ticks(c *cron.Schedule, declared []params.Param) *cron.Schedule {
+func Ticks(c *cron.Schedule, declared []scheduletype.Param) *cron.Schedule {
 	if KindOf(declared) == ByTime {
 		return c.WithoutGapTick()
 	}
@@ -58,7 +59,7 @@ func (c *Calendar) ValueOf(p Period) string {
 	if isTime == (c.param.Time != "") {
 		return p.Value
 	}
-	value, _ := c.param.Normalize(date, c.cron.Location()) // a record has a valid date
+	value, _ := params.Normalize(c.param, date, c.cron.Location()) // a record has a valid date
 	return value
 }
 
@@ -67,7 +68,7 @@ func (c *Calendar) CanName(p Period) bool {
 	if p.Kind != ByDate || c.kind != ByDate {
 		return p.Kind == c.kind
 	}
-	value, err := c.param.Normalize(p.Start.Format(time.DateOnly), c.cron.Location())
+	value, err := params.Normalize(c.param, p.Start.Format(time.DateOnly), c.cron.Location())
 	return err != nil || Named(ByDate, value).Start.Equal(p.Start)
 }
 
@@ -76,7 +77,7 @@ func (c *Calendar) At(t time.Time) Period {
 	if c.kind == ByTick {
 		return Named(c.kind, t.UTC().Format(time.RFC3339Nano))
 	}
-	value, _ := c.param.At(t.In(c.cron.Location())) // the offset was checked
+	value, _ := params.DefaultAt(c.param, t.In(c.cron.Location())) // the offset was checked
 	return Named(c.kind, value)
 }
 
@@ -152,9 +153,9 @@ func (c *Calendar) Parse(text string) (Period, error) {
 	}
 	param := c.param
 	if c.kind == ByTick {
-		param = params.Param{Time: "0s"}
+		param = scheduletype.Param{Time: "0s"}
 	}
-	value, err := param.Normalize(text, c.cron.Location())
+	value, err := params.Normalize(param, text, c.cron.Location())
 	if err != nil {
 		return Period{}, fmt.Errorf("invalid period %q: %w", tree.Clip(text, 80), err)
 	}

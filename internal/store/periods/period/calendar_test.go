@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
 
-func calendar(t *testing.T, expression, zone string, declared ...params.Param) *period.Calendar {
+func calendar(t *testing.T, expression, zone string, declared ...scheduletype.Param) *period.Calendar {
 	t.Helper()
 	parsed, err := cron.Parse(expression, zone)
 	require.NoError(t, err)
@@ -28,7 +28,7 @@ func aroundClockChanges(c *period.Calendar) (ranges [][]period.Period) {
 
 func TestEachTickHasItsOwnPeriod(t *testing.T) {
 	t.Parallel()
-	for _, param := range []params.Param{{}, {Date: "-1d"}, {Date: "-1mo"}, {Date: "9999mo"}, {Time: "-1h"}, {Time: "0d"}, {Time: "-1mo"}} {
+	for _, param := range []scheduletype.Param{{}, {Date: "-1d"}, {Date: "-1mo"}, {Date: "9999mo"}, {Time: "-1h"}, {Time: "0d"}, {Time: "-1mo"}} {
 		c := calendar(t, "*/30 1-3 * * *", "Europe/Berlin", param)
 		for _, periods := range aroundClockChanges(c) {
 			require.NotEmpty(t, periods)
@@ -43,6 +43,6 @@ func TestEachTickHasItsOwnPeriod(t *testing.T) {
 			}
 		}
 	}
-	_, err := calendar(t, "@daily", "", params.Param{Date: "0d"}).Parse("2026-02-30")
+	_, err := calendar(t, "@daily", "", scheduletype.Param{Date: "0d"}).Parse("2026-02-30")
 	require.ErrorContains(t, err, `invalid period "2026-02-30"`)
 }

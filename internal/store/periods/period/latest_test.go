@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
@@ -16,7 +16,7 @@ import (
 func TestALatestNeedLooksBackFromTheTickOfItsPeriod(t *testing.T) {
 	t.Parallel()
 	march := func(day, hour int) time.Time { return time.Date(2026, 3, day, hour, 0, 0, 0, time.UTC) }
-	calendar := func(expression string, declared ...params.Param) *period.Calendar {
+	calendar := func(expression string, declared ...scheduletype.Param) *period.Calendar {
 		ticks, err := cron.Parse(expression, "")
 		require.NoError(t, err)
 		return period.NewCalendar(ticks, declared)
@@ -41,7 +41,7 @@ func TestALatestNeedLooksBackFromTheTickOfItsPeriod(t *testing.T) {
 		"without ticks":              {cron.Manual, march(10, 9), sync, march(10, 2)},
 		"without ticks, a week late": {cron.Manual, march(17, 9), sync, march(10, 14)},
 	} {
-		own := calendar(c.own, params.Param{Name: "day", Date: "-1d"})
+		own := calendar(c.own, scheduletype.Param{Name: "day", Date: "-1d"})
 		run := period.Named(period.ByDate, "2026-03-09")
 		run.Tick = c.tick
 		got, err := period.Needed(tree.Need{Schedule: "sync", Latest: true}, own, run, c.upstream)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -19,13 +19,13 @@ import (
 )
 
 // parseShape reads "EXPRESSION|PARAM|ZONE", where PARAM is empty or like "date -1d".
-func parseShape(t *testing.T, text string) (*cron.Schedule, []params.Param) {
+func parseShape(t *testing.T, text string) (*cron.Schedule, []scheduletype.Param) {
 	t.Helper()
 	parts := strings.Split(text+"||", "|")
 	ticks, err := cron.Parse(parts[0], parts[2])
 	require.NoError(t, err)
 	kind, offset, _ := strings.Cut(parts[1], " ")
-	return ticks, map[string][]params.Param{"date": {{Name: "p", Date: offset}}, "time": {{Name: "p", Time: offset}}}[kind]
+	return ticks, map[string][]scheduletype.Param{"date": {{Name: "p", Date: offset}}, "time": {{Name: "p", Time: offset}}}[kind]
 }
 
 func TestNeededPeriods(t *testing.T) {

@@ -8,6 +8,7 @@ package period
 import (
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,11 +27,11 @@ const (
 )
 
 // KindOf returns the kind of the periods of a schedule with these params.
-func KindOf(declared []params.Param) Kind {
+func KindOf(declared []scheduletype.Param) Kind {
 	switch p, ok := params.Period(declared); {
 	case !ok:
 		return ByTick
-	case p.CountsDays():
+	case params.CountsDays(p):
 		return ByDate
 	}
 	return ByTime

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -89,7 +89,7 @@ const maxOverdue = 1_000
 // unhandled is a range of ticks that wait for a scheduler.
 type unhandled struct {
 	Cron, Zone  string
-	Params      []params.Param
+	Params      []scheduletype.Param
 	First, Last time.Time
 	Recorded    []Key
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -36,7 +36,7 @@ const LocalRun = "local "
 func (s Schedule) Identify(r period.Run, args, required Args) Identity {
 	id := Identity{Schedule: r.Schedule, Period: r.Value, Run: fmt.Sprint("tick ", r.Position)}
 	switch {
-	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, params.Param.Required):
+	case s.UsesArgs(r) && slices.ContainsFunc(s.Params, scheduletype.Param.Required):
 		id.Period += " " + required.Hash()
 		id.Run = "params " + args.Hash()
 	case s.UsesArgs(r):
@@ -50,7 +50,7 @@ func (s Schedule) Identify(r period.Run, args, required Args) Identity {
 // RequiredArgs identifies the values of the required params among the stored args of a root.
 func (s Schedule) RequiredArgs(cipher payload.Cipher, kind string, stored []byte) Args {
 	return argsWithout(cipher, kind, stored, func(name string) bool {
-		return !slices.ContainsFunc(s.Params, func(p params.Param) bool { return p.Name == name && p.Required() })
+		return !slices.ContainsFunc(s.Params, func(p scheduletype.Param) bool { return p.Name == name && p.Required() })
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
@@ -31,7 +32,7 @@ const (
 type Schedule struct {
 	Name   string
 	Cron   *cron.Schedule
-	Params []params.Param
+	Params []scheduletype.Param
 	Now    time.Time // from which the defaults count
 }
 
@@ -86,7 +87,7 @@ func (s Schedule) Classify(r Request, records []period.Record) period.Run {
 // withoutPeriod returns a run that names its period, but does not count for it.
 func (s Schedule) withoutPeriod(run period.Run) period.Run {
 	run.Key = period.Key{}
-	run.MaybeSame = !slices.ContainsFunc(s.Params, params.Param.Required) // otherwise no run counts for a period, so there is no work to repeat
+	run.MaybeSame = !slices.ContainsFunc(s.Params, scheduletype.Param.Required) // otherwise no run counts for a period, so there is no work to repeat
 	return run
 }
 
@@ -115,7 +116,7 @@ func (s Schedule) SameWork(a, b Start) bool {
 		if theirs, ok := b.Params[name]; ok && theirs != value { // the file may have gained or lost a param between the runs
 			return false
 		}
-		if slices.ContainsFunc(s.Params, func(p params.Param) bool { return p.Name == name }) {
+		if slices.ContainsFunc(s.Params, func(p scheduletype.Param) bool { return p.Name == name }) {
 			declared[name] = value
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -22,7 +22,7 @@ func scheduleWith(t *testing.T, expression, names string) standing.Schedule {
 	ticks, err := cron.Parse(expression, "")
 	require.NoError(t, err)
 	s := standing.Schedule{Cron: ticks, Now: time.Date(2026, 3, 10, 12, 0, 0, 0, time.UTC)}
-	for _, p := range []params.Param{{Name: "day", Date: "0d"}, {Name: "due", Date: "7d"}, {Name: "mode", Default: new("quick")}, {Name: "file"}} {
+	for _, p := range []scheduletype.Param{{Name: "day", Date: "0d"}, {Name: "due", Date: "7d"}, {Name: "mode", Default: new("quick")}, {Name: "file"}} {
 		if strings.Contains(names, p.Name) {
 			s.Params = append(s.Params, p)
 		}

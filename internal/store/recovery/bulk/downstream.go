@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -56,8 +57,8 @@ func (p RerunSpec) CheckDownstream() error {
 // DownstreamPlan is what such an operation would do.
 type DownstreamPlan struct {
 	*downstream.Plan
-	Backfill schedule.Backfill // the plan of the selected periods
-	Part     Part              // for [StartParts]
+	Backfill scheduletype.Backfill // the plan of the selected periods
+	Part     Part                  // for [StartParts]
 
 	LeavesOut bool // selected work, for any reason
 
@@ -140,7 +141,7 @@ func (p *DownstreamPlan) addBackfill(s *schedule.Selection) {
 	p.Warnings = slices.Insert(p.Warnings, 0, p.Backfill.Warning)
 	p.Findings.Untold = pgdb.Without(p.Findings.Untold, func(f tree.Finding) bool {
 		isSame := func(other tree.Finding) bool { return other.Text == f.Text }
-		return slices.ContainsFunc(p.Backfill.Findings(), isSame) && !slices.ContainsFunc(schedule.FindingsBeyondWarning(p.Backfill), isSame)
+		return slices.ContainsFunc(p.Backfill.Findings(), isSame) && !slices.ContainsFunc(p.Backfill.Preview.BeyondWarning, isSame)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	runparams "github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -27,10 +28,10 @@ type fileRun struct {
 	queue, kind, args string
 	state             tree.State
 	hidden            bool
-	begun             bool              // a step has used its params
-	hasSteps          bool              // it has a live or dead step, and is not just another program's job with a similar kind
-	hasSchedule       bool              // workers have declared the file, so a trigger can start a run
-	declared          []runparams.Param // by that schedule
+	begun             bool                 // a step has used its params
+	hasSteps          bool                 // it has a live or dead step, and is not just another program's job with a similar kind
+	hasSchedule       bool                 // workers have declared the file, so a trigger can start a run
+	declared          []scheduletype.Param // by that schedule
 }
 
 func (r *fileRun) name() string { return strings.TrimPrefix(r.kind, runparams.RootKindPrefix) }
@@ -190,7 +191,7 @@ func (c argsChange) checkParams() error {
 
 // checkParam checks a new value. A run can have the params that it began with, and those that its file has gained since.
 func (c argsChange) checkParam(name string) error {
-	var known []runparams.Param
+	var known []scheduletype.Param
 	for _, p := range c.run.declared {
 		if !p.FromClock() {
 			p.Default = new("")
@@ -199,7 +200,7 @@ func (c argsChange) checkParam(name string) error {
 	}
 	for _, own := range slices.Sorted(maps.Keys(c.params)) {
 		if !c.declares(own) && (own == name || !c.confidential()) { // the error lists the names
-			known = append(known, runparams.Param{Name: own, Default: new("")})
+			known = append(known, scheduletype.Param{Name: own, Default: new("")})
 		}
 	}
 	_, err := runparams.Complete(known, map[string]string{name: paramText(c.after[name])}, time.Unix(0, 0)) // the defaults are not used
@@ -207,7 +208,7 @@ func (c argsChange) checkParam(name string) error {
 }
 
 func (c argsChange) declares(name string) bool {
-	return slices.ContainsFunc(c.run.declared, func(p runparams.Param) bool { return p.Name == name })
+	return slices.ContainsFunc(c.run.declared, func(p scheduletype.Param) bool { return p.Name == name })
 }
 
 // confidential reports whether an error must not quote the run's params. Whoever edits the job may lack access to another queue.

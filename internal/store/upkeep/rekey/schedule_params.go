@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 )
@@ -20,7 +20,7 @@ func rewriteDefaults(stored []byte, r *rewriter) ([]byte, error) {
 	if stored == nil {
 		return nil, nil
 	}
-	var declared []params.Param
+	var declared []scheduletype.Param
 	if err := json.Unmarshal(stored, &declared); err != nil {
 		return nil, err
 	}

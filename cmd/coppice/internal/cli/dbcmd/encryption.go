@@ -87,7 +87,7 @@ keys. It reads every job, including the history.`,
 			if err != nil {
 				return err
 			}
-			return app.WriteList(a, uses, "payloads", view.NewKeyUse, func(a *app.App, uses []encryption.KeyUse) error {
+			return app.WriteList(a, uses, "payloads", view.NewKeyUse, func(a *app.App, uses []rekey.KeyUse) error {
 				t := term.NewTable("key~", "table", "payloads>")
 				for _, u := range uses {
 					t.AddRow(cmp.Or(human.OneLine(u.KeyID, payload.MaxKeyIDBytes), "(plaintext)"), u.Table, human.Count(u.Payloads))
@@ -136,7 +136,7 @@ func reencrypt(a *app.App, cmd *cobra.Command, s *ops.Session) error {
 	if err != nil {
 		return err
 	}
-	got := encryption.Reencrypted{KeyID: key}
+	got := rekey.Result{KeyID: key}
 	if n := rekey.Outdated(uses, key); n > 0 {
 		change := fmt.Sprintf("This encrypts %s with key %s. Workers without that key cannot run their jobs.", human.Plural(n, "payload"), key)
 		if err := a.Confirm(cmd, change); err != nil {

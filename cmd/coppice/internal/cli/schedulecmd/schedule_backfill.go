@@ -11,11 +11,11 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
+	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -138,13 +138,13 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	options.DryRun = true
 	options.RepeatOnceOnly = f.repeatOnceOnly
 	options.Strict = a.Flags.Strict
-	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
+	b, err := target.scheduler.Backfill(ctx, target.Name, schedule.BackfillOptions(options), a.Flags.By)
 	if err != nil {
 		return err
 	}
 	plan := view.NewBackfillPlan(target.Name, b)
 	writeBackfillNotes(a, plan)
-	a.WarnOfFindings(schedule.FindingsBeyondWarning(b))
+	a.WarnOfFindings(b.Preview.BeyondWarning)
 	count := describePlan(plan, form.From != "")
 	leavesOut := slices.ContainsFunc(plan.Notes, func(n view.BackfillNote) bool { return n.Reason != "continued" })
 	end := jobcmd.PlanEnd{Shortfall: plan.Shortfall, LeavesOut: leavesOut, FailOnRefused: f.failOnRefused, DryRun: f.dryRun}
@@ -162,7 +162,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	if options.Missing { // others may have gone missing since the plan
 		options.Periods = b.Periods
 	}
-	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); err != nil {
+	if b, err = target.scheduler.Backfill(ctx, target.Name, schedule.BackfillOptions(options), a.Flags.By); err != nil {
 		return err
 	}
 	started := view.NewScheduleBackfill(b)

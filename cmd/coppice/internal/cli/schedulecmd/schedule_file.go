@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/pipelinefile"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/treedoc"
 )
@@ -64,7 +65,7 @@ func (f *scheduleFlags) applyPipeline(def *schedule.Definition) {
 func (f *scheduleFlags) applyParams(def *schedule.Definition) error {
 	def.Params = slices.Clone(def.Params)
 	unknown := maps.Clone(f.defaults)
-	var changed []params.Param
+	var changed []scheduletype.Param
 	for i, p := range def.Params {
 		value, given := f.defaults[p.Name]
 		switch {

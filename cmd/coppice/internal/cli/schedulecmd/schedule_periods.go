@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -61,7 +62,7 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 			if next != "" {
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --cursor "+next)
 			}
-			write := func(a *app.App, page []schedules.Period) error {
+			write := func(a *app.App, page []scheduletype.Period) error {
 				return writePeriods(cmd.Context(), a, pgdb.Of(target.store), page)
 			}
 			return app.WriteList(a, page, app.TextIf(options.Missing, "missing ")+"periods", view.NewSchedulePeriod, write)
@@ -76,13 +77,13 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 }
 
 // hintOutdated suggests the repair of a page's outdated periods, if one command does that. It may start in another schedule.
-func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules.Period) {
-	page = pgdb.Without(page, func(p schedules.Period) bool { return p.Outdated == 0 })
+func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []scheduletype.Period) {
+	page = pgdb.Without(page, func(p scheduletype.Period) bool { return p.Outdated == 0 })
 	if len(page) == 0 {
 		return
 	}
 	if outdated, err := standing.ReadOutdated(ctx, db, db.Autocommit()); err == nil {
-		if repair, ok := outdated.RepairOf(pgdb.Column(page, func(p schedules.Period) tree.ID { return p.JobID })); ok {
+		if repair, ok := outdated.RepairOf(pgdb.Column(page, func(p scheduletype.Period) tree.ID { return p.JobID })); ok {
 			a.Hint("to repeat the outdated steps, run %s", a.Invocation.Command(repair.Command()...))
 			return
 		}
@@ -91,9 +92,9 @@ func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules
 }
 
 // readWaivedNeeds returns the needs of a page's runs that have waivers.
-func readWaivedNeeds(ctx context.Context, db *pgdb.DB, page []schedules.Period) (map[tree.ID][]tree.NeededStep, error) {
-	page = pgdb.Without(page, func(p schedules.Period) bool { return p.Waived == 0 })
-	steps, err := waits.Reader{DB: db}.Runs(ctx, view.List(page, func(p schedules.Period) tree.ID { return p.JobID }), waits.Cells)
+func readWaivedNeeds(ctx context.Context, db *pgdb.DB, page []scheduletype.Period) (map[tree.ID][]tree.NeededStep, error) {
+	page = pgdb.Without(page, func(p scheduletype.Period) bool { return p.Waived == 0 })
+	steps, err := waits.Reader{DB: db}.Runs(ctx, view.List(page, func(p scheduletype.Period) tree.ID { return p.JobID }), waits.Cells)
 	needs := map[tree.ID][]tree.NeededStep{}
 	for _, s := range steps {
 		needs[s.Tree] = append(needs[s.Tree], s.Needs...)
@@ -101,7 +102,7 @@ func readWaivedNeeds(ctx context.Context, db *pgdb.DB, page []schedules.Period) 
 	return needs, err
 }
 
-func writePeriods(ctx context.Context, a *app.App, db *pgdb.DB, page []schedules.Period) error {
+func writePeriods(ctx context.Context, a *app.App, db *pgdb.DB, page []scheduletype.Period) error {
 	needs, err := readWaivedNeeds(ctx, db, page)
 	if err != nil {
 		return err

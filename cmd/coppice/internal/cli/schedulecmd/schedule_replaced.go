@@ -14,7 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
@@ -30,7 +30,7 @@ func (f *scheduleFlags) confirmReplaced(
 		return nil, nil
 	}
 	db := pgdb.Of(target.store)
-	var before, after []params.Param // unlike those of a preview, these are not redacted
+	var before, after []scheduletype.Param // unlike those of a preview, these are not redacted
 	preview, err := schedules.PreviewUpdate(cmd.Context(), db, target.Name, func(def *schedule.Definition) error {
 		before = slices.Clone(def.Params)
 		err := edit(def)
@@ -87,17 +87,17 @@ func (f *scheduleFlags) unusedArgs(def schedule.Definition) (warnings []string) 
 	return warnings
 }
 
-func paramNamed(declared []params.Param, name string) (params.Param, bool) {
+func paramNamed(declared []scheduletype.Param, name string) (scheduletype.Param, bool) {
 	for _, p := range declared {
 		if p.Name == name {
 			return p, true
 		}
 	}
-	return params.Param{}, false
+	return scheduletype.Param{}, false
 }
 
 // defaultOf returns the default or the offset of a param. A default that cannot be decrypted is returned as it is stored.
-func defaultOf(c payload.Cipher, p params.Param) string {
+func defaultOf(c payload.Cipher, p scheduletype.Param) string {
 	if p.Default == nil {
 		return cmp.Or(p.Date, p.Time)
 	}
@@ -108,7 +108,7 @@ func defaultOf(c payload.Cipher, p params.Param) string {
 }
 
 // shownDefault is defaultOf with a placeholder for a value that is hidden or encrypted.
-func shownDefault(declared []params.Param, name string) string {
+func shownDefault(declared []scheduletype.Param, name string) string {
 	p, _ := paramNamed(schedules.HideDefaults(declared, false), name)
 	if value := defaultOf(payload.Cipher{}, p); value != store.Hidden {
 		return value

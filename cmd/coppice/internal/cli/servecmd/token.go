@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/access/credentials"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -81,7 +82,7 @@ Roles, which can be joined with commas:
 				return err
 			}
 			fmt.Fprintf(a.Err, "created token %d with the role %s; it cannot be shown again\n", token.ID, token.Role)
-			result := view.NewToken(token)
+			result := newToken(token)
 			result.Token = secret
 			return a.WriteResult(result, "%s", secret)
 		},
@@ -132,7 +133,7 @@ func tokenList(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return app.WriteList(a, tokens, "tokens", view.NewToken, writeTokens)
+			return app.WriteList(a, tokens, "tokens", newToken, writeTokens)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "include expired and revoked tokens")
@@ -148,7 +149,7 @@ func writeTokens(a *app.App, tokens []api.Token) error {
 			expires = human.Time(token.ExpiresAt)
 		}
 		t.AddRow(strconv.FormatInt(token.ID, 10), human.OneLine(token.Name, 40), human.OneLine(token.Role, 40),
-			human.OneLine(cmp.Or(strings.Join(token.Queues, ", "), "(all)"), 60), view.NewToken(token).State,
+			human.OneLine(cmp.Or(strings.Join(token.Queues, ", "), "(all)"), 60), newToken(token).State,
 			human.Time(&token.CreatedAt), expires)
 	}
 	return a.WriteTable(t)
@@ -212,3 +213,5 @@ func findToken(tokens []api.Token, arg string) (api.Token, error) {
 	}
 	return found, nil
 }
+
+func newToken(t api.Token) view.Token { return view.NewToken(credentials.Token(t)) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -29,7 +30,7 @@ func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity
 		if r.Name == "" {
 			work.Schedule = standing.LocalRun + digest(r.identity())
 		}
-		if slices.ContainsFunc(r.Params, params.Param.Required) {
+		if slices.ContainsFunc(r.Params, scheduletype.Param.Required) {
 			work.Period += " " + standing.Schedule{Params: r.Params}.RequiredArgs(payload.Cipher{}, "", encode(r.Values)).Hash()
 		}
 		if earlier.Tree == 0 || earlier.Finished || earlier.Once != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -75,7 +76,7 @@ func (f *File) resolveFailedRun(ctx context.Context, job *runner.Job, run onfail
 		if value, ok := stored[p.Name]; ok {
 			given[p.Name] = value
 		}
-		switch resolved, err := params.Complete([]params.Param{p}, given, began); {
+		switch resolved, err := params.Complete([]scheduletype.Param{p}, given, began); {
 		case readable && err == nil && !f.seemsRenamed(job, p, resolved[p.Name], stored):
 			values[p.Name] = resolved[p.Name]
 		case f.MentionsParam(job.Kind, p.Name):

@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
@@ -25,7 +25,7 @@ func (f *File) gateSettings() startgate.Settings {
 }
 
 func (f *File) paramNames() []string {
-	return pgdb.Column(f.Params, func(p params.Param) string { return p.Name })
+	return pgdb.Column(f.Params, func(p scheduletype.Param) string { return p.Name })
 }
 
 // isOthersChild reports whether a job belongs to another pipeline, which has a kind of the same name. Claims go by queue and kind,

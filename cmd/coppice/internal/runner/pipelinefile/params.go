@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/startgate"
@@ -67,7 +68,7 @@ const restoreParams = "restore the file's params and retry the job, or start a n
 
 // storedParams returns the declared params from the args of a root. If the file has gained one since the run
 // began, it has the default that it would have had then. Without a default it has no value, which fails only the commands that use it.
-func (f *File) storedParams(ctx context.Context, job *runner.Job, root tree.ID, args []byte, declared []params.Param) (map[string]string, error) {
+func (f *File) storedParams(ctx context.Context, job *runner.Job, root tree.ID, args []byte, declared []scheduletype.Param) (map[string]string, error) {
 	args, err := dbOf(job).Cipher().Decrypt(payload.Args(f.RootKind()), args)
 	if err != nil {
 		return nil, err
@@ -80,7 +81,7 @@ func (f *File) storedParams(ctx context.Context, job *runner.Job, root tree.ID, 
 		return nil, err
 	}
 	given := map[string]string{}
-	var usable []params.Param
+	var usable []scheduletype.Param
 	for _, p := range declared {
 		value, ok := stored[p.Name]
 		if ok {
@@ -91,7 +92,7 @@ func (f *File) storedParams(ctx context.Context, job *runner.Job, root tree.ID, 
 		}
 	}
 	var began time.Time
-	if slices.ContainsFunc(declared, func(p params.Param) bool { return p.FromClock() && given[p.Name] == "" }) {
+	if slices.ContainsFunc(declared, func(p scheduletype.Param) bool { return p.FromClock() && given[p.Name] == "" }) {
 		if began, err = f.timeOfRun(ctx, job, root); err != nil {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func (f *File) storedParams(ctx context.Context, job *runner.Job, root tree.ID, 
 
 // seemsRenamed reports whether the default of a new date or time param would take the place of another value, which the run has under
 // a name that the file has lost. A run without a tick may have been given any day, so its steps would work on the wrong one.
-func (f *File) seemsRenamed(job *runner.Job, p params.Param, value string, stored map[string]string) (renamed bool) {
+func (f *File) seemsRenamed(job *runner.Job, p scheduletype.Param, value string, stored map[string]string) (renamed bool) {
 	if !p.FromClock() || stored[p.Name] != "" {
 		return false
 	}
@@ -120,7 +121,7 @@ func (f *File) seemsRenamed(job *runner.Job, p params.Param, value string, store
 	}
 	declared := f.paramNames()
 	for name, old := range stored {
-		switch _, err := params.Complete([]params.Param{p}, map[string]string{p.Name: old}, time.Time{}); {
+		switch _, err := params.Complete([]scheduletype.Param{p}, map[string]string{p.Name: old}, time.Time{}); {
 		case err != nil, slices.Contains(declared, name):
 		case old == value:
 			return false

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -43,7 +44,7 @@ func (f *File) comparedParams(db *pgdb.DB, run onfailure.Run) map[string]string 
 			zone, _ := cron.LoadZone(meta[reserved.ScheduleZone])
 			began = tick.In(cmp.Or(zone, time.UTC))
 		}
-		value, _ := params.Resolve([]params.Param{p}, nil, began) // a required param stays missing
+		value, _ := params.Resolve([]scheduletype.Param{p}, nil, began) // a required param stays missing
 		maps.Copy(stored, value)
 	}
 	return stored

@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -48,7 +48,7 @@ func (l *pipelineLoader) checkCondition(s *Step, v value) error {
 		return v.errorf("a step cannot be its own condition")
 	case l.Step(name) != nil:
 		return nil
-	case slices.ContainsFunc(l.Params, func(p params.Param) bool { return p.Name == strings.Trim(name, "${}") }):
+	case slices.ContainsFunc(l.Params, func(p scheduletype.Param) bool { return p.Name == strings.Trim(name, "${}") }):
 		return v.errorf("%q is a param, and a condition must be a step; %s", name, advice)
 	case strings.ContainsAny(name, " =!<>&|(${"), strings.EqualFold(name, "true"), strings.EqualFold(name, "false"):
 		return v.errorf("takes the name of a step, not an expression; %s", advice)

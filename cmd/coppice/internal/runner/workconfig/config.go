@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/shellscript"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -91,7 +91,7 @@ type loader struct {
 
 	assumedOldShell string // for tests, whose machine has a new bash
 
-	params       []params.Param
+	params       []scheduletype.Param
 	sampleParams map[string]string // a harmless value for each param, with which placeholders are checked
 	// found has the path of each program by its name and PATH. It is nil once a pipeline is loaded, since a step may install programs.
 	found map[[2]string]string

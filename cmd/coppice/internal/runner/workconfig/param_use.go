@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 )
 
 // MentionsParam reports whether the command of on_failure, or of a kind that programs fan out to, mentions a param.
@@ -18,7 +18,7 @@ func (p *Pipeline) MentionsParam(kind, name string) bool {
 			t = k.template
 		}
 	}
-	t.params = []params.Param{{Name: name}} // without its default
+	t.params = []scheduletype.Param{{Name: name}} // without its default
 	_, err := t.paramValues(nil)
 	return err != nil || t.looksUp(name)
 }

@@ -7,12 +7,13 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
 )
 
 // addParam reads a param: its default, or an object with "default", "date", "time" or "required".
 func (l *pipelineLoader) addParam(name, v value) error {
-	p := params.Param{Name: name.node.Value}
+	p := scheduletype.Param{Name: name.node.Value}
 	if isReservedVariable(p.Name) {
 		return name.errorf("a param is also an environment variable, and %s changes how programs run; choose another name", p.Name)
 	}
@@ -36,7 +37,7 @@ func (l *pipelineLoader) addParam(name, v value) error {
 	return name.wrap(params.Check(l.Params))
 }
 
-func readParam(p *params.Param, v value) error {
+func readParam(p *scheduletype.Param, v value) error {
 	var required bool
 	err := v.object(fields{
 		"default": parsed(&p.Default, optional), "required": parsed(&required, boolean),

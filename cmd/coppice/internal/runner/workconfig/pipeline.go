@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -29,13 +30,13 @@ const failureStep = "on_failure"
 // Pipeline is a pipeline file: a worker's configuration with steps. Its kinds are those that steps fan out to.
 type Pipeline struct {
 	Config
-	Name      string         // may be empty
-	Params    []params.Param // in the order of the file
-	Zone      string         // of dates and of the schedule; may be empty
-	Schedule  *Schedule      // may be nil
-	Deadline  time.Duration  // of a run; 0: none
-	Steps     []*Step        // in the order of the file
-	OnFailure *Step          // may be nil
+	Name      string               // may be empty
+	Params    []scheduletype.Param // in the order of the file
+	Zone      string               // of dates and of the schedule; may be empty
+	Schedule  *Schedule            // may be nil
+	Deadline  time.Duration        // of a run; 0: none
+	Steps     []*Step              // in the order of the file
+	OnFailure *Step                // may be nil
 
 	// Mistakes fail the check of the file. They do not keep a worker from starting, because the pipeline may be in service.
 	Mistakes []error

@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -14,7 +15,7 @@ import (
 )
 
 // Schedule has the settings of a pipeline's schedule. It has no name, job or params.
-type Schedule = schedule.Definition
+type Schedule = scheduletype.Definition
 
 // readSchedule reads a cron expression, or an object with one and other settings.
 func (l *pipelineLoader) readSchedule(v value) error {
@@ -24,7 +25,7 @@ func (l *pipelineLoader) readSchedule(v value) error {
 	s := &Schedule{Zone: l.Zone, ContinueOnFailure: true}
 	l.Schedule = s
 	var start, end *value
-	overlaps := []schedule.OverlapPolicy{
+	overlaps := []scheduletype.OverlapPolicy{
 		schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait,
 	}
 	known := fields{

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
-	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 )
 
 // Values are what a command of the file gets from the database. They only ever become text in arguments and variables.
@@ -26,7 +26,7 @@ type Values struct {
 
 // template is a command as the file has it, before it gets the values of a job.
 type template struct {
-	params          []params.Param
+	params          []scheduletype.Param
 	args, finalizer []string
 	script          string   // if it is set, args run it, and have no placeholders
 	env             []string // NAME=VALUE, from "env"
@@ -39,7 +39,7 @@ type template struct {
 
 // isTaken reports whether a variable is a param, is set by the command's own fields, or is reserved.
 func (t *template) isTaken(name string) bool {
-	isParam := slices.ContainsFunc(t.params, func(p params.Param) bool { return p.Name == name })
+	isParam := slices.ContainsFunc(t.params, func(p scheduletype.Param) bool { return p.Name == name })
 	return isParam || slices.Contains(t.variables, name) || isReservedVariable(name)
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/offset"
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -57,7 +57,7 @@ func intervalAfter(c *period.Calendar, at time.Time) time.Duration {
 
 // warnOfClockChange warns of a param that looks back exactly to the last tick, as -6h does every six hours. Ticks follow the clock, and
 // the offset counts elapsed time. When the clock goes back, two ticks are seven hours apart, and the first of those hours is in no run.
-func (p *Pipeline) warnOfClockChange(at position, param params.Param, c *period.Calendar, now time.Time) {
+func (p *Pipeline) warnOfClockChange(at position, param scheduletype.Param, c *period.Calendar, now time.Time) {
 	by, _ := offset.Parse(param.Time) // a date param has none
 	length := -by.Elapsed
 	change := now.In(c.Zone())
