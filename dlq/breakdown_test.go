@@ -58,9 +58,6 @@ func TestVariantSelectsItsDeadLetters(t *testing.T) {
 
 	bulk, err := f.Start(t.Context(), dlq.By{Actor: "ann"}, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Causes: []string{common.ID}}})
 	require.NoError(t, err)
-	var marked bool
-	require.NoError(t, f.db.Pool.QueryRow(t.Context(), `SELECT withheld_tokens > 0 FROM coppice.bulks`).Scan(&marked))
-	require.True(t, marked, "release 0.2.0 refuses only a filter with an unknown field")
 	_, err = f.Run(t.Context(), bulk.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, closed, f.matching(dlq.Filter{}))

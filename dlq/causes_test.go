@@ -1,7 +1,6 @@
 package dlq_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -153,20 +151,14 @@ func TestCausesSelectWhatTheyCount(t *testing.T) {
 
 	bulk, err := f.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Causes: both.Causes[1:]}})
 	require.NoError(t, err)
-	f.requireFirstReleaseRejects(bulk.ID)
 	bulk, err = f.Run(ctx, bulk.ID, nil)
 	require.NoError(t, err)
+	var stored string
+	require.NoError(t, f.db.Pool.QueryRow(ctx, `SELECT filter::text FROM coppice.bulks WHERE id = $1`, bulk.ID).Scan(&stored))
+	require.JSONEq(t, `{"causes": ["`+both.Causes[1]+`"]}`, stored, "it has forgotten the rules of the cause")
 	require.Equal(t, []int64{40, 40}, []int64{bulk.Matched, bulk.Jobs})
 	require.Equal(t, unavailable, f.matching(both))
 	require.EqualValues(t, 77, f.causes(dlq.Filter{}).Total)
-}
-
-// requireFirstReleaseRejects checks that decoding a bulk operation's filter the way release 0.1.0 does is an error.
-func (f *fixture) requireFirstReleaseRejects(id dlqtype.BulkID) {
-	f.t.Helper()
-	var stored []byte
-	require.NoError(f.t, f.db.Pool.QueryRow(f.t.Context(), `SELECT filter::text FROM coppice.bulks WHERE id = $1`, id).Scan(&stored))
-	require.Error(f.t, json.Unmarshal(stored, new(dlq.Filter)))
 }
 
 func TestCausesRevealNothingOfHiddenQueues(t *testing.T) {

@@ -1,9 +1,7 @@
 package dlq_test
 
 import (
-	"encoding/json"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,10 +43,6 @@ func TestAFilterExcludesCauses(t *testing.T) {
 
 	for i, excluded := range [][]string{{causeOf[ids[0]], causeOf[ids[1]]}, {causeOf[ids[0]]}} {
 		b := k.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{ExcludeCauses: excluded}})
-		var released struct { // as release 0.1.0 reads the filter
-			FailedAfter time.Time `json:"failed_after"`
-		}
-		require.Error(t, json.Unmarshal([]byte(k.QueryText(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))), &released))
 		k.RunBulk(b.ID)
 		left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 		require.NoError(t, err)

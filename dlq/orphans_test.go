@@ -46,7 +46,6 @@ func TestOrphansAreWhatRetryRefusesAsOrphans(t *testing.T) {
 
 	bulk, err := f.Start(ctx, dlq.By{Actor: "ann"}, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: orphans, Options: dlq.Options{Detach: true}})
 	require.NoError(t, err)
-	f.requireFirstReleaseRejects(bulk.ID)
 	_, err = f.Run(ctx, bulk.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{1, 2}, f.matching(dlq.Filter{}))

@@ -57,7 +57,7 @@ func TestBulkLeavesADeadLetterThatComesToMatch(t *testing.T) {
 	k.InsertDead(w, 2)
 	b := k.MustStartBulk(storetest.RetryAll())
 	k.Exec(`DELETE FROM coppice.job_bulk_entries`)
-	require.EqualValues(t, 2, k.RunBulk(b.ID).Jobs, "an older release stores no lists")
+	require.EqualValues(t, 2, k.RunBulk(b.ID).Jobs, "an operation from before 0.6.0 has no lists")
 }
 
 func TestLaterBatchesLeaveADeadLetterThatComesToMatch(t *testing.T) {

@@ -93,6 +93,42 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_results ADD is_true boolean;
 
 -- Bulk operations and retention.
 
+-- An operation that some releases had to leave alone owed 1e9 seconds of its pace. If it had no pace, it got one: above 1,000,000,
+-- or exactly that if it needed a schema after 76.
+UPDATE "${COPPICE_SCHEMA:-coppice}".bulks SET
+  pace = CASE WHEN pace < CASE WHEN needs_schema > 76 THEN 1000000 ELSE 1000001 END THEN pace END,
+  tokens = tokens + CASE WHEN needs_schema IS NULL THEN withheld_tokens ELSE pace * 1e9 END
+WHERE needs_schema IS NOT NULL OR withheld_tokens <> 0;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulks DROP withheld_tokens, DROP needs_schema;
+UPDATE "${COPPICE_SCHEMA:-coppice}".job_bulks SET
+  pace = CASE WHEN pace < CASE WHEN needs_schema > 76 THEN 1000000 ELSE 1000001 END THEN pace END,
+  tokens = tokens + CASE WHEN needs_schema IS NULL THEN withheld_tokens ELSE pace * 1e9 END
+WHERE needs_schema IS NOT NULL OR withheld_tokens <> 0;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks DROP withheld_tokens, DROP needs_schema;
+UPDATE "${COPPICE_SCHEMA:-coppice}".rerun_bulks SET
+  pace = CASE WHEN pace < CASE WHEN needs_schema > 76 THEN 1000000 ELSE 1000001 END THEN pace END,
+  tokens = tokens + CASE WHEN needs_schema IS NULL THEN withheld_tokens ELSE pace * 1e9 END
+WHERE needs_schema IS NOT NULL OR withheld_tokens <> 0;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".rerun_bulks DROP withheld_tokens, DROP needs_schema;
+
+-- A filter or the options were under "guarded", beside a text that 0.1.0 could not decode. The other keys beside it stay, such as
+-- the rules of causes. The values keep their text, and an unknown key stays too, so that it still fails to decode. The keys
+-- "variants" and "skips_rejections" were only further guards.
+UPDATE "${COPPICE_SCHEMA:-coppice}".bulks SET filter = (
+  SELECT json_object_agg(key, value) FROM (
+    SELECT * FROM json_each(coalesce(filter -> 'guarded', filter)) WHERE key <> 'variants'
+    UNION ALL SELECT * FROM json_each(filter) WHERE filter -> 'guarded' IS NOT NULL AND key NOT IN ('guarded', 'failed_after', 'queue')) f)
+WHERE coalesce(filter -> 'guarded', filter -> 'variants') IS NOT NULL;
+UPDATE "${COPPICE_SCHEMA:-coppice}".bulks SET options = (
+  SELECT coalesce(json_object_agg(key, value), '{}') FROM (
+    SELECT * FROM json_each(coalesce(options -> 'guarded', options)) WHERE key <> 'skips_rejections'
+    UNION ALL SELECT * FROM json_each(options) WHERE options -> 'guarded' IS NOT NULL AND key NOT IN ('guarded', 'only')) o)
+WHERE coalesce(options -> 'guarded', options -> 'skips_rejections') IS NOT NULL;
+
+-- A count by 0.2.0 left these two as they were.
+UPDATE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes SET awaiting = 0, signals = '' WHERE awaiting_at IS DISTINCT FROM counted_at;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes DROP created_before, DROP awaiting_at;
+
 -- (end of: bulk operations and retention.)
 
 
@@ -173,6 +209,7 @@ END $$$$;
 -- +goose StatementEnd
 
 -- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_older_bulk;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_schema;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_values;
@@ -182,6 +219,21 @@ DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_run;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_rerun;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._periods_of;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_bulk_deaths() RETURNS trigger LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$
+BEGIN
+  IF EXISTS (SELECT FROM changed WHERE bulk_id IS NOT NULL) THEN
+    EXECUTE format('INSERT INTO %I.bulk_deaths (bulk_id, jobs)
+      SELECT c.bulk_id, count(*) FROM changed c JOIN %I.bulk_outcomes o ON o.bulk_id = c.bulk_id
+      WHERE NOT o.final GROUP BY c.bulk_id', TG_TABLE_SCHEMA, TG_TABLE_SCHEMA);
+  END IF;
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -355,6 +407,98 @@ BEGIN
   IF ids <> '{}' OR doubtful <> '{}' THEN
     PERFORM unblock(schema_name, ids, doubtful);
   END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET standard_conforming_strings = on SET lock_timeout = '800ms' AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  schema_name text COLLATE "C" := TG_TABLE_SCHEMA;
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  t record;
+  ended text;
+BEGIN
+  IF schema_name = '$user' THEN -- which no search_path can hold
+    RETURN NULL;
+  END IF;
+  CASE TG_ARGV[0]
+  WHEN 'died' THEN
+    FOR t IN
+      SELECT root_id, meta, closing_why, NULL::bigint[] AS parents FROM changed
+      WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0
+      UNION ALL
+      SELECT c.root_id, NULL, NULL, array_agg(c.parent_id) FROM (SELECT DISTINCT root_id, parent_id FROM changed WHERE parent_id IS NOT NULL) c
+      GROUP BY c.root_id HAVING strpos((SELECT meta FROM jobs WHERE id = c.root_id)::text, '"coppice.on_failure":') > 0
+      ORDER BY 1
+    LOOP
+      IF t.parents IS NULL THEN
+        PERFORM _fail_tree(schema_name, t.root_id, t.meta, 'dead',
+          coalesce(substring(t.closing_why FROM '^job ([0-9]{1,18}) died$')::bigint, t.root_id));
+      ELSE
+        PERFORM _stall_tree(schema_name, parent) FROM unnest(t.parents) AS parent;
+      END IF;
+    END LOOP;
+  WHEN 'sealed' THEN
+    PERFORM _stall_tree(schema_name, NEW.id);
+  WHEN 'left' THEN -- a running job may complete although it is being cancelled, or cancel itself
+    ended := coalesce((SELECT state FROM dead_jobs WHERE id = OLD.id), (SELECT state FROM history WHERE id = OLD.id LIMIT 1), CASE
+      WHEN OLD.parent_id IS NOT NULL OR OLD.closing = 'cancelled' AND OLD.state <> 'running'
+        OR (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.id) THEN 'cancelled'
+      WHEN OLD.closing IS NULL AND (OLD.state = 'running' OR OLD.kind = 'coppice.signal') THEN 'completed' ELSE 'unknown' END);
+    IF OLD.parent_id IS NULL AND strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 THEN
+      PERFORM _end_rerun(OLD.id, ended);
+    END IF;
+    IF OLD.parent_id IS NOT NULL THEN -- a stalled branch
+      PERFORM _recover_tree(OLD.root_id, 'removed') WHERE ended = 'cancelled';
+    ELSIF strpos(OLD.meta::text, '"coppice.on_failure":') = 0 THEN
+      PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
+    ELSIF ended = 'cancelled' THEN
+      PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id)
+      WHERE current_setting('coppice.replacing', true) IS DISTINCT FROM OLD.id::text;
+      PERFORM _keep_params(OLD.id, OLD.kind, OLD.args, OLD.created_at);
+    ELSIF ended = 'completed' THEN
+      PERFORM _repair_failures(OLD.id);
+    END IF;
+  WHEN 'recovered' THEN
+    IF NEW.completed > OLD.completed THEN
+      PERFORM _recover_tree(NEW.root_id, 'completed');
+    ELSIF NEW.stalled_at IS NULL THEN
+      PERFORM _recover_tree(NEW.root_id, 'removed');
+    END IF;
+  WHEN 'rerun' THEN
+    PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
+  WHEN 'bulk' THEN -- the step has locked this row of the original, so the latest run is its own
+    INSERT INTO rerun_outcomes (root_id, bulk_id) SELECT max(root_id), NEW.bulk_id FROM reruns WHERE original_id = NEW.original_id
+    ON CONFLICT DO NOTHING;
+  WHEN 'detached' THEN
+    PERFORM _refuse_undone(OLD.root_id);
+    INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
+  WHEN 'restored' THEN -- a statement restores either all of its rows or none
+    IF current_setting('coppice.completing', true) = 'true' THEN
+      PERFORM _end_rerun(id, 'completed') FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.rerun_of":') > 0;
+      PERFORM _end_undo(id, cancelled + removed = 0)
+      FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
+      PERFORM _repair_failures(id)
+      FROM (SELECT id FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0 ORDER BY id) c;
+    END IF;
+    FOR t IN
+      SELECT c.root_id, f.undoes FROM (SELECT DISTINCT root_id FROM changed) c
+      CROSS JOIN LATERAL (SELECT undoes FROM failures WHERE root_id = c.root_id OFFSET 0) f
+      WHERE (SELECT true FROM failures ORDER BY root_id DESC LIMIT 1) AND (SELECT true FROM jobs WHERE id = (SELECT id FROM changed LIMIT 1))
+      ORDER BY 1
+    LOOP
+      PERFORM _refuse_undone(t.root_id);
+      UPDATE failures SET retried = true WHERE root_id = t.root_id;
+      IF NOT t.undoes AND current_setting('coppice.whole_trees', true) = 'true' THEN -- another branch may have stalled meanwhile
+        PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
+      END IF;
+    END LOOP;
+  END CASE;
+  RETURN NULL;
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd

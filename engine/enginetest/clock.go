@@ -46,7 +46,7 @@ func movedColumns() map[string][]string {
 		"selected_trees":   {"selected_at"},
 		"archive_batches":  {"purged_at"},
 		"bulk_finalizers":  {"restored_at"},
-		"bulk_outcomes":    {"created_before", "due_at", "changed_at", "counted_at", "awaiting_at"},
+		"bulk_outcomes":    {"due_at", "changed_at", "counted_at"},
 		"audit":            {"at"},
 		"passes":           {"started_at", "ended_at"},
 		"api_tokens":       {"created_at", "expires_at", "revoked_at"},

@@ -67,7 +67,6 @@ func TestDerivedKeysHoldAcrossARename(t *testing.T) {
 	needed := env.Insert(t, tree.New(weeklyDigest{"needed"}))
 	env.Drain(t)
 	env.Run(t, newDigest("superseded"))
-	require.True(t, bulkRetryIsReserved(t, env))
 	_, err = dlq.New(producer.Store()).Retry(ctx, dlq.By{Actor: "ada"}, dlq.Options{SkipSuperseded: true}, superseded, needed)
 	require.NoError(t, err)
 	require.Equal(t, tree.Cancelled, env.Tree(t, superseded).State)
@@ -83,31 +82,10 @@ func TestDerivedKeysHoldAcrossARename(t *testing.T) {
 	require.NoError(t, producer.Close(ctx))
 }
 
-// bulkRetryIsReserved reports whether release 0.4.0 is kept from a bulk retry that skips superseded jobs.
-func bulkRetryIsReserved(t *testing.T, env *enginetest.Env) (reserved bool) {
-	t.Helper()
-	letters := dlq.New(env.Client().Store())
-	by := dlq.By{Actor: "ada"}
-	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}, Options: dlq.Options{SkipSuperseded: true}}
-	bulk, err := letters.Start(t.Context(), by, spec)
-	require.NoError(t, err)
-	text := `SELECT (needs_schema > 77) IS TRUE FROM ` + pgx.Identifier{env.Schema(), "bulks"}.Sanitize() + ` WHERE id = $1`
-	require.NoError(t, env.Pool().QueryRow(t.Context(), text, bulk.ID).Scan(&reserved))
-	_, err = letters.Cancel(t.Context(), by, bulk.ID)
-	require.NoError(t, err)
-	return reserved
-}
-
 func TestDerivedKeysDuringAnUpgrade(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	env := enginetest.New(t, digestHandlers(), enginetest.Config{})
-	env.Inject(t, enginetest.OfKind("renamed_digest"), enginetest.Fail(engine.Fatal(errors.New("down"))).Times(1))
-	env.Step(t, env.Insert(t, newDigest("ada")))
-	require.False(t, bulkRetryIsReserved(t, env))
-	env.Run(t, newDigest("ada"))
-	require.True(t, bulkRetryIsReserved(t, env), "the kept key may outlast the history")
-
 	err := pgx.BeginFunc(t.Context(), env.Pool(), func(tx pgx.Tx) error {
 		_, err := tx.Exec(t.Context(), `DROP FUNCTION `+pgx.Identifier{env.Schema(), "withdraw_duplicates"}.Sanitize())
 		require.NoError(t, err)

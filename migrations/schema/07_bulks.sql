@@ -1,50 +1,51 @@
--- Bulk operations on dead letters (docs/internals-dlq.md, Bulks): one row each, however many entries it is over.
+-- Bulk operations (docs/internals/dead-letters.md, Bulks). They have three tables with the same columns and one sequence of ids. An
+-- "entry" is what an operation selects: a dead letter, a live job or a tree.
+
+-- Bulk retries and deletes of dead letters: one row each, however many entries it has.
 CREATE TABLE coppice.bulks (
-  id              bigint GENERATED ALWAYS AS IDENTITY,
-  started_at      timestamptz NOT NULL DEFAULT now(), -- what died later is not taken
-  finished_at     timestamptz,
-  stepped_at      timestamptz, -- of the newest step that did something
-  after_at        timestamptz, -- the cursor: failed_at and id of the last entry taken; NULL: none was
-  after_id        bigint,
-  paced_at        timestamptz NOT NULL DEFAULT now(), -- when tokens was what it is
-  canary_at       timestamptz, -- when the last tree of the canary was restored
-  checked_at      timestamptz, -- when died was counted
-  died_from       timestamptz NOT NULL DEFAULT now(), -- died_before has those that died again before
-  matched         bigint NOT NULL, -- entries at the start
-  done            bigint NOT NULL DEFAULT 0, -- entries whose turn has come
-  entries         bigint NOT NULL DEFAULT 0, -- of these, those whose own retry restored a tree; of a delete, those that are gone
-  trees           bigint NOT NULL DEFAULT 0,
-  jobs            bigint NOT NULL DEFAULT 0, -- dead letters that came back, or are gone
-  resumed         bigint NOT NULL DEFAULT 0, -- finalizers that a delete let go on
-  refused         bigint NOT NULL DEFAULT 0,
-  failed          bigint NOT NULL DEFAULT 0, -- entries that the database refused
-  died_before     bigint NOT NULL DEFAULT 0,
-  died            bigint NOT NULL DEFAULT 0, -- jobs that died again, when it was counted last
-  pace            double precision, -- entries a second; NULL: as fast as it goes
-  tokens          double precision NOT NULL DEFAULT 1, -- entries that the pace allows, at paced_at
-  stop_share      double precision, -- it stops if more than such a share died again; NULL: never
-  canary_share    double precision, -- so many of the canary's trees must come through
-  canary_ms       bigint, -- within so long
-  stop_after      integer, -- once so many have ended
-  canary_trees    integer, -- so many trees first; NULL: no canary
-  chunk           integer NOT NULL, -- entries of the next step at most
-  canary_passed   boolean NOT NULL DEFAULT false,
-  kind            text COLLATE "C" NOT NULL,
-  state           text COLLATE "C" NOT NULL,
-  actor           text NOT NULL,
-  reason          text,
-  why             text, -- why it stopped, or what it waits for
-  filter          json, -- NULL: the entries are named
-  options         json NOT NULL, -- store.RestoreOptions
-  sums            json NOT NULL DEFAULT '{}', -- store.BulkSums, of a retry, and what the next steps have to know
-  refused_by      json NOT NULL DEFAULT '{}', -- how many were refused for what
-  refusals        json NOT NULL DEFAULT '[]', -- the first of them
-  failures        json NOT NULL DEFAULT '[]', -- the first that the database refused
-  canary          bigint[] NOT NULL DEFAULT '{}', -- trees that were restored first
-  ids             bigint[], -- the entries that were named, oldest first
-  owner           text,
-  withheld_tokens double precision NOT NULL DEFAULT 0, -- Subtracted from tokens. Older programs do not add it back, and so wait for the rate limit.
-  needs_schema    integer, -- If it is set, only programs that know this version of the schema add the operation's withheld tokens back.
+  id            bigint GENERATED ALWAYS AS IDENTITY,
+  started_at    timestamptz NOT NULL DEFAULT now(), -- jobs that died later are not selected
+  finished_at   timestamptz, -- NULL: it is running or paused
+  stepped_at    timestamptz, -- of the latest step that did something
+  after_at      timestamptz, -- the cursor: failed_at of the last entry that was processed; NULL: none was
+  after_id      bigint, -- the id of that entry
+  paced_at      timestamptz NOT NULL DEFAULT now(), -- when tokens was last refilled
+  canary_at     timestamptz, -- when the last tree of the canary was started; NULL: not yet
+  checked_at    timestamptz, -- when died was last counted
+  died_from     timestamptz NOT NULL DEFAULT now(), -- deaths before this time are in died_before, and are not counted again
+  matched       bigint NOT NULL, -- entries at the start
+  done          bigint NOT NULL DEFAULT 0, -- entries that were processed
+  entries       bigint NOT NULL DEFAULT 0, -- of these, those that changed something; a retry counts one for each tree that it restored
+  trees         bigint NOT NULL DEFAULT 0, -- trees that were restored or rerun
+  jobs          bigint NOT NULL DEFAULT 0, -- jobs that were restored, deleted, changed or inserted
+  resumed       bigint NOT NULL DEFAULT 0, -- finalizers that a delete left with nothing to wait for
+  refused       bigint NOT NULL DEFAULT 0, -- entries that a rule refused
+  failed        bigint NOT NULL DEFAULT 0, -- entries that the database rejected
+  died_before   bigint NOT NULL DEFAULT 0, -- restored jobs that died again before died_from
+  died          bigint NOT NULL DEFAULT 0, -- restored jobs that had died again at checked_at
+  pace          double precision, -- entries a second; NULL: no limit
+  tokens        double precision NOT NULL DEFAULT 1, -- entries that the pace allowed at paced_at; negative after a large tree
+  stop_share    double precision, -- it stops if more than this share of the finished jobs died again; NULL: never
+  canary_share  double precision, -- the share of the canary's trees that must succeed
+  canary_ms     bigint, -- the time in which they must
+  stop_after    integer, -- how many jobs must have finished before stop_share applies
+  canary_trees  integer, -- how many trees are tried first; NULL: no canary
+  chunk         integer NOT NULL, -- the most entries of the next step
+  canary_passed boolean NOT NULL DEFAULT false,
+  kind          text COLLATE "C" NOT NULL, -- the action
+  state         text COLLATE "C" NOT NULL, -- stopped: by the canary, the stop condition or strictness; cancelled: by a person
+  actor         text NOT NULL, -- who started it
+  reason        text, -- what they gave as the reason
+  why           text, -- why it stopped, or what it waits for
+  filter        json, -- a dlq.Filter, and what was looked up for it at the start; NULL: the entries are named
+  options       json NOT NULL, -- a dlq.Options. In a cluster, the key "cluster" describes the whole of which this row is a part.
+  sums          json NOT NULL DEFAULT '{}', -- further totals, and the state that one step passes to the next
+  refused_by    json NOT NULL DEFAULT '{}', -- the number of refusals by reason
+  refusals      json NOT NULL DEFAULT '[]', -- the first few refusals
+  failures      json NOT NULL DEFAULT '[]', -- the first few entries that the database rejected, with their errors
+  canary        bigint[] NOT NULL DEFAULT '{}', -- the trees of the canary
+  ids           bigint[], -- the dead letters that were named, oldest first
+  owner         text, -- for a front end that decides who may control it, such as a digest of the API's caller
   CONSTRAINT bulks_pkey PRIMARY KEY (id),
   CONSTRAINT bulks_kind CHECK (kind IN ('retry', 'delete')),
   CONSTRAINT bulks_state CHECK (state IN ('running', 'canary', 'paused', 'stopped', 'cancelled', 'done')),
@@ -52,12 +53,12 @@ CREATE TABLE coppice.bulks (
   CONSTRAINT bulks_what CHECK ((filter IS NULL) <> (ids IS NULL))
 ) WITH (fillfactor = 50);
 
--- What is to be carried on.
+-- The operations that need further steps.
 CREATE INDEX bulks_open ON coppice.bulks (id)
   WHERE state IN ('running', 'canary');
 
--- Bulk operations on live jobs. They have the columns and the id sequence of bulks, but a table of their own, so that
--- older programs never see one. filter is a store.JobFilter, and options has the scope and the priority.
+-- Bulk operations on live jobs. Their entries are in job_bulk_entries. filter is a store.JobFilter, and options has the scope, the
+-- priority and the target of a move.
 CREATE TABLE coppice.job_bulks (
   LIKE coppice.bulks INCLUDING DEFAULTS,
   CONSTRAINT job_bulks_pkey PRIMARY KEY (id),
@@ -68,8 +69,7 @@ ALTER TABLE coppice.job_bulks ALTER id SET DEFAULT nextval('coppice.bulks_id_seq
 CREATE INDEX job_bulks_open ON coppice.job_bulks (id)
   WHERE state IN ('running', 'canary');
 
--- They have the columns and the id sequence of the other bulk operations, and their entries are in job_bulk_entries. They need a
--- table of their own, because older programs take any row of job_bulks for an action on live jobs. filter is a store.RerunBulk.
+-- Bulk reruns. Their entries are in job_bulk_entries. filter has both the selection and the options of each rerun.
 CREATE TABLE coppice.rerun_bulks (
   LIKE coppice.job_bulks INCLUDING DEFAULTS,
   CONSTRAINT rerun_bulks_pkey PRIMARY KEY (id),
@@ -79,10 +79,11 @@ CREATE TABLE coppice.rerun_bulks (
 CREATE INDEX rerun_bulks_open ON coppice.rerun_bulks (id)
   WHERE state IN ('running', 'canary');
 
--- The jobs or trees that such an operation has yet to process, as a queue of lists.
+-- The entries of unfinished operations. For job_bulks and rerun_bulks, it is a queue of those that are yet to be processed. For bulks,
+-- it has the dead letters that matched the filter at the start.
 CREATE TABLE coppice.job_bulk_entries (
   bulk_id  bigint NOT NULL,
-  list     bigint NOT NULL, -- its place in the queue
+  list     bigint NOT NULL, -- its place in the queue; for bulks, each of the ids divided by 128
   ids      bigint[] NOT NULL,
   progress json NOT NULL DEFAULT '{}', -- how far the first tree of ids has been processed
   CONSTRAINT job_bulk_entries_pkey PRIMARY KEY (bulk_id, list)
@@ -98,22 +99,20 @@ CREATE TABLE coppice.bulk_children (
 
 -- What became of the jobs that a bulk retry restored, as last counted.
 CREATE TABLE coppice.bulk_outcomes (
-  bulk_id        bigint NOT NULL,
-  created_before timestamptz NOT NULL, -- later jobs with this bulk_id are new children, and are not counted
-  due_at         timestamptz NOT NULL DEFAULT now(), -- when a reaper counts next
-  changed_at     timestamptz NOT NULL DEFAULT now(), -- when the counts last changed
-  counted_at     timestamptz, -- NULL: not yet
-  completed      bigint NOT NULL DEFAULT 0,
-  died           bigint NOT NULL DEFAULT 0,
-  cancelled      bigint NOT NULL DEFAULT 0,
-  live           bigint NOT NULL DEFAULT 0,
-  held           bigint NOT NULL DEFAULT 0, -- included in live
-  stalled        bigint NOT NULL DEFAULT 0, -- included in live
-  final          boolean NOT NULL DEFAULT false,
-  awaiting       bigint NOT NULL DEFAULT 0,
-  signals        text NOT NULL DEFAULT '', -- names the first few
-  awaiting_at    timestamptz,
-  followed       bigint NOT NULL DEFAULT 0,
+  bulk_id    bigint NOT NULL,
+  due_at     timestamptz NOT NULL DEFAULT now(), -- when a reaper counts next
+  changed_at timestamptz NOT NULL DEFAULT now(), -- when the counts last changed
+  counted_at timestamptz, -- NULL: not yet
+  completed  bigint NOT NULL DEFAULT 0,
+  died       bigint NOT NULL DEFAULT 0, -- again, even if they were retried or deleted since
+  cancelled  bigint NOT NULL DEFAULT 0,
+  live       bigint NOT NULL DEFAULT 0,
+  held       bigint NOT NULL DEFAULT 0, -- included in live
+  stalled    bigint NOT NULL DEFAULT 0, -- included in live
+  final      boolean NOT NULL DEFAULT false, -- the operation and all its jobs have ended
+  awaiting   bigint NOT NULL DEFAULT 0, -- included in live: they cannot end before a signal, or a need on which nothing works
+  signals    text NOT NULL DEFAULT '', -- names the first few of those signals
+  followed   bigint NOT NULL DEFAULT 0, -- jobs that were not restored, but count because they wait for one that was
   CONSTRAINT bulk_outcomes_pkey PRIMARY KEY (bulk_id)
 ) WITH (fillfactor = 50);
 
@@ -130,6 +129,7 @@ ALTER TABLE coppice.bulk_deaths REPLICA IDENTITY FULL;
 
 CREATE INDEX bulk_deaths_bulk ON coppice.bulk_deaths (bulk_id);
 
+-- The finalizers that were still live when a bulk retry restored jobs below them. They count in its outcomes until those are final.
 CREATE TABLE coppice.bulk_finalizers (
   bulk_id     bigint NOT NULL,
   job_id      bigint NOT NULL,
@@ -139,11 +139,11 @@ CREATE TABLE coppice.bulk_finalizers (
 
 CREATE INDEX bulk_finalizers_job ON coppice.bulk_finalizers (job_id, bulk_id);
 
--- Written when the operation starts, and purged after it.
+-- What a retry with superseded_by has found for its dead letters. It is written when the operation starts, and purged after it.
 CREATE TABLE coppice.bulk_superseded (
   bulk_id    bigint NOT NULL,
   job_id     bigint NOT NULL,
-  newer_id   bigint, -- NULL: the dead letter's value was hidden or encrypted
+  newer_id   bigint, -- the job that supersedes it; NULL: the dead letter's value was hidden or encrypted
   value_hash bytea NOT NULL, -- of its kind and value, to detect a later edit
   CONSTRAINT bulk_superseded_pkey PRIMARY KEY (bulk_id, job_id)
 );
@@ -163,7 +163,7 @@ BEGIN
   IF EXISTS (SELECT FROM changed WHERE bulk_id IS NOT NULL) THEN
     EXECUTE format('INSERT INTO %I.bulk_deaths (bulk_id, jobs)
       SELECT c.bulk_id, count(*) FROM changed c JOIN %I.bulk_outcomes o ON o.bulk_id = c.bulk_id
-      WHERE NOT o.final AND c.created_at < o.created_before GROUP BY c.bulk_id', TG_TABLE_SCHEMA, TG_TABLE_SCHEMA);
+      WHERE NOT o.final GROUP BY c.bulk_id', TG_TABLE_SCHEMA, TG_TABLE_SCHEMA);
   END IF;
   RETURN NULL;
 END $$;

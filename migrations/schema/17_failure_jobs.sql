@@ -316,23 +316,6 @@ $$ BEGIN
 END $$;
 REVOKE ALL ON FUNCTION coppice._end_rerun FROM PUBLIC;
 
--- A reaper of an older release may take a step of any bulk retry, and does not know the states of trees. This keeps it from
--- restoring a superseded tree by a filter, or a failure job beside its tree. It uses the primary keys and reruns_original.
-CREATE FUNCTION coppice._refuse_older_bulk(root bigint, bulk bigint) RETURNS void
-LANGUAGE plpgsql AS
-$$ BEGIN
-  IF EXISTS (SELECT FROM reruns WHERE original_id = (SELECT original_id FROM reruns WHERE root_id = root) AND root_id > root)
-    AND (SELECT ids IS NULL AND (f ->> 'ids' IS NULL OR f ->> 'all' = 'true') FROM bulks, coalesce(filter -> 'guarded', filter) AS f WHERE id = bulk)
-  THEN
-    RAISE object_not_in_prerequisite_state USING MESSAGE = format('tree %s is superseded by a rerun; to run it anyway, retry it by id', root);
-  ELSIF EXISTS (SELECT FROM failures f WHERE root_id = (SELECT root_id FROM failure_jobs WHERE job_id = root)
-    AND (retried OR recovery IS NOT NULL) AND (SELECT true FROM jobs WHERE id = f.root_id))
-  THEN
-    RAISE object_not_in_prerequisite_state USING MESSAGE = format('failure job %s would run beside its tree; retry it when that has ended', root);
-  END IF;
-END $$;
-REVOKE ALL ON FUNCTION coppice._refuse_older_bulk FROM PUBLIC;
-
 -- Follows the ways in which a tree fails and recovers. It runs as the owner, who alone may call the functions that insert a
 -- document. Each statement locks rows of failures in ascending order. A transaction of several may not, so the wait ends before
 -- a deadlock would. It uses the primary keys, history_id, audit_tree and jobs_stalled.
@@ -420,13 +403,6 @@ BEGIN
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
       END IF;
     END LOOP;
-    IF current_setting('coppice.states_checked', true) IS DISTINCT FROM 'true' THEN
-      PERFORM _refuse_older_bulk(c.root_id, j.bulk_id)
-      FROM (SELECT bulk_id FROM jobs WHERE id = (SELECT id FROM changed LIMIT 1) OFFSET 0) j
-      CROSS JOIN LATERAL (SELECT DISTINCT root_id FROM changed WHERE j.bulk_id IS NOT NULL) c
-      WHERE coalesce((SELECT true FROM reruns WHERE root_id = c.root_id), (SELECT true FROM failure_jobs WHERE job_id = c.root_id))
-        AND coalesce((SELECT true FROM reruns ORDER BY root_id DESC LIMIT 1), (SELECT true FROM failures ORDER BY root_id DESC LIMIT 1));
-    END IF;
   END CASE;
   RETURN NULL;
 END $$;

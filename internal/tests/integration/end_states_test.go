@@ -289,7 +289,6 @@ func TestARetriedCleanupNeverRunsBesideItsTree(t *testing.T) {
 	e.retryAll(dlq.Options{}, 1, dlq.RefusedRelatedRun)
 	e.retryRefused(cleanup, dlq.Options{}, dlq.RefusedRelatedRun)
 	e.rerunRefused(cleanup, store.RerunOptions{}, "is in progress")
-	e.requireOlderBulkFails(cleanup, "would run beside its tree")
 	requireReady(e.Fixture, "ship")
 
 	e.run("!ship failure")
@@ -317,15 +316,6 @@ func TestARetriedCleanupNeverRunsBesideItsTree(t *testing.T) {
 	requireReady(e.Fixture, "failure")
 }
 
-// requireOlderBulkFails restores a root for the latest bulk operation as release 0.3.0 does, without reading the tree's states.
-func (e *endings) requireOlderBulkFails(root tree.ID, why string) {
-	e.T.Helper()
-	_, err := e.Pool().Exec(e.T.Context(), `WITH d AS (DELETE FROM coppice.dead_jobs WHERE id = $1 RETURNING *)
-		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, bulk_id)
-		SELECT id, root_id, 'ready', queue, kind, args, (SELECT max(id) FROM coppice.bulks) FROM d`, root)
-	require.ErrorContains(e.T, err, why)
-}
-
 func TestARerunSupersedesTheOldDeadLetters(t *testing.T) {
 	t.Parallel()
 	e := newEndings(t)
@@ -341,7 +331,6 @@ func TestARerunSupersedesTheOldDeadLetters(t *testing.T) {
 
 	e.expire(third.Tree)
 	e.retryAll(dlq.Options{SkipSuperseded: true, Again: true, AllowUndone: true, Detach: true}, 6, dlq.RefusedRerun)
-	e.requireOlderBulkFails(first, "superseded by a rerun")
 	requireReady(e.Fixture, "")
 	require.Equal(t, 1, e.MustRestore(dlq.Options{}, first).AlreadyRerun)
 

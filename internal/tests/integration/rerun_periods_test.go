@@ -39,8 +39,6 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	spec := store.RerunBulkSpec{Where: []string{"parent=null"}, RerunOptions: store.RerunOptions{Skip: []string{"ship"}}}
 	started, err := e.StartRerunBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.rerun_bulks WHERE needs_schema > 77 AND pace <= 1e6 AND tokens + withheld_tokens < -1e9`),
-		"release 0.4.0 would run the step")
 	require.Zero(t, started.Pace)
 	ended, err := bulk.Run(t.Context(), pgdb.Of(e.Store), started.ID, nil)
 	require.NoError(t, err)
@@ -131,7 +129,6 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(view.NewRetry(plan, nil, true).Warnings), view.WarnLaterRun)
 	e.expire(madeUp)
 	e.retryAll(dlq.Options{}, 1, dlq.RefusedRerun)
-	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.bulks WHERE needs_schema > 77`), "release 0.4.0 would repeat the period")
 	require.EqualValues(t, 1, e.planReruns(all).RefusedBy[dlq.RefusedRerun])
 	require.Equal(t, 1, e.MustRestore(dlq.Options{}, failed+1).AlreadyRerun)
 

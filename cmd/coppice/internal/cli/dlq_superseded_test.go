@@ -245,7 +245,6 @@ on_failure: {command: [sh, do, alert]}
 	d.serveFile()
 	d.ran("b")
 	(<-retried).fails(exitFailed, "stalled finalizers wait")
-	require.Equal(t, "true", d.column("SELECT needs_schema > 77 FROM {s}.bulks"), "release 0.4.0 would cancel the run")
 	d.do("dlq complete --result null --yes %s", d.deadIn(root))
 	d.serveFile().ok()
 	d.ran("last")

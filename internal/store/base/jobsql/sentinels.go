@@ -21,9 +21,4 @@ const (
 
 	// DismissedPrefix begins the error of a dismissed job, which the history shows as cancelled.
 	DismissedPrefix = `'dismissed: '`
-
-	// WithheldSeconds is how much of its rate limit a bulk operation appears to have spent, if older releases must not run it.
-	WithheldSeconds = `1e9`
-	// NoPace is the stored pace of such an operation if it has none. It exceeds the highest valid pace.
-	NoPace = `1000001`
 )

@@ -136,7 +136,6 @@ func TestDeadLettersShowAndFilterByImpact(t *testing.T) {
 	require.ErrorIs(t, dlq.Filter{Subjects: []string{""}}.Check(), dlq.ErrBadFilter)
 
 	bulk := k.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Impacts: []tree.Impact{tree.ImpactNone}}})
-	assert.Contains(t, k.QueryText(`SELECT filter::text FROM coppice.bulks`), "newer than 0.1.0")
 	k.RunBulk(bulk.ID)
 	left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 	require.NoError(t, err)

@@ -1,7 +1,6 @@
 package endstate
 
 import (
-	"context"
 	"maps"
 	"slices"
 
@@ -67,13 +66,3 @@ func (t Tree) WithoutPeriodSuccessor() Tree {
 
 // SameWork returns Runs and the other trees of the tree's period, in ascending order.
 func (t Tree) SameWork() []tree.ID { return pgdb.SortedUnique(slices.Concat(t.Runs, t.ofPeriod)) }
-
-// AnyLeftForPeriod reports whether a retry by filter would leave some dead letter only because of its period, which release 0.4.0 does
-// not know. It scans period_runs, and uses dead_jobs_tree and the indexes of reruns, without locks.
-func AnyLeftForPeriod(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (found bool, err error) {
-	text := `SELECT EXISTS (SELECT FROM (SELECT root_id FROM {s}.period_runs r WHERE root_id > 0
-			AND CASE WHEN state <> 'completed' OR partial THEN (SELECT true FROM {s}.dead_jobs WHERE root_id = r.root_id LIMIT 1) END OFFSET 0) r
-		CROSS JOIN LATERAL ` + PeriodOf("r.root_id") + ` l WHERE l.given_up IS NOT NULL OR ` + SupersededInPeriod("r.root_id", "l") + `)`
-	err = pgdb.QueryTx(ctx, tx, db.SQL(text), nil, pgdb.ScanTxRow(&found))
-	return found, err
-}

@@ -166,9 +166,9 @@ func (s *starter) insert(ctx context.Context) error {
 	return cmp.Or(later, p.Node.Wrap(err))
 }
 
-// divideSQL gives a new part its share, by the primary key. It undoes the guard and the reservation, since reserveSQL follows.
-const divideSQL = `UPDATE {s}.bulks SET pace = $2::double precision, canary_trees = $3::integer, tokens = 1, withheld_tokens = 0,
-	options = jsonb_set((` + deadletter.UnguardedOptions + `)::jsonb, '{cluster}', $4::text::jsonb)::json WHERE id = $1::bigint`
+// divideSQL gives a new part its share, by the primary key.
+const divideSQL = `UPDATE {s}.bulks SET pace = $2::double precision, canary_trees = $3::integer,
+	options = jsonb_set(options::jsonb, '{cluster}', $4::text::jsonb)::json WHERE id = $1::bigint`
 
 // divide checks the total, and divides the pace and the canary by the parts' matches.
 func (s *starter) divide(ctx context.Context) error {
@@ -189,9 +189,6 @@ func (s *starter) divide(ctx context.Context) error {
 	for i, r := range s.rows {
 		db, pace := r.node.DB, whole.Pace*float64(max(1, r.row.Matched))/float64(weights)
 		_, err := s.txs[i].Exec(ctx, db.SQL(r.row.onTable(divideSQL)), int64(s.id), pgdb.OrNull(pace), pgdb.OrNull(canaries[i]), string(stored))
-		if err == nil { // older programs would ignore the other parts
-			_, err = s.txs[i].Exec(ctx, db.SQL(r.row.onTable(reserveSQL)), int64(s.id))
-		}
 		if err != nil {
 			return r.node.Wrap(err)
 		}

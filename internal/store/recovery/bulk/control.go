@@ -28,7 +28,7 @@ const (
 		INSERT INTO {s}.audit (action, queue, actor, reason, detail)
 		SELECT 'bulk_start', $3::json ->> 'queue', actor, reason,
 			(left(json_strip_nulls(json_build_object('bulk', id, 'kind', kind, 'matched', matched,
-			'named', cardinality(ids), 'options', coalesce(options -> 'guarded', options), 'pace', pace,
+			'named', cardinality(ids), 'options', options, 'pace', pace,
 			'canary_trees', canary_trees, 'stop_share', stop_share))::text, -1)
 				|| coalesce(',"filter":' || $3::text, '') || '}')::json FROM started`
 )
@@ -107,13 +107,13 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by storetype
 		named, refused, err = deadletter.FindNamed(ctx, db, pgdb.PgxTx(tx), p.IDs)
 		b.Matched = int64(len(named))
 	} else if err = deadletter.PinAtStart(ctx, db, tx, &p.Filter); err == nil {
-		filter, stored, err = deadletter.EncodeFilter(tx.Conn(), p.Filter)
+		filter, stored, err = deadletter.EncodeFilter(p.Filter)
 	}
 	if err != nil {
 		return 0, err
 	}
 	b.refuse(refused)
-	options, err := deadletter.EncodeOptions(p.Options)
+	options, err := json.Marshal(p.Options)
 	if err != nil {
 		return 0, err
 	}
@@ -146,9 +146,6 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by storetype
 	}
 	_, err = tx.Exec(ctx, db.SQL(auditBulkSQL), int64(id), b.Matched, pgdb.OrNull(string(filter)))
 	if err == nil {
-		err = reserveIfNeeded(ctx, db, tx, p, id)
-	}
-	if err == nil {
 		err = deadletter.SaveComparison(ctx, db, pgdb.PgxTx(tx), id, p.Options)
 	}
 	if err == nil && isRetry {
@@ -179,8 +176,7 @@ func Cancel(ctx context.Context, db *pgdb.DB, id ID, by storetype.By) (bool, err
 	if err != nil {
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}
-	return setBulkState(ctx, db, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(), filter = `+deadletter.UnguardedFilter+`,
-		options = `+deadletter.UnguardedOptions+`,
+	return setBulkState(ctx, db, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(), filter = `+deadletter.EndedFilter+`,
 		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $6::text::jsonb ? key OR key = 'children')`,
 		`finished_at IS NULL`, string(keep))
 }
@@ -236,7 +232,7 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by storetype.By, acti
 
 // purgeBulksSQL examines the oldest bulk operations (bulks_pkey, SKIP LOCKED). An unfinished one stays and does not
 // block the rest of the batch. It takes locks only if a row has expired. It also deletes the child
-// counts that no step consumed (bulk_children_pkey), and the entries of an operation that an older release ended (job_bulk_entries_pkey).
+// counts that no step consumed (bulk_children_pkey), and any entries that an ended operation has left (job_bulk_entries_pkey).
 const purgeBulksSQL = `WITH old AS MATERIALIZED (
 		SELECT id, finished_at FROM {s}.bulks
 		WHERE (SELECT min(finished_at) FROM (SELECT finished_at FROM {s}.bulks ORDER BY id LIMIT $2::integer) o)

@@ -218,9 +218,6 @@ func startDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, p *down
 	if err != nil {
 		return err
 	}
-	if err := reserveRerun(ctx, db, tx, id, downstreamSchema); err != nil {
-		return err
-	}
 	return downstream.Mark(ctx, db, pgdb.PgxTx(tx), int64(id), p)
 }
 

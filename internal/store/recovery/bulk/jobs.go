@@ -183,11 +183,7 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	}
 	text, values := withID(insertJobBulkSQL, given, string(p.Kind), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)),
 		string(options), pgdb.OrNull(p.Pace), entriesPerList, pgdb.OrNull(p.Owner))
-	err = tx.QueryRow(ctx, db.SQL(text), values...).Scan(&id)
-	if err == nil && p.Kind == KindMove {
-		_, err = tx.Exec(ctx, db.SQL(forJobBulks(reserveSQL)), int64(id))
-	}
-	if err != nil {
+	if err := tx.QueryRow(ctx, db.SQL(text), values...).Scan(&id); err != nil {
 		return 0, err
 	}
 	b := &bulkRow{}

@@ -188,7 +188,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		require.Zero(t, run(store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: storetype.JobFilter{Kinds: []string{}}}).Matched)
 	})
 
-	t.Run("all kinds share one list, but older releases see only their own", func(t *testing.T) {
+	t.Run("all kinds share one list", func(t *testing.T) {
 		retry := k.MustStartBulk(storetest.RetryAll()).ID
 		hold := startJobBulk(k, inQueue(store.BulkHold, store.ScopeJob, "none"))
 		list, err := k.Bulks(t.Context(), 0, 3)

@@ -30,14 +30,11 @@ type Outcomes struct {
 func (o *Outcomes) settled() bool { return o == nil || o.Live == o.Held+o.Stalled+o.Awaiting }
 
 const (
-	// outcomesColumn selects the stored outcomes of operation b as JSON, using bulk_outcomes_pkey. It leaves out what
-	// version 0.2.0 does not update, if that counted last.
-	outcomesColumn = `(SELECT (to_jsonb(o) - CASE WHEN o.awaiting_at = o.counted_at THEN '{}' ELSE ARRAY['awaiting', 'signals'] END)::json
-		FROM {s}.bulk_outcomes o WHERE o.bulk_id = b.id AND o.counted_at IS NOT NULL)`
+	// outcomesColumn selects the stored outcomes of operation b as JSON, using bulk_outcomes_pkey.
+	outcomesColumn = `(SELECT to_json(o) FROM {s}.bulk_outcomes o WHERE o.bulk_id = b.id AND o.counted_at IS NOT NULL)`
 
-	// trackOutcomesSQL makes reapers count the outcomes of a new retry. The trigger tally_bulk_deaths and older releases leave out the
-	// jobs that are newer than created_before.
-	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id, created_before) VALUES ($1::bigint, 'infinity')`
+	// trackOutcomesSQL makes reapers count the outcomes of a new retry.
+	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id) VALUES ($1::bigint)`
 
 	// totalJobs is how many jobs have been given to the retry b with the outcomes o. Fan-outs record theirs in bulk_children, and a step
 	// moves those numbers to sums in one transaction, so every snapshot sees each of them once.
@@ -86,12 +83,11 @@ const (
 		FROM counted c, (SELECT ` + awaitedColumns + ` FROM (SELECT DISTINCT step, name FROM awaiting) a) steps`
 
 	// saveOutcomesSQL stores the counts (bulk_outcomes_pkey), unless they are final or newer ones were stored meanwhile. The
-	// next count is due after twenty times as long as this one took, and later if nothing has changed for a while. A retry that an
-	// older release started may have a finite created_before, which would hide the removal of its dead children.
+	// next count is due after twenty times as long as this one took, and later if nothing has changed for a while.
 	saveOutcomesSQL = `WITH saved AS (
 			UPDATE {s}.bulk_outcomes o SET completed = $2::bigint, died = $3::bigint, cancelled = $4::bigint, live = $5::bigint,
 				held = $6::bigint, stalled = $7::bigint, final = $8::boolean, counted_at = $9::timestamptz,
-				awaiting = $10::bigint, signals = $11::text, awaiting_at = $9::timestamptz, created_before = 'infinity',
+				awaiting = $10::bigint, signals = $11::text,
 				(changed_at, due_at) = (
 					SELECT at, now() + greatest(20 * (now() - $9::timestamptz), least((now() - at) / 10, interval '5 minutes'))
 					FROM (SELECT CASE WHEN (o.completed, o.died, o.live, o.held) = ($2::bigint, $3::bigint, $5::bigint, $6::bigint)
@@ -113,7 +109,7 @@ const (
 			ORDER BY due_at LIMIT 1 FOR UPDATE SKIP LOCKED)
 		RETURNING bulk_id, coalesce($1::timestamptz, now())`
 
-	// purgeOutcomesSQL deletes what is left of purged operations, whichever release purged them. It reads all three tables.
+	// purgeOutcomesSQL deletes what is left of purged operations. It reads all three tables.
 	purgeOutcomesSQL = `WITH deaths AS (
 			DELETE FROM {s}.bulk_deaths d WHERE d.bulk_id > 0 AND NOT EXISTS (SELECT FROM {s}.bulks b WHERE b.id = d.bulk_id)
 		), finalizers AS (

@@ -108,12 +108,8 @@ func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by st
 		string(carried), pgdb.OrNull(p.Spec.Pace), pgdb.Bigints(p.Trees), treesPerList, p.Refused, refusedBy, refusals,
 		pgdb.OrNull(canary.Trees), pgdb.OrNull(canary.Share), pgdb.OrNull(canary.Within.Milliseconds()))
 	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
-	switch {
-	case err != nil:
-	case p.downstream != nil:
+	if err == nil && p.downstream != nil {
 		err = startDownstream(ctx, db, tx, id, p.downstream)
-	case len(p.Spec.Skip) > 0 || p.Spec.Replace || p.repeatsUnfinished:
-		err = reserveRerun(ctx, db, tx, id, periodsSchema)
 	}
 	if err != nil {
 		return 0, err

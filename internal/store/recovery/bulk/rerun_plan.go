@@ -53,9 +53,8 @@ type RerunPlan struct {
 	refusedTrees []tree.ID
 	leftUndone   string // as in [dlqtype.RerunBulk]
 
-	repeatsUnfinished bool // a tree is accepted without Again, although it has other runs
-	newestRun         tree.ID
-	ownMatch          map[tree.ID]bool // the trees in which a job matches that is not a reused copy
+	newestRun tree.ID
+	ownMatch  map[tree.ID]bool // the trees in which a job matches that is not a reused copy
 }
 
 func (p *RerunPlan) parameters() *dlqtype.RerunBulk {
@@ -207,7 +206,6 @@ func (p *RerunPlan) compareRuns(ctx context.Context, db *pgdb.DB) (err error) {
 			}
 			if !p.selectsLaterRun(c) && !p.refuse(c.Root, c.Refused) {
 				p.Trees = append(p.Trees, c.Root)
-				p.repeatsUnfinished = p.repeatsUnfinished || (len(c.Runs) > 1 && !p.Spec.Again)
 			}
 		}
 	}

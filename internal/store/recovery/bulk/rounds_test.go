@@ -55,7 +55,6 @@ func TestStopConditionCountsLaterRounds(t *testing.T) {
 	spec.Pace = 0.0001
 	spec.Stop = &bulk.Stop{Share: 0.2, After: 4}
 	id := p.MustStartBulk(spec).ID
-	p.Exec(`UPDATE coppice.bulk_outcomes SET created_before = now()`) // as release 0.5.0 stores it
 	p.MustStepBulk(id)
 	p.nextRound(3)
 	p.Kill(p.w, "rows", 3)

@@ -36,7 +36,7 @@ type bulkRow struct {
 }
 
 // stepState is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
-// when the operation ends, except for Children. Release 0.1.0 reads and writes the same JSON keys.
+// when the operation ends, except for Children.
 type stepState struct {
 	// DetachedTrees lists trees detached from the filter's tree that still had dead letters, which may yet be processed.
 	DetachedTrees []int64 `json:"apart,omitempty"`
@@ -75,11 +75,11 @@ type stepState struct {
 const (
 	// bulkRowColumns selects a bulkRow from b, except for the number of deaths.
 	bulkRowColumns = `b.id, b.kind, b.state, b.actor, coalesce(b.reason, ''), coalesce(b.why, ''), b.filter, b.options,
-		` + requestedPace + `, b.canary_trees, b.canary_share, b.canary_ms, b.stop_share, b.stop_after,
+		coalesce(b.pace, 0), b.canary_trees, b.canary_share, b.canary_ms, b.stop_share, b.stop_after,
 		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries,
 			b.trees, b.jobs, b.resumed, b.refused, b.failed,
 		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
-		b.after_at, b.after_id, b.paced_at, b.tokens + ` + withheldTokens + `,
+		b.after_at, b.after_id, b.paced_at, b.tokens,
 		b.canary_at, b.checked_at, b.chunk, coalesce(b.owner, ''), ` + outcomesColumn
 	// currentDeaths adds up to 100,000 more recent deaths to the count made by the steps, using dead_jobs_bulk.
 	currentDeaths = `greatest(b.died, b.died_before + (SELECT count(*) FROM (
@@ -139,23 +139,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch b.Kind {
-	case KindRetry, KindDelete:
-		b.Filter, err = deadletter.DecodeFilter(filter)
-		err = cmp.Or(err, deadletter.DecodeOptions(options, &b.Options))
-	case KindRerun:
-		b.Rerun = &dlqtype.RerunBulk{}
-		err = decodeJSON(filter, b.Rerun)
-	default: // its filter was applied at the start, so an unknown field does no harm
-		b.Live = &dlqtype.JobBulk{}
-		err = cmp.Or(decodeJSON(options, b.Live), decodeJSON(filter, &b.Live.Filter))
-	}
-	var part struct {
-		Span *span `json:"cluster"`
-	}
-	err = cmp.Or(err, decodeJSON(options, &part))
-	b.span = part.Span
-	err = cmp.Or(err, decodeJSON(outcomes, &b.Outcomes), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
+	err = cmp.Or(b.decodeRequest(filter, options), decodeJSON(outcomes, &b.Outcomes), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
 		decodeJSON(refusedBy, &b.RefusedBy), decodeJSON(refusals, &b.Refusals), decodeJSON(failures, &b.Failures))
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", b.ID, err)
@@ -171,6 +155,38 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	}
 	b.Took = max(cmp.Or(b.FinishedAt, b.now).Sub(b.StartedAt), 0)
 	return b, nil
+}
+
+// decodeRequest decodes the columns filter and options, whose types depend on the operation's kind.
+func (b *bulkRow) decodeRequest(filter, options []byte) (err error) {
+	switch b.Kind {
+	case KindRetry, KindDelete:
+		var stored struct {
+			deadletter.RestoreOptions
+			clusterOption
+		}
+		b.Filter, err = deadletter.DecodeFilter(filter)
+		err = cmp.Or(err, deadletter.DecodeStored(options, &stored))
+		b.Options, b.span = stored.RestoreOptions, stored.Span
+	case KindRerun:
+		var stored clusterOption
+		b.Rerun = &dlqtype.RerunBulk{}
+		err = cmp.Or(deadletter.DecodeStored(filter, b.Rerun), deadletter.DecodeStored(options, &stored))
+		b.span = stored.Span
+	default:
+		var stored struct {
+			dlqtype.JobBulk
+			clusterOption
+		}
+		err = cmp.Or(deadletter.DecodeStored(options, &stored), deadletter.DecodeStored(filter, &stored.Filter))
+		b.Live, b.span = &stored.JobBulk, stored.Span
+	}
+	return err
+}
+
+// clusterOption is what the options column of every kind has besides, if the operation spans a cluster.
+type clusterOption struct {
+	Span *span `json:"cluster"`
 }
 
 // decodeJSON decodes a column, unless it is NULL.
@@ -256,12 +272,11 @@ const saveBulkSQL = `WITH saved AS (
 		UPDATE {s}.bulks b SET state = $2::text, why = $3::text,
 			finished_at = CASE WHEN $2::text IN ('stopped', 'done') THEN clock_timestamp() END,
 			stepped_at = CASE WHEN $24::boolean THEN b.stepped_at ELSE clock_timestamp() END,
-			after_at = $4::timestamptz, after_id = $5::bigint, paced_at = $6::timestamptz, tokens = $7::double precision - ` + withheldTokens + `,
+			after_at = $4::timestamptz, after_id = $5::bigint, paced_at = $6::timestamptz, tokens = $7::double precision,
 			canary_at = $8::timestamptz, canary = $9::bigint[], canary_passed = $10::boolean, chunk = $11::integer, done = $12::bigint,
 			entries = $13::bigint, trees = $14::bigint, jobs = $15::bigint, resumed = $16::bigint, refused = $17::bigint, failed = $18::bigint,
 			refused_by = $19::json, refusals = $20::json, failures = $21::json, sums = $23::json,
-			options = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + deadletter.UnguardedOptions + ` ELSE options END,
-			filter = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + deadletter.UnguardedFilter + ` ELSE filter END
+			filter = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + deadletter.EndedFilter + ` ELSE filter END
 		WHERE b.id = $1::bigint RETURNING finished_at, filter ->> 'queue' AS queue
 	), audited AS (
 		INSERT INTO {s}.audit (action, queue, actor, reason, detail)

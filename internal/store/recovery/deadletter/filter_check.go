@@ -123,7 +123,7 @@ func checkFilterArgs(args json.RawMessage) error {
 }
 
 // normalizeLists validates the filter's lists, and moves the only value of a list to the field for a single value. That
-// field has the faster plans, and release 0.1.0 can continue a bulk operation that uses it.
+// field has the faster plans.
 func (f *DeadFilter) normalizeLists() error {
 	if len(f.AllArgs) == 1 && f.AllArgs[0] != nil && f.Args == nil {
 		f.Args, f.AllArgs = f.AllArgs[0], nil

@@ -78,7 +78,7 @@ func (f *DeadFilter) pinWhere(ctx context.Context, db *pgdb.DB, tx pgx.Tx) error
 	return queryBuilt(ctx, db, pgdb.PgxTx(tx), roots, scanIDs(&pinned.Roots))
 }
 
-// whereNamesJobs reports whether Where says which jobs or failures are meant, as the fields in [SkipsRejections] do.
+// whereNamesJobs reports whether Where says which jobs or failures are meant, as the fields in skipsRejections do.
 func (f *DeadFilter) whereNamesJobs() bool {
 	return f.selection().Requires("id", "root", "parent", "queue", "kind", "key", "reason", "fingerprint", "error")
 }

@@ -135,9 +135,9 @@ func firstOnPath(blocking []int64, chains map[int64]deadNode) func(id, root int6
 	return func(id, _ int64) int64 { return cmp.Or(below[id], ancestor(id)) }
 }
 
-// SkipsRejections reports whether a retry by f leaves the rejected signal steps among its matches dead, because f does not say
+// skipsRejections reports whether a retry by f leaves the rejected signal steps among its matches dead, because f does not say
 // which jobs or failures are meant. With All, ids and queues only bound the selection.
-func SkipsRejections(f *DeadFilter) bool {
+func skipsRejections(f *DeadFilter) bool {
 	return f != nil && (f.All || f.IDs == nil && f.Queue == "" && len(f.Queues) == 0) && f.namedByBulk == 0 && !f.byTree() && !f.byParent() &&
 		f.Kind+string(f.Reason)+f.Fingerprint == "" && len(f.Kinds)+len(f.Reasons)+len(f.Fingerprints)+len(f.Causes)+len(f.texts()) == 0 &&
 		!f.whereNamesJobs()
@@ -154,7 +154,7 @@ SELECT b.id FROM subtree b WHERE (SELECT d.reason FROM {s}.dead_jobs d WHERE d.i
 
 // findRejections returns the rejected steps that a retry by f must not restore.
 func findRejections(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f *DeadFilter, picked params, trees []int64) (ids []int64, err error) {
-	if !SkipsRejections(f) {
+	if !skipsRejections(f) {
 		return nil, nil
 	}
 	if err := rejectionsSQL().query(ctx, db, tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil || len(ids) == 0 {

@@ -1,7 +1,6 @@
 package deadletter_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -39,11 +38,7 @@ func TestSkippingSupersededJobsLetsTheirTreeFinish(t *testing.T) {
 	spec := storetest.RetryAll()
 	spec.Options.SkipSuperseded = true
 	b := k.MustStartBulk(spec)
-	var released struct{ Only bool } // as release 0.1.0 reads the options
-	stored := func() []byte { return []byte(k.QueryText(`SELECT options::text FROM coppice.bulks`)) }
-	require.Error(t, json.Unmarshal(stored(), &released))
 	step := k.RunBulk(b.ID)
-	require.NoError(t, json.Unmarshal(stored(), &released))
 	require.True(t, step.Options.SkipSuperseded)
 	require.Equal(t, [3]int64{2, 0, 0}, [3]int64{step.Sums.Skipped, step.Jobs, step.Trees})
 

@@ -14,8 +14,7 @@ import (
 )
 
 // declareOptionsSQL passes options to the trigger failed_tree_restored, until the transaction ends.
-const declareOptionsSQL = `SELECT set_config('coppice.allow_undone', $1::text, true), set_config('coppice.whole_trees', $2::text, true),
-	set_config('coppice.states_checked', 'true', true)`
+const declareOptionsSQL = `SELECT set_config('coppice.allow_undone', $1::text, true), set_config('coppice.whole_trees', $2::text, true)`
 
 // namesEntries reports whether a filter is a list of ids. With All, ids only bound its matches.
 func (f *DeadFilter) namesEntries() bool { return f.namedByBulk != 0 || f.IDs != nil && !f.All }

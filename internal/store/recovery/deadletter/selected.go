@@ -29,7 +29,7 @@ const (
 			RETURNING cardinality(ids) AS n)`
 	// spareMatchesSQL has retention spare their trees, if the second parameter is true.
 	spareMatchesSQL = `spared AS (` + spareSQL + `SELECT ?::bigint, 0, unnest(roots) FROM matched WHERE ?::boolean` + spareEnd + `)`
-	// wasStored is true of dead letter d if the bulk operation stored it, or has no lists because an older release started it. It uses
+	// wasStored is true of dead letter d if the bulk operation stored it, or has no lists: those from before 0.6.0 have none. It uses
 	// job_bulk_entries_pkey.
 	wasStored = `coalesce(
 		(SELECT d.id = ANY (e.ids) FROM {s}.job_bulk_entries e WHERE e.bulk_id = ? AND e.list = d.id / ` + idsPerList + `),

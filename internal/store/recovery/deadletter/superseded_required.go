@@ -4,10 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 
-	"github.com/coppicehq/coppice/internal/store/base/aliases"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -201,31 +199,4 @@ func (rs *readSet) listRest(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, picked
 	}), picked)
 	required.rest = rest
 	return err
-}
-
-// maySpareSQL examines the dead letters $1 and, if $2 is true, all that had a dedup key. It uses the primary keys and dead_jobs_dedup,
-// and takes no locks.
-var maySpareSQL = sync.OnceValue(func() string {
-	return `SELECT EXISTS (SELECT FROM (
-		SELECT d.* FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT queue, failed_at, parent_id, false AS unseen FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d
-		UNION ALL SELECT queue, failed_at, parent_id, (SELECT true FROM {s}.kept_keys WHERE dedup_key = dropped_key)
-			OR left(dropped_key, -` + strconv.Itoa(aliases.SuffixBytes) + `) = ANY (ARRAY(SELECT name FROM {s}.renamed_kinds()))
-		FROM {s}.dead_jobs WHERE $2::boolean AND dropped_key IS NOT NULL
-	) d WHERE d.unseen OR ` + isProtected + `
-		OR (SELECT ` + jobsql.RequiresChildren("p.meta") + ` FROM ` + liveOrDeadParent("d.parent_id") + `))`
-})
-
-// MaySpare reports whether a retry may find a superseded dead letter that its parent requires, or that its queue protects. It is
-// also true if a kept key or a renamed kind may show a successor, which release 0.4.0 would not see. The options come from [Compare].
-func MaySpare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) (may bool, err error) {
-	if !o.skips() {
-		return false, nil
-	}
-	var ids []int64
-	if o.compared != nil {
-		ids = pgdb.Without(pgdb.SortedKeys(o.compared.verdicts), func(id int64) bool { return o.compared.verdicts[id].newer == 0 })
-	}
-	err = pgdb.QueryTx(ctx, tx, db.SQL(maySpareSQL()), []any{ids, o.SkipSuperseded}, pgdb.ScanTxRow(&may))
-	return may, err
 }
