@@ -52,7 +52,7 @@ func Actions(texts []string) (actions []string, err error) {
 	ofCommand := map[string][]string{
 		"encryption_reencrypt": {"reencrypt"},
 		"reaper_retention":     reaperRetentionActions(),
-		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
+		"retry":                {"restore"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
 		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
 		"give_up": {"schedule_give_up"},

@@ -53,8 +53,8 @@ func TestActionNamesAreResolved(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"run_now": "run_now", "RUN-NOW": "run_now", "job run-now": "run_now", "retry": "restore", "dlq retry": "restore",
-		"dlq hold": "keep", "hold,edit": "hold edit", "queue pause": "queue_pause", "pause": "queue_pause bulk_pause schedule_pause",
-		"dlq bulk cancel": "bulk_cancel", "": "", "restored": "",
+		"dlq keep": "keep", "hold,edit": "hold edit", "queue pause": "queue_pause", "pause": "queue_pause bulk_pause schedule_pause",
+		"bulk cancel": "bulk_cancel", "": "", "restored": "",
 	} {
 		got, err := ops.Actions([]string{text})
 		require.Equal(t, want, strings.Join(got, " "), text)

@@ -59,7 +59,7 @@ func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.Work
 		if worker.TakesHangups(w) {
 			workers = append(workers, w)
 		} else if len(ids) == 0 && w.ReadAt == nil && !worker.HasExited(w) {
-			a.Hint("warning: worker %d (pid %d) keeps its files, because it lacks --reload or is older than this command", w.ID, w.PID)
+			a.Hint("warning: worker %d (pid %d) keeps its files, because it lacks --reload", w.ID, w.PID)
 		}
 	}
 	for _, id := range ids {

@@ -122,7 +122,7 @@ func (l *Loading) isJSONPipeline(path string) bool {
 	}
 	_ = file.Close()
 	is, invalid := workconfig.Recognize(path)
-	if invalid != nil && !l.flags.DryRun && !l.flags.Reload { // released workers start with such a file in their folder
+	if invalid != nil && !l.flags.DryRun && !l.flags.Reload { // it may be data, which must not stop a start
 		l.warnings = append(l.warnings, fmt.Sprintf("%v; if it is a pipeline, it does not run", workconfig.FileErrors(path, invalid)[0]))
 		return false
 	}

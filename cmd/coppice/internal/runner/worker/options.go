@@ -21,7 +21,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Options are the flags of "coppice work", whose help describes them.
+// Options are the flags of "coppice work", whose help documents the fields.
 type Options struct {
 	Host
 	Given func(flag string) bool // whether the user has set a flag, which then overrides the files

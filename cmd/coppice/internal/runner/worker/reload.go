@@ -67,8 +67,7 @@ func (r *workRun) serveReloads(ctx context.Context) {
 // reportReload publishes the outcome of a reload, to the log first, so that whoever waits for it finds the reason there.
 //
 // It has two readers, and neither can do the other's work. The status and "worker reload" read the worker's row, since a container has no
-// systemd. "systemctl reload" reads the unit's status: it must see a refusal while the database is down, and the upgrade of the package
-// uses it on a worker of 0.5.0, whose row does not say when a reload has ended.
+// systemd. "systemctl reload" reads the unit's status, because it must see a refusal while the database is down.
 func (r *workRun) reportReload(last reading, changes string, err error) {
 	r.setRefusedSecrets(last.secrets)
 	if err == nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // noticeRenames looks for new pipelines that replace paused ones, before their schedules are declared. A rename can only be
-// guessed, and released workers start every new pipeline, so it keeps the pause only with --reload. Otherwise it warns.
+// guessed, so it keeps the pause only with --reload. Otherwise it warns.
 // previous is nil at a start.
 func (r *workRun) noticeRenames(ctx context.Context, db *pgdb.DB, config, previous *setup, declared []schedule.Definition) error {
 	if len(declared) == 0 {
