@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -60,11 +61,11 @@ func FuzzFilter(f *testing.F) {
 	f.Fuzz(func(t *testing.T, died, text, word string, args []byte) {
 		died = tree.CleanText(died, tree.MaxErrorBytes)
 		own := word
-		if tree.CheckQueue(own) != nil {
+		if validate.Queue(own) != nil {
 			own = "w"
 		}
 		kept := args
-		if !json.Valid(args) || tree.CheckJSON(args, tree.MaxArgsBytes) != nil {
+		if !json.Valid(args) || validate.JSON(args, tree.MaxArgsBytes) != nil {
 			kept = []byte("{}")
 		}
 		_, err := db.Pool.Exec(t.Context(), `DELETE FROM coppice.dead_jobs`)

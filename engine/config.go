@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/appversion"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -90,7 +91,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	invalid := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }
 	queues := make(map[string]QueueConfig, len(c.Queues))
 	for name, q := range c.Queues {
-		if err := tree.CheckQueue(name); err != nil {
+		if err := validate.Queue(name); err != nil {
 			invalid("Queues: name %w", err)
 		}
 		q.MaxRunning = cmp.Or(q.MaxRunning, DefaultMaxRunning)

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -87,7 +88,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	var raw []byte
 	if err == nil {
 		if raw, err = job.encode(result); err == nil && raw != nil {
-			err = tree.CheckJSON(raw, tree.MaxCheckpointBytes)
+			err = validate.JSON(raw, tree.MaxCheckpointBytes)
 		}
 		if err == nil {
 			raw, err = job.cipher().Encrypt(payload.Step(job.Kind, name), raw)
@@ -141,14 +142,14 @@ func (s *steps) set(names []string) {
 		s.inFlight.Store(nil)
 		return
 	}
-	joined := strings.Join(names, tree.StepSeparator)
+	joined := strings.Join(names, validate.StepSeparator)
 	s.inFlight.Store(&joined)
 }
 
 // beginStep writes the step's marker. It retries until ctx ends, because a write whose response was lost may have
 // committed. If an earlier attempt completed the step, it returns the recorded result.
 func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, done bool, err error) {
-	if err := tree.CheckStep(name); err != nil {
+	if err := validate.Step(name); err != nil {
 		return nil, false, fmt.Errorf("coppice: the name of a step %w", err)
 	}
 	j.steps.writing.Lock()

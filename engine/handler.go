@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -87,14 +88,14 @@ func (j *JobInfo) encode(result any) ([]byte, error) {
 	case encodedResult:
 		return result, nil
 	}
-	raw, err := tree.Encode(result)
+	raw, err := validate.Encode(result)
 	if err != nil {
 		return nil, &badResultError{Err: j.cipher().Redact(err)}
 	}
 	if string(raw) == "null" {
 		return nil, nil
 	}
-	if err := cmp.Or(checkMisplaced(result, raw), tree.CheckStrings(result, raw)); err != nil {
+	if err := cmp.Or(checkMisplaced(result, raw), validate.Strings(result, raw)); err != nil {
 		return nil, &badResultError{Err: err}
 	}
 	return raw, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/startgate"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,12 +64,12 @@ func Guard[A tree.Args](f func(ctx context.Context, job *Job[A]) (skip string, e
 // check fills in defaults and lists everything that is wrong.
 func (o *handlerOptions) check() (errs []error) {
 	if o.kind != nil {
-		if err := tree.CheckKind(*o.kind); err != nil {
+		if err := validate.Kind(*o.kind); err != nil {
 			errs = append(errs, fmt.Errorf("kind: %w", err))
 		}
 	}
 	for _, alias := range o.aliases {
-		if err := tree.CheckKind(alias); err != nil {
+		if err := validate.Kind(alias); err != nil {
 			errs = append(errs, fmt.Errorf("alias: %w", err))
 		}
 	}

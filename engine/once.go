@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // A once-only job is like a handler that is a single [Effect]. Its start sets a marker, and a job with a marker never returns to its
@@ -171,5 +171,5 @@ func (j *JobInfo) inFlightText(names []string) string {
 	if j.attempt != nil && j.attempt.once != notOnce {
 		names = slices.Concat([]string{reserved.OnceEffect}, names)
 	}
-	return strings.Join(names, tree.StepSeparator)
+	return strings.Join(names, validate.StepSeparator)
 }

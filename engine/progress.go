@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,12 +48,12 @@ func (j *JobInfo) encodeCheckpoint(checkpoint any) ([]byte, error) {
 	if checkpoint == nil {
 		return nil, nil
 	}
-	raw, err := tree.Encode(checkpoint)
+	raw, err := validate.Encode(checkpoint)
 	if err != nil {
 		return nil, fmt.Errorf("coppice: the checkpoint does not encode as JSON: %w", j.cipher().Redact(err))
 	}
-	if err = tree.CheckJSON(raw, tree.MaxCheckpointBytes); err == nil {
-		err = tree.CheckStrings(checkpoint, raw)
+	if err = validate.JSON(raw, tree.MaxCheckpointBytes); err == nil {
+		err = validate.Strings(checkpoint, raw)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("coppice: the checkpoint cannot be stored: %w", err)

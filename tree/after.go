@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // MaxAfter is how many siblings one job can wait for. For more, wait for a parent of them. Their keys do not count toward
@@ -50,7 +52,7 @@ func (s *Spec) checkAfter() error {
 	}
 	s.after = slices.Compact(slices.Sorted(slices.Values(s.after)))
 	for _, key := range s.after {
-		if err := CheckKey(key); err != nil {
+		if err := validate.Key(key); err != nil {
 			return fieldErrorf("after", "%v", err)
 		}
 	}
@@ -126,7 +128,7 @@ func (c *dependencyCheck) visit(i int) error {
 			return c.invalid(i, "after", fmt.Sprintf("no sibling that is inserted with it has the key %q", key))
 		case seen && !done:
 			cycle := slices.Concat(c.path[slices.Index(c.path, key):], []string{key})
-			return c.invalid(i, "after", "the dependencies form a cycle: "+Clip(strings.Join(cycle, " after "), 500))
+			return c.invalid(i, "after", "the dependencies form a cycle: "+clip.String(strings.Join(cycle, " after "), 500))
 		case c.Specs[d].OnDuplicate == Skip:
 			return c.invalid(i, "after", fmt.Sprintf("%q may be skipped as a duplicate, so nothing can depend on it", key))
 		}

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // Dedup gives the job a key, of 1 to [MaxKeyBytes] bytes, that only one job of the schema can hold; [OnDuplicate] says
@@ -82,10 +84,10 @@ func (s *Spec) deriveDedupKey() error {
 		if err != nil {
 			return fieldErrorf("dedup key", "value %d of tree.DedupBy, a %T, does not encode as JSON", i+1, value)
 		}
-		if err := CheckStrings(value, raw); err != nil {
+		if err := validate.Strings(value, raw); err != nil {
 			return fieldErrorf("dedup key", "the values of tree.DedupBy %v", err)
 		}
-		if bytes.Contains(raw, []byte("{}")) && !everyPart(reflect.ValueOf(asPointer(value)), 0, showsContent) {
+		if bytes.Contains(raw, []byte("{}")) && !validate.EveryPart(reflect.ValueOf(validate.AsPointer(value)), 0, showsContent) {
 			return fieldErrorf("dedup key", "value %d of tree.DedupBy, a %T, has a struct with only unexported or ignored fields, "+
 				"so different jobs would share the key; export the fields, or pass each as a value", i+1, value)
 		}

@@ -1,6 +1,10 @@
 package tree
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/validate"
+)
 
 // fieldError is a problem with one field, before the plan adds the node's path.
 //
@@ -25,7 +29,7 @@ func (n *Node) fill(s *Spec) error {
 	s.Queue, s.MaxAttempts = DefaultQueue, DefaultMaxAttempts
 	s.OnDead, s.OnLost, s.OnDuplicate = Wait, LostRetry, Ignore
 	position := *s
-	pointer := asPointer(n.args) // which has the methods of both receivers
+	pointer := validate.AsPointer(n.args) // which has the methods of both receivers
 	if err = applyDefaults(s, pointer); err == nil {
 		key := s.DedupKey
 		source := s.dedupSource
@@ -70,10 +74,10 @@ func (n *Node) fillArgs(s *Spec, pointer any) error {
 		return fieldErrorf("args", "do not encode as JSON: %s", CleanText(err.Error(), 500))
 	}
 	s.Args = raw
-	if err := CheckJSON(raw, MaxArgsBytes); err != nil {
+	if err := validate.JSON(raw, MaxArgsBytes); err != nil {
 		return fieldErrorf("args", "%v", err)
 	}
-	if err := CheckStrings(n.args, raw); err != nil {
+	if err := validate.Strings(n.args, raw); err != nil {
 		return fieldErrorf("args", "%v", err)
 	}
 	return nil
@@ -86,5 +90,5 @@ func encode(v, pointer any) (raw []byte, err error) {
 			err = fmt.Errorf("the encoder of %T panicked: %v", v, p)
 		}
 	}()
-	return Encode(pointer)
+	return validate.Encode(pointer)
 }

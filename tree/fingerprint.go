@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // maxFoldedBytes is the maximum length of FoldError's result. Further text does not help to distinguish errors: such a
@@ -30,5 +32,5 @@ func FoldError(text string) string {
 	for f.at < len(f.text) && len(f.out) < maxFoldedBytes {
 		f.step()
 	}
-	return strings.TrimSuffix(Clip(string(f.out), maxFoldedBytes), " ")
+	return strings.TrimSuffix(clip.String(string(f.out), maxFoldedBytes), " ")
 }

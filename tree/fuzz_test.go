@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +24,7 @@ func FuzzCheckJSON(f *testing.F) {
 	}
 	const limit = 64 << 10
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		err := tree.CheckJSON(raw, limit)
+		err := validate.JSON(raw, limit)
 		if !json.Valid(raw) {
 			return // it only has to return
 		}

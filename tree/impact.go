@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 )
 
@@ -44,7 +45,7 @@ func (i Impact) Compare(other Impact) int {
 // Check returns an error unless i is one of [Impacts].
 func (i Impact) Check() error {
 	if !slices.Contains(Impacts(), i) {
-		return fmt.Errorf("invalid impact %q: expected none, degraded or blocking", Clip(string(i), 40))
+		return fmt.Errorf("invalid impact %q: expected none, degraded or blocking", clip.String(string(i), 40))
 	}
 	return nil
 }

@@ -1,6 +1,10 @@
 package tree
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/coppicehq/coppice/internal/validate"
+)
 
 // inheritedField is a piece of metadata that passes from a parent to its children.
 type inheritedField struct {
@@ -9,7 +13,7 @@ type inheritedField struct {
 }
 
 func inheritedFields() [3]inheritedField {
-	return [...]inheritedField{{"subject", MetaSubject, CheckKey}, {"origin", MetaOrigin, CheckKind}, {"share", MetaShare, CheckKey}}
+	return [...]inheritedField{{"subject", MetaSubject, validate.Key}, {"origin", MetaOrigin, validate.Kind}, {"share", MetaShare, validate.Key}}
 }
 
 func checkInherited(meta map[string]string) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +39,7 @@ func TestEscapesThatPostgreSQLCannotReadAsTextAreRejected(t *testing.T) {
 		`["\udbff\n\udfff"]`:   "half of a surrogate",
 	} {
 		require.True(t, json.Valid([]byte(text)), text)
-		require.ErrorContains(t, tree.CheckJSON([]byte(text), 1e6), problem, text)
+		require.ErrorContains(t, validate.JSON([]byte(text), 1e6), problem, text)
 		_, err := argsOf(t, json.RawMessage(text))
 		require.ErrorContains(t, err, problem)
 	}
@@ -50,7 +51,7 @@ func TestValidEscapesAreAccepted(t *testing.T) {
 		`"\\u0000"`, `"\\\\u0000"`, `"\\ud800"`, `"\u0001"`, `"\u00e4"`, `"\ud83d\ude00"`, `"\uD83D\uDE00\ud83d\ude00"`,
 		`"\"\\\"{[[["`, `"\ufffd"`, `"\\ufffd"`, "\"\uFFFD\"", `"\uffff"`, `""`, `{"":[]}`, `"\/\b\f"`,
 	} {
-		require.NoError(t, tree.CheckJSON([]byte(text), 1e6), text)
+		require.NoError(t, validate.JSON([]byte(text), 1e6), text)
 		got, err := argsOf(t, json.RawMessage(text))
 		require.NoError(t, err)
 		require.Equal(t, `{"V":`+text+`}`, got)
@@ -60,9 +61,9 @@ func TestValidEscapesAreAccepted(t *testing.T) {
 func TestBrokenEscapesAreRejectedWithoutPanic(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`"\u`, `"\u12`, `"\ud800\u`, `"\ud800\ud`, `"\uZZZZ"`, `"\u+123"`} {
-		require.Error(t, tree.CheckJSON([]byte(text), 1e6), text)
+		require.Error(t, validate.JSON([]byte(text), 1e6), text)
 	}
-	require.NoError(t, tree.CheckJSON([]byte(`"\`), 1e6)) // not JSON, which CheckJSON does not verify
+	require.NoError(t, validate.JSON([]byte(`"\`), 1e6)) // not JSON, which CheckJSON does not verify
 }
 
 func TestRawJSONKeepsItsKeysAndDigitsAndLosesItsSpaces(t *testing.T) {
@@ -88,15 +89,15 @@ func TestJSONIsAcceptedDownToTheDepthLimit(t *testing.T) {
 		nest := func(n int) []byte {
 			return []byte(strings.Repeat(c.open, n) + "1" + strings.Repeat(c.end, n))
 		}
-		require.NoError(t, tree.CheckJSON(nest(tree.MaxJSONDepth), 1e6))
-		require.ErrorContains(t, tree.CheckJSON(nest(tree.MaxJSONDepth+1), 1e6), "deeper than 500 levels")
+		require.NoError(t, validate.JSON(nest(tree.MaxJSONDepth), 1e6))
+		require.ErrorContains(t, validate.JSON(nest(tree.MaxJSONDepth+1), 1e6), "deeper than 500 levels")
 		_, err := argsOf(t, json.RawMessage(nest(tree.MaxJSONDepth-1))) // the struct around it is a level
 		require.NoError(t, err)
 		_, err = argsOf(t, json.RawMessage(nest(tree.MaxJSONDepth)))
 		require.ErrorContains(t, err, "deeper than 500 levels")
 	}
-	require.NoError(t, tree.CheckJSON([]byte(`["`+strings.Repeat("[", 1000)+`"]`), 1e6), "brackets in a string")
-	require.NoError(t, tree.CheckJSON([]byte("["+strings.Repeat("[],", 1000)+"[]]"), 1e6), "wide")
+	require.NoError(t, validate.JSON([]byte(`["`+strings.Repeat("[", 1000)+`"]`), 1e6), "brackets in a string")
+	require.NoError(t, validate.JSON([]byte("["+strings.Repeat("[],", 1000)+"[]]"), 1e6), "wide")
 }
 
 func TestArgsAreMeasuredAsTheyAreStored(t *testing.T) {
@@ -172,7 +173,7 @@ func TestStringsThatAreNotUTF8AreRejectedWhereverTheyAre(t *testing.T) {
 func TestEncodersOfPointersAreUsedForValuesToo(t *testing.T) {
 	t.Parallel()
 	requireSameBytes(t, `{"V":42}`, string(specOf(t, tree.New(amount{V: *big.NewInt(42)})).Args))
-	raw, err := tree.Encode(*big.NewInt(42))
+	raw, err := validate.Encode(*big.NewInt(42))
 	require.NoError(t, err)
 	requireSameBytes(t, `42`, string(raw))
 }
@@ -184,8 +185,8 @@ func (amount) Kind() string { return "amount" }
 // With GOEXPERIMENT=jsonv2, the encoder writes the replacement character without an escape.
 func TestUnescapedReplacementCharacterIsDetected(t *testing.T) {
 	t.Parallel()
-	require.Error(t, tree.CheckStrings("a\xff", []byte("\"a\uFFFD\"")))
-	require.NoError(t, tree.CheckStrings("a\uFFFD", []byte("\"a\uFFFD\"")))
+	require.Error(t, validate.Strings("a\xff", []byte("\"a\uFFFD\"")))
+	require.NoError(t, validate.Strings("a\uFFFD", []byte("\"a\uFFFD\"")))
 }
 
 func TestUnencodedStringsAndRealReplacementCharactersAreAccepted(t *testing.T) {

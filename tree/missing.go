@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 )
 
@@ -38,7 +39,7 @@ func (s *Spec) checkOnMissing() error {
 	}
 	if p := s.OnMissing(); p != MissingProceed {
 		return fieldErrorf("on missing", "%q is no policy for missing children; there are %q and %q",
-			Clip(string(p), 40), MissingProceed, MissingCancel)
+			clip.String(string(p), 40), MissingProceed, MissingCancel)
 	}
 	if len(s.after) > 0 && s.Meta[reserved.OnMissing] != "" { // for dependencies it is not the default
 		return nil

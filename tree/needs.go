@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // MaxNeeds is how many needs one step can have. They do not count toward [MaxMetaBytes].
@@ -77,15 +79,15 @@ func (n Need) check() error {
 	case n.Previous:
 		return nil
 	}
-	if err := CheckKey(n.Schedule); err != nil {
+	if err := validate.Key(n.Schedule); err != nil {
 		return fmt.Errorf("the schedule %w", err)
 	}
-	if err := CheckKey(n.Step); err != nil && n.Step != "" {
+	if err := validate.Key(n.Step); err != nil && n.Step != "" {
 		return fmt.Errorf("the step %w", err)
 	}
 	for _, text := range []string{n.From, n.To} {
 		if _, err := offset.Parse(text); err != nil {
-			return fmt.Errorf("invalid offset %q: %w", Clip(text, 40), err)
+			return fmt.Errorf("invalid offset %q: %w", clip.String(text, 40), err)
 		}
 	}
 	return nil

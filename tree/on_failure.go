@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 )
 
@@ -120,7 +121,7 @@ func (s *Spec) checkOnFailure() error {
 	for _, reason := range f.When {
 		if !slices.Contains(failureReasons(), reason) {
 			return fieldErrorf("on failure when", "%q is no way for a tree to fail; there are %q, %q and %q",
-				Clip(string(reason), 40), FailureDead, FailureStalled, FailureCancelled)
+				clip.String(string(reason), 40), FailureDead, FailureStalled, FailureCancelled)
 		}
 	}
 	plan, err := NewPlan(f.node.With(func(root *Spec) { root.isFailureJob = true }))

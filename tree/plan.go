@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // Plan is a validated forest, flattened so that every parent comes before its children and a node's
@@ -309,7 +311,7 @@ func (p *Plan) Path(i int) string {
 }
 
 func (p *Plan) invalid(i int, field, problem string) error {
-	return &InvalidError{Path: p.Path(i), Kind: Clip(p.Specs[i].Kind, MaxKindBytes), Field: field, Problem: problem}
+	return &InvalidError{Path: p.Path(i), Kind: clip.String(p.Specs[i].Kind, MaxKindBytes), Field: field, Problem: problem}
 }
 
 // Queues returns the distinct queues of the plan's jobs and failure jobs, in order of first appearance.

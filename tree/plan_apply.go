@@ -3,6 +3,8 @@ package tree
 import (
 	"bytes"
 	"errors"
+
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // Apply applies more options to spec i and validates it again. They cannot change what relates the job to others: its
@@ -47,7 +49,7 @@ func (s *Spec) checkChange(old *Spec) error {
 		return fieldErrorf("seal by", "a job cannot be opened or sealed once it is planned")
 	}
 	if !bytes.Equal(s.Args, old.Args) {
-		if err := CheckJSON(s.Args, MaxArgsBytes); err != nil {
+		if err := validate.JSON(s.Args, MaxArgsBytes); err != nil {
 			return fieldErrorf("args", "%v", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // SignalKind is the kind of the jobs that [WaitFor] describes. It needs no handler.
@@ -60,7 +61,7 @@ func (s *Spec) checkSignals() error {
 		_ = json.Unmarshal([]byte(s.Meta[reserved.Expect]), &earlier)
 		s.expect = append(earlier, s.expect...)
 		for _, name := range s.expect {
-			if err := checkName(name, MaxSignalNameBytes); err != nil {
+			if err := validate.Name(name, MaxSignalNameBytes); err != nil {
 				return fieldErrorf("expect", "%v", err)
 			}
 		}
@@ -81,7 +82,7 @@ func (s *Spec) checkSignals() error {
 		return nil
 	}
 	name, named := s.Meta[reserved.Signal]
-	switch err := checkName(name, MaxSignalNameBytes); {
+	switch err := validate.Name(name, MaxSignalNameBytes); {
 	case !named || s.SealBy == 0:
 		return fieldErrorf("kind", "%q is reserved for steps that wait for a signal; use tree.WaitFor", SignalKind)
 	case err != nil:

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 func (s *Spec) check() error {
-	if err := CheckQueue(s.Queue); err != nil {
+	if err := validate.Queue(s.Queue); err != nil {
 		return fieldErrorf("queue", "%v", err)
 	}
 	if s.Priority < MinPriority || s.Priority > MaxPriority {
@@ -33,7 +35,7 @@ func (s *Spec) check() error {
 	}
 	if !s.OnDead.valid() {
 		return fieldErrorf("on dead", "%q is no dead-child policy; there are %q, %q and %q",
-			Clip(string(s.OnDead), 40), Wait, Proceed, Fail)
+			clip.String(string(s.OnDead), 40), Wait, Proceed, Fail)
 	}
 	if err := s.checkNeeds(); err != nil {
 		return err
@@ -55,7 +57,7 @@ func (s *Spec) check() error {
 	}
 	if !s.OnDuplicate.valid() {
 		return fieldErrorf("on duplicate", "%q is no policy for held dedup keys; there are %q, %q and %q",
-			Clip(string(s.OnDuplicate), 40), Ignore, Replace, Skip)
+			clip.String(string(s.OnDuplicate), 40), Ignore, Replace, Skip)
 	}
 	if s.OnDuplicate != Ignore && s.DedupKey == "" && !s.hasDedup {
 		return fieldErrorf("on duplicate", "%q needs a dedup key (tree.Dedup): without one nothing is a duplicate", s.OnDuplicate)
@@ -71,7 +73,7 @@ func (s *Spec) check() error {
 	}
 	if !s.OnLost.valid() {
 		return fieldErrorf("on lost", "%q is no policy for lost jobs; there are %q and %q",
-			Clip(string(s.OnLost), 40), LostRetry, LostDeadLetter)
+			clip.String(string(s.OnLost), 40), LostRetry, LostDeadLetter)
 	}
 	return s.checkLabels()
 }
@@ -127,7 +129,7 @@ func (s *Spec) checkTimes() error {
 
 func (s *Spec) checkLabels() error {
 	if s.hasDedup || s.DedupKey != "" {
-		if err := CheckKey(s.DedupKey); err != nil {
+		if err := validate.Key(s.DedupKey); err != nil {
 			return fieldErrorf("dedup key", "%v", err)
 		}
 	}
@@ -135,22 +137,22 @@ func (s *Spec) checkLabels() error {
 		if !s.child {
 			return fieldErrorf("key", "applies only to children, and this node is a root; to prevent duplicate jobs, use tree.Dedup")
 		}
-		if err := CheckKey(s.ChildKey); err != nil {
+		if err := validate.Key(s.ChildKey); err != nil {
 			return fieldErrorf("key", "%v", err)
 		}
 	}
 	if s.hasGroup || s.GroupKey != "" {
-		if err := CheckKey(s.GroupKey); err != nil {
+		if err := validate.Key(s.GroupKey); err != nil {
 			return fieldErrorf("group", "%v", err)
 		}
 	}
 	if s.hasLimit || s.LimitKey != "" {
-		if err := CheckKey(s.LimitKey); err != nil {
+		if err := validate.Key(s.LimitKey); err != nil {
 			return fieldErrorf("limit", "%v", err)
 		}
 	}
-	if err := CheckTags(s.Tags); err != nil {
-		return err
+	if err := validate.Tags(s.Tags); err != nil {
+		return fieldErrorf("tags", "%v", err)
 	}
 	if s.Meta == nil {
 		return nil
@@ -165,15 +167,15 @@ func checkMeta(meta map[string]string) error {
 	size := 2
 	for k, v := range meta {
 		for _, text := range []string{k, v} {
-			if err := checkText(text); err != nil {
-				return fieldErrorf("meta", "%q %v", Clip(text, 40), err)
+			if err := validate.Text(text); err != nil {
+				return fieldErrorf("meta", "%q %v", clip.String(text, 40), err)
 			}
 		}
 		if k == "" {
 			return fieldErrorf("meta", "a key is empty")
 		}
 		if strings.HasPrefix(k, reserved.EarlyPrefix) {
-			return fieldErrorf("meta", "the key %q is reserved for a signal that the job has received", Clip(k, 40))
+			return fieldErrorf("meta", "the key %q is reserved for a signal that the job has received", clip.String(k, 40))
 		}
 		size += len(k) + len(v) + 6
 	}

@@ -3,6 +3,8 @@ package tree
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // Limits of the text that records a failure, in bytes.
@@ -31,24 +33,13 @@ func CleanText(s string, limit int) string {
 func cutMiddle(s string, limit int) string {
 	const marker = " [...] "
 	if limit <= len(marker) {
-		return Clip(s, limit)
+		return clip.String(s, limit)
 	}
 	keep := limit - len(marker)
-	head := Clip(s, keep*3/4)
+	head := clip.String(s, keep*3/4)
 	tail := s[len(s)-(keep-len(head)):]
 	for len(tail) > 0 && !utf8.RuneStart(tail[0]) {
 		tail = tail[1:]
 	}
 	return head + marker + tail
-}
-
-// Clip returns the longest prefix of s that has at most limit bytes and does not end inside a rune.
-func Clip(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	for limit > 0 && !utf8.RuneStart(s[limit]) {
-		limit--
-	}
-	return s[:limit]
 }

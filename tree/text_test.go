@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -55,9 +56,9 @@ func TestTextThatGrowsWhenCleanedStaysWithinTheLimit(t *testing.T) {
 
 func TestClipCutsBetweenRunes(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "木", tree.Clip("木木", 5))
-	require.Equal(t, "木木", tree.Clip("木木", 6))
-	require.Empty(t, tree.Clip("木", 2))
-	require.Empty(t, tree.Clip("\x80\x80", 1))
-	require.Empty(t, tree.Clip("a", 0))
+	require.Equal(t, "木", clip.String("木木", 5))
+	require.Equal(t, "木木", clip.String("木木", 6))
+	require.Empty(t, clip.String("木", 2))
+	require.Empty(t, clip.String("\x80\x80", 1))
+	require.Empty(t, clip.String("a", 0))
 }

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Errors of the authenticators in this package.
@@ -50,7 +50,7 @@ func (id Identity) Check() error {
 		return fmt.Errorf("coppice: %d queues: expected 1 to %d, or no list for all queues", len(id.Queues), maxIdentityQueues)
 	}
 	for _, queue := range id.Queues {
-		if err := tree.CheckQueue(queue); err != nil {
+		if err := validate.Queue(queue); err != nil {
 			return fmt.Errorf("coppice: queue %w", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -36,7 +37,7 @@ type subjectInput struct {
 }
 
 func getSubject(ctx context.Context, c *call, in *subjectInput) (view.SubjectImpact, error) {
-	if err := invalidAt("path.subject", tree.CheckKey(in.Subject)); err != nil {
+	if err := invalidAt("path.subject", validate.Key(in.Subject)); err != nil {
 		return view.SubjectImpact{}, err
 	}
 	found, err := c.ops.Subject(ctx, in.Subject)
@@ -61,7 +62,7 @@ type originRequest struct {
 func setOrigin(ctx context.Context, c *call, in *originInput[originRequest]) (out view.OriginChange, err error) {
 	by, err := c.by(in.Body.Reason)
 	impact, badImpact := input.Name("impact", in.Body.Impact, tree.Impacts())
-	if err := cmp.Or(err, invalidAt("path.origin", tree.CheckKind(in.Origin)), invalidAt("body.impact", badImpact)); err != nil {
+	if err := cmp.Or(err, invalidAt("path.origin", validate.Kind(in.Origin)), invalidAt("body.impact", badImpact)); err != nil {
 		return out, err
 	}
 	before, err := c.ops.Impacts(ctx)
@@ -74,7 +75,7 @@ func setOrigin(ctx context.Context, c *call, in *originInput[originRequest]) (ou
 
 func deleteOrigin(ctx context.Context, c *call, in *originInput[param.Action]) (out view.OriginChange, err error) {
 	by, err := c.by(in.Body.Reason)
-	if err := cmp.Or(err, invalidAt("path.origin", tree.CheckKind(in.Origin))); err != nil {
+	if err := cmp.Or(err, invalidAt("path.origin", validate.Kind(in.Origin))); err != nil {
 		return out, err
 	}
 	out = view.OriginChange{Origin: in.Origin, Impact: tree.ImpactDegraded}

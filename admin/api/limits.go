@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) limitRoutes() {
@@ -55,7 +55,7 @@ type limitRequest struct {
 
 func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out view.Limit, err error) {
 	by, err := c.by(in.Body.Reason)
-	if err := cmp.Or(err, invalidAt("path.key", tree.CheckKey(in.Key))); err != nil {
+	if err := cmp.Or(err, invalidAt("path.key", validate.Key(in.Key))); err != nil {
 		return out, err
 	}
 	l := claim.Limit{MaxRunning: in.Body.MaxRunning, Burst: in.Body.Burst}
@@ -77,7 +77,7 @@ func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out v
 
 func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (out view.LimitRemoval, err error) {
 	by, err := c.by(in.Body.Reason)
-	if err := cmp.Or(err, invalidAt("path.key", tree.CheckKey(in.Key))); err != nil {
+	if err := cmp.Or(err, invalidAt("path.key", validate.Key(in.Key))); err != nil {
 		return out, err
 	}
 	if in.Body.DryRun {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) queueRoutes() {
@@ -83,7 +83,7 @@ func (c *call) queueView(row store.QueueRow) view.Queue {
 
 // checkQueuePath validates the name of a queue, and refuses one that the caller may not use.
 func (c *call) checkQueuePath(name string) error {
-	if err := tree.CheckQueue(name); err != nil {
+	if err := validate.Queue(name); err != nil {
 		return invalidAt("path.name", err)
 	}
 	return c.checkQueues(name)

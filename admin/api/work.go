@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/util/appversion"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -112,8 +113,8 @@ func (r *registerWorkerRequest) info(actor string) (info lease.WorkerInfo, err e
 	}
 	info = lease.WorkerInfo{
 		Name: tree.CleanText(cmp.Or(r.Name, actor), tree.MaxKindBytes), Host: tree.CleanText(r.Host, tree.MaxKindBytes), PID: r.PID,
-		Queues: names("queues", r.Queues, tree.CheckQueue), Kinds: names("kinds", r.Kinds, tree.CheckKind),
-		Finalizes: names("finalizer_kinds", r.FinalizerKinds, tree.CheckKind), Lease: defaultLease, Version: r.Version,
+		Queues: names("queues", r.Queues, validate.Queue), Kinds: names("kinds", r.Kinds, validate.Kind),
+		Finalizes: names("finalizer_kinds", r.FinalizerKinds, validate.Kind), Lease: defaultLease, Version: r.Version,
 	}
 	err = cmp.Or(err, invalidAt("body.version", appversion.Check(r.Version)))
 	if len(info.Queues) == 0 {

@@ -16,12 +16,14 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -75,9 +77,9 @@ func decodeStrictly(data []byte, into any) error {
 		if wrong.Field == "" {
 			return errors.New("expected an object")
 		}
-		return fmt.Errorf("%s: unexpected %s", wrong.Field, tree.Clip(wrong.Value, 60))
+		return fmt.Errorf("%s: unexpected %s", wrong.Field, clip.String(wrong.Value, 60))
 	} else if err != nil {
-		return errors.New(tree.Clip(strings.TrimPrefix(err.Error(), "json: "), 200))
+		return errors.New(clip.String(strings.TrimPrefix(err.Error(), "json: "), 200))
 	}
 	if name := input.RepeatedKey(data); name != "" {
 		return fmt.Errorf("%s: given more than once", name)
@@ -249,7 +251,7 @@ func saveProgress(ctx context.Context, c *call, in *progressInput) (done, error)
 	case body.Progress != nil && (*body.Progress < 0 || *body.Progress > 1):
 		err = invalidAt("body.progress", fmt.Errorf("%v is outside 0 to 1", *body.Progress))
 	default:
-		err = invalidAt("body.checkpoint", tree.CheckJSON(checkpoint, tree.MaxCheckpointBytes))
+		err = invalidAt("body.checkpoint", validate.JSON(checkpoint, tree.MaxCheckpointBytes))
 	}
 	if err != nil {
 		return done{}, err

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +39,7 @@ type beginStepRequest struct {
 }
 
 func beginStep(ctx context.Context, c *call, in *stepInput[beginStepRequest]) (view.StepStart, error) {
-	if err := tree.CheckStep(in.Body.Name); err != nil {
+	if err := validate.Step(in.Body.Name); err != nil {
 		return view.StepStart{}, invalidAt("body.name", err)
 	}
 	w, err := c.holder(ctx, in.WorkerPath)
@@ -67,8 +68,8 @@ func endStep(ctx context.Context, c *call, in *stepInput[rawBody[endStepRequest]
 	case result != nil && !*body.Done:
 		err = invalidAt("body.result", errors.New("only a step that is done has one"))
 	default:
-		err = cmp.Or(invalidAt("body.name", tree.CheckStep(body.Name)),
-			invalidAt("body.result", tree.CheckJSON(result, tree.MaxCheckpointBytes)))
+		err = cmp.Or(invalidAt("body.name", validate.Step(body.Name)),
+			invalidAt("body.result", validate.JSON(result, tree.MaxCheckpointBytes)))
 	}
 	if err != nil {
 		return done{}, err

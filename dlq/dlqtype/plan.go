@@ -24,7 +24,7 @@ type HeldTree struct {
 // InterruptedStep is a dead letter that died during one or more once-only effects.
 type InterruptedStep struct {
 	ID   tree.ID `json:"id"`   // the dead letter
-	Step string  `json:"step"` // the effects' names, joined by [tree.StepSeparator]
+	Step string  `json:"step"` // the effects' names, joined by ", "
 }
 
 // RepeatedFinalizer is a finalizer that a retry makes run a second time.

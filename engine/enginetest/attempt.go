@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -64,7 +65,7 @@ func (a *Attempt) String() string {
 		fmt.Fprintf(&b, " (children: %d)", len(a.Children))
 	}
 	if a.Message != "" {
-		fmt.Fprintf(&b, ": %s", clip(a.Message))
+		fmt.Fprintf(&b, ": %s", shorten(a.Message))
 	}
 	return b.String()
 }
@@ -109,7 +110,7 @@ func Decode[T any](t testing.TB, raw json.RawMessage) (value T) {
 		t.Fatalf("enginetest: there is no value to decode as %T", value)
 	}
 	if err := (payload.Cipher{}).Unmarshal(raw, &value); err != nil {
-		t.Fatalf("enginetest: decode %s as %T: %v", clip(string(raw)), value, err)
+		t.Fatalf("enginetest: decode %s as %T: %v", shorten(string(raw)), value, err)
 	}
 	return value
 }
@@ -117,10 +118,10 @@ func Decode[T any](t testing.TB, raw json.RawMessage) (value T) {
 // maxText is how many bytes of a value or an error a message shows.
 const maxText = 200
 
-// clip shortens text to one line of a message.
-func clip(text string) string {
+// shorten cuts text to one line of a message.
+func shorten(text string) string {
 	if text = strings.ReplaceAll(text, "\n", `\n`); len(text) > maxText {
-		return tree.Clip(text, maxText) + "..."
+		return clip.String(text, maxText) + "..."
 	}
 	return text
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -197,7 +198,7 @@ func (in *Input) claim(s *tree.Spec) (c *claim.Claim, err error) {
 
 // encode returns a value as JSON, or nil for null.
 func encode(value any) ([]byte, error) {
-	raw, err := tree.Encode(value)
+	raw, err := validate.Encode(value)
 	if _, none := value.(engine.None); err != nil || none || string(raw) == "null" {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"math/big"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // maxDifferences is how many differences between two JSON values are listed.
@@ -90,8 +90,8 @@ func formatJSON(v any) string {
 	if v == (absent{}) {
 		return "nothing"
 	}
-	raw, _ := tree.Encode(v) // it was decoded from JSON
-	return clip(string(raw))
+	raw, _ := validate.Encode(v) // it was decoded from JSON
+	return shorten(string(raw))
 }
 
 // maxDiffCells bounds the table of a line diff. Beyond it, the differing parts are shown one after the other.

@@ -51,7 +51,7 @@ func (j *Job) String() string {
 		text += " (" + string(j.Reason) + ")"
 	}
 	if j.Error != "" {
-		text += ": " + clip(j.Error)
+		text += ": " + shorten(j.Error)
 	}
 	return text
 }
@@ -151,7 +151,7 @@ func (jobs Jobs) RequireCount(t testing.TB, n int, p Pattern) Jobs {
 	switch {
 	case len(found) > n:
 		for i, j := range found[:min(len(found), maxListed)] {
-			fmt.Fprintf(&b, "\n  %s has args %s", labels[i], clip(string(j.Args)))
+			fmt.Fprintf(&b, "\n  %s has args %s", labels[i], shorten(string(j.Args)))
 		}
 	case len(misses) > 0:
 		slices.SortStableFunc(misses, func(a, b miss) int { return len(a.differences) - len(b.differences) })

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,7 +58,7 @@ func newMemoryStore(in *Input, c *claim.Claim) (*memoryStore, error) {
 		m.children = append(m.children, madeChild{child, m.lastID, result})
 	}
 	for name, value := range in.Steps {
-		result, err := tree.Encode(value)
+		result, err := validate.Encode(value)
 		if err != nil {
 			return nil, fmt.Errorf("encode the result of Steps[%q]: %w", name, err)
 		}

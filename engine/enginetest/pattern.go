@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,7 +34,7 @@ func Like(args tree.Args, options ...tree.Option) Pattern {
 		return Pattern{err: err}
 	}
 	p := OfKind(kind, options...)
-	p.args, err = tree.Encode(args)
+	p.args, err = validate.Encode(args)
 	p.err = errors.Join(p.err, err)
 	return p
 }
@@ -99,7 +100,7 @@ func (p Pattern) Where(f func(*Job) bool) Pattern {
 func (p Pattern) String() string {
 	parts := []string{p.kind}
 	if p.args != nil {
-		parts = append(parts, clip(string(p.args)))
+		parts = append(parts, shorten(string(p.args)))
 	}
 	for _, name := range p.named {
 		parts = append(parts, name+"="+formatOption(option(&p.options, name)))
@@ -137,7 +138,7 @@ func (p Pattern) compare(j *Job) (differences []string, err error) {
 		}
 	}
 	if len(differences) == 0 && slices.ContainsFunc(p.where, func(f func(*Job) bool) bool { return !f(j) }) {
-		differences = []string{"the condition is false for args " + clip(string(j.Args))}
+		differences = []string{"the condition is false for args " + shorten(string(j.Args))}
 	}
 	return differences, nil
 }
@@ -177,7 +178,7 @@ func formatOption(v any) string {
 	case time.Time:
 		return v.UTC().Format(time.RFC3339)
 	case string, []string, map[string]string:
-		return clip(fmt.Sprintf("%q", v))
+		return shorten(fmt.Sprintf("%q", v))
 	}
 	return fmt.Sprintf("%+v", v)
 }

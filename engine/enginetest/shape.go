@@ -112,13 +112,13 @@ func (p placed) format(more []string) string {
 		case name == "state":
 			parts = append(parts, v)
 		case isJSONTerm(name):
-			parts = append(parts, name+"="+clip(v))
+			parts = append(parts, name+"="+shorten(v))
 		default:
 			parts = append(parts, name+"="+quote(v))
 		}
 	}
 	if p.Error != "" {
-		parts = append(parts, "# "+clip(p.Error))
+		parts = append(parts, "# "+shorten(p.Error))
 	}
 	return strings.Join(parts, " ")
 }

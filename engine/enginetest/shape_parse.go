@@ -46,7 +46,7 @@ func parseShape(shape string) (lines []shapeLine, err error) {
 			err = closeLast()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d, %q: %w", n+1, clip(strings.TrimSpace(content)), err)
+			return nil, fmt.Errorf("line %d, %q: %w", n+1, shorten(strings.TrimSpace(content)), err)
 		}
 		line.depth = len(stack)
 		line.text = strings.Repeat("  ", line.depth) + line.text

@@ -10,9 +10,11 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +36,7 @@ type checkpoint struct {
 
 func newRun[A tree.Args](ctx context.Context, policies *policyReader, v *version, job *engine.Job[A]) (run, error) {
 	cipher := cipherOf(job.JobInfo)
-	args, err := tree.Encode(job.Args)
+	args, err := validate.Encode(job.Args)
 	if err != nil {
 		return run{}, engine.Fatal(fmt.Errorf("the pipeline's args do not encode: %w", cipher.Redact(err)))
 	}
@@ -113,7 +115,7 @@ func (v *version) output(ctx context.Context, kids *engine.Children, n, round in
 			return nil, err
 		}
 	}
-	return tree.Encode(signal)
+	return validate.Encode(signal)
 }
 
 // start returns the fan-out of the round that follows done steps, with the run's progress.
@@ -191,12 +193,12 @@ func (r run) node(i int, args stageArgs, options ...tree.Option) *tree.Node {
 
 // item describes the job of stage i for a streamed item.
 func (r run) item(i int, key string, item any) (*tree.Node, error) {
-	raw, err := tree.Encode(item)
+	raw, err := validate.Encode(item)
 	if err = r.cipher.Redact(err); err == nil {
-		err = tree.CheckStrings(item, raw)
+		err = validate.Strings(item, raw)
 	}
 	if err != nil {
-		return nil, &tree.InvalidError{Path: fmt.Sprintf("item %q", tree.Clip(key, 40)), Kind: r.kindOf(i), Field: "args", Problem: err.Error()}
+		return nil, &tree.InvalidError{Path: fmt.Sprintf("item %q", clip.String(key, 40)), Kind: r.kindOf(i), Field: "args", Problem: err.Error()}
 	}
 	return r.node(i, stageArgs{Input: raw}).With(tree.Key(key)), nil
 }

@@ -10,10 +10,12 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -307,7 +309,7 @@ func abandon(ctx context.Context, job *engine.JobInfo, failed error) error {
 	if control, ok := errors.AsType[controlError](failed); !ok || !control.Cancels() {
 		return failed
 	}
-	by := engine.By{Actor: job.Kind, Reason: tree.Clip(tree.CleanText(failed.Error(), tree.MaxErrorBytes), 200)}
+	by := engine.By{Actor: job.Kind, Reason: clip.String(tree.CleanText(failed.Error(), tree.MaxErrorBytes), 200)}
 	if _, err := job.Client().Cancel(ctx, job.ParentID, engine.ScopeBranch, by); err != nil {
 		return fmt.Errorf("cancel the items and their merge: %w", err)
 	}
@@ -339,7 +341,7 @@ func split[Item any](raw json.RawMessage) ([]json.RawMessage, error) {
 	out := make([]json.RawMessage, len(items))
 	for i, item := range items {
 		var err error
-		if out[i], err = tree.Encode(item); err != nil {
+		if out[i], err = validate.Encode(item); err != nil {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -109,7 +110,7 @@ func (p *Pipeline[A, Out]) version() (*version, error) {
 
 func (v *version) checkStage(i int) error {
 	s := v.stages[i]
-	if err := tree.CheckKind(s.name); err != nil {
+	if err := validate.Kind(s.name); err != nil {
 		return fmt.Errorf("the name %w", err)
 	}
 	switch {

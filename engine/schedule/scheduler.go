@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reload"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -70,7 +71,7 @@ func New(client *engine.Client, config Config) (*Scheduler, error) {
 	for _, def := range config.Schedules {
 		switch p, err := rows.Prepare(def, pgdb.Of(client.Store()).Cipher(), true); {
 		case err != nil:
-			errs = append(errs, fmt.Errorf("coppice: schedule %q: %w", tree.Clip(def.Name, 128), err))
+			errs = append(errs, fmt.Errorf("coppice: schedule %q: %w", clip.String(def.Name, 128), err))
 		case slices.ContainsFunc(declared.Schedules, func(other *rows.Prepared) bool { return other.Name() == def.Name }):
 			errs = append(errs, fmt.Errorf("coppice: %w: %q is declared twice", ErrInvalid, def.Name))
 		default:

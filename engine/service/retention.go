@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -68,7 +69,7 @@ func (r Retention) policy() storetype.Retention {
 func checkRetention(byQueue map[string]Retention) error {
 	var errs []error
 	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
-		for _, err := range append(byQueue[queue].check(), tree.CheckQueue(queue)) {
+		for _, err := range append(byQueue[queue].check(), validate.Queue(queue)) {
 			if err != nil {
 				errs = append(errs, fmt.Errorf("coppice: service configuration: Retention of queue %q: %w", queue, err))
 			}

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // quote returns the beginning of a text, in quotes.
 func quote(text string) string {
 	const limit = 60
 	if len(text) > limit {
-		return strconv.Quote(tree.Clip(text, limit)) + "..."
+		return strconv.Quote(clip.String(text, limit)) + "..."
 	}
 	return strconv.Quote(text)
 }

@@ -23,7 +23,7 @@ func parseOffset(text string) (offset, error) {
 		return offset{}, fmt.Errorf(`invalid date offset %q: expected days, weeks or months, such as -1d or -1mo; for a shorter unit, use "time"`, text)
 	}
 	if match == nil {
-		return offset{}, fmt.Errorf("invalid date offset %q: expected up to 9999 days, weeks or months, such as 0d, -1d, +2w or -1mo", clip(text))
+		return offset{}, fmt.Errorf("invalid date offset %q: expected up to 9999 days, weeks or months, such as 0d, -1d, +2w or -1mo", shorten(text))
 	}
 	n, _ := strconv.Atoi(match[1]) // the pattern admits only small numbers
 	switch match[2] {

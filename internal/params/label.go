@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // RootKindPrefix precedes the name of a pipeline in the kind of its root.
@@ -50,7 +50,7 @@ func Format(values map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := values[name]
 		if len(value) > shownValueBytes {
-			value = tree.Clip(value, shownValueBytes) + "..."
+			value = clip.String(value, shownValueBytes) + "..."
 		}
 		if quoted := strconv.Quote(value); value == "" || strings.Contains(value, " ") || quoted != `"`+value+`"` {
 			value = quoted

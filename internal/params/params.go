@@ -15,8 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // The limits keep the parameters of a run small enough for the environment of a program.
@@ -59,7 +59,7 @@ func Check(declared []scheduletype.Param) error {
 	}
 	for i, p := range declared {
 		if err := checkParam(p); err != nil {
-			return fmt.Errorf("invalid param %q: %w", clip(p.Name), err)
+			return fmt.Errorf("invalid param %q: %w", shorten(p.Name), err)
 		}
 		if index(declared[:i], p.Name) >= 0 {
 			return fmt.Errorf("the param %q is declared twice", p.Name)
@@ -158,16 +158,16 @@ func resolve(declared []scheduletype.Param, given map[string]string, at time.Tim
 
 func unknown(declared []scheduletype.Param, name string) error {
 	if len(declared) == 0 {
-		return fmt.Errorf("unknown param %q: no params are declared", clip(name))
+		return fmt.Errorf("unknown param %q: no params are declared", shorten(name))
 	}
 	names := make([]string, len(declared))
 	for i, p := range declared {
 		names[i] = p.Name
 	}
-	if meant := input.Nearest(clip(name), names); meant != "" {
-		return fmt.Errorf("unknown param %q: did you mean %q?", clip(name), meant)
+	if meant := input.Nearest(shorten(name), names); meant != "" {
+		return fmt.Errorf("unknown param %q: did you mean %q?", shorten(name), meant)
 	}
-	return fmt.Errorf("unknown param %q: expected one of %s", clip(name), strings.Join(names, ", "))
+	return fmt.Errorf("unknown param %q: expected one of %s", shorten(name), strings.Join(names, ", "))
 }
 
 // ParseFlags parses the values of a repeated --param NAME=VALUE. A value may be empty, and may contain commas and equals signs.
@@ -176,10 +176,10 @@ func ParseFlags(flags []string) (map[string]string, error) {
 	for _, flag := range flags {
 		name, value, ok := strings.Cut(flag, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("invalid --param %q: expected NAME=VALUE", clip(flag))
+			return nil, fmt.Errorf("invalid --param %q: expected NAME=VALUE", shorten(flag))
 		}
 		if _, twice := given[name]; twice {
-			return nil, fmt.Errorf("the param %q is given twice", clip(name))
+			return nil, fmt.Errorf("the param %q is given twice", shorten(name))
 		}
 		given[name] = value
 	}
@@ -190,4 +190,4 @@ func index(declared []scheduletype.Param, name string) int {
 	return slices.IndexFunc(declared, func(p scheduletype.Param) bool { return p.Name == name })
 }
 
-func clip(text string) string { return tree.Clip(text, 80) }
+func shorten(text string) string { return clip.String(text, 80) }

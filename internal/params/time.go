@@ -31,7 +31,7 @@ func parseTimeOffset(text string) (timeOffset, error) {
 	match := validTimeOffset().FindStringSubmatch(text)
 	if match == nil {
 		return timeOffset{}, fmt.Errorf("invalid time offset %q: expected a whole number up to 9999 and one unit (s, m, h, d, w or mo), "+
-			"such as 0h, -1h or -15m", clip(text))
+			"such as 0h, -1h or -15m", shorten(text))
 	}
 	count, _ := strconv.Atoi(match[1]) // the pattern admits only small numbers
 	return timeOffset{count: count, unit: match[2]}, nil

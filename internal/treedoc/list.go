@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -49,7 +50,7 @@ func listNodes(data []byte) ([]*tree.Node, error) {
 }
 
 func malformedList(field string) error {
-	return &Error{Path: tree.Clip(field, 60), Problem: `expected an object whose only field is "jobs", with at least one job`}
+	return &Error{Path: clip.String(field, 60), Problem: `expected an object whose only field is "jobs", with at least one job`}
 }
 
 // list reads the object form of a list.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -104,7 +105,7 @@ func (p *parser) job() (*Job, error) {
 		var err error
 		switch {
 		case !known:
-			err = p.path.errorf(tree.Clip(name, 60), "unknown field; %s", suggest(name, p.names))
+			err = p.path.errorf(clip.String(name, 60), "unknown field; %s", suggest(name, p.names))
 		case seen&(1<<i) != 0:
 			err = p.path.errorf(name, "given more than once")
 		case name == "children":
@@ -176,15 +177,15 @@ func (p *parser) value(name string, field reflect.Value) error {
 			reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Slice: "a list",
 			reflect.Map: "an object", reflect.Struct: "an object", reflect.Bool: "true or false",
 		}[wrong.Type.Kind()]
-		return p.path.errorf(strings.TrimSuffix(name+"."+wrong.Field, "."), "expected %s, got %s", expected, tree.Clip(wrong.Value, 60))
+		return p.path.errorf(strings.TrimSuffix(name+"."+wrong.Field, "."), "expected %s, got %s", expected, clip.String(wrong.Value, 60))
 	} else if err == nil {
 		return nil
 	}
 	problem := strings.TrimPrefix(err.Error(), "json: ")
 	if unknown, ok := strings.CutPrefix(problem, "unknown field "); ok {
-		problem = tree.Clip(problem, 80) + "; " + suggest(strings.Trim(unknown, `"`), fieldNames(field.Type().Elem()))
+		problem = clip.String(problem, 80) + "; " + suggest(strings.Trim(unknown, `"`), fieldNames(field.Type().Elem()))
 	}
-	return p.path.errorf(name, "%s", tree.Clip(problem, 200))
+	return p.path.errorf(name, "%s", clip.String(problem, 200))
 }
 
 // fieldNames returns the JSON names of a struct's fields.
@@ -209,7 +210,7 @@ var synonyms = map[string]string{
 func suggest(name string, known []string) string {
 	meant := synonyms[strings.ToLower(name)]
 	if !slices.Contains(known, meant) {
-		meant = input.Nearest(tree.Clip(name, 60), known)
+		meant = input.Nearest(clip.String(name, 60), known)
 	}
 	if meant != "" {
 		return fmt.Sprintf("did you mean %q?", meant)

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -67,7 +69,7 @@ func (a rawArgs) Kind() string { return a.kind }
 func (a rawArgs) MarshalJSON() ([]byte, error) { return a.json, nil }
 
 func (j *Job) node(path position) (*tree.Node, error) {
-	if err := tree.CheckKind(j.Kind); err != nil {
+	if err := validate.Kind(j.Kind); err != nil {
 		return nil, path.errorf("kind", "%v", err)
 	}
 	options, err := j.timeOptions(path)
@@ -224,7 +226,7 @@ func (j *Job) timeOptions(path position) (options []tree.Option, err error) {
 		return nil, path.errorf("run_at", "cannot be used with delay")
 	case err != nil, at.At.IsZero():
 		return nil, path.errorf("run_at", "invalid time %q: expected a time such as 2026-01-31T15:04:05Z; for a duration, use delay",
-			tree.Clip(j.RunAt, 60))
+			clip.String(j.RunAt, 60))
 	default:
 		return append(options, tree.At(at.At)), nil
 	}

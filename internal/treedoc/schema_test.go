@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
@@ -104,7 +105,7 @@ func TestSchemaAndParserAgree(t *testing.T) {
 			_, err = plan(text)
 		}
 		if invalid := schema.Validate(value); (err == nil) != (invalid == nil) {
-			assert.Fail(t, "they disagree", "%s\nparser: %v\nschema: %v", tree.Clip(text, 600), err, invalid)
+			assert.Fail(t, "they disagree", "%s\nparser: %v\nschema: %v", clip.String(text, 600), err, invalid)
 			disagreements++
 			require.Less(t, disagreements, 10)
 		}

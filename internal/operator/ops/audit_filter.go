@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // AuditFields lists the fields of a filter of the audit log.
@@ -77,7 +77,7 @@ func Actions(texts []string) (actions []string, err error) {
 		case ofCommand[name] != nil:
 			actions = append(actions, ofCommand[name]...)
 		default:
-			return nil, fmt.Errorf("invalid action %q: expected one of %s", tree.Clip(text, 60), strings.Join(store.AuditActions(), ", "))
+			return nil, fmt.Errorf("invalid action %q: expected one of %s", clip.String(text, 60), strings.Join(store.AuditActions(), ", "))
 		}
 	}
 	return actions, nil

@@ -8,13 +8,14 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // QueuePauses returns the pauses that resuming a queue would lift, on all nodes.
 func (s *Session) QueuePauses(ctx context.Context, queue string) ([]storetype.Pause, error) {
-	if err := tree.CheckQueue(queue); err != nil {
+	if err := validate.Queue(queue); err != nil {
 		return nil, fmt.Errorf("coppice: queue %w", err)
 	}
 	found, err := Each(ctx, s, func(node *Session) ([]storetype.Pause, error) {

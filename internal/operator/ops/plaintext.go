@@ -16,6 +16,7 @@ import (
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/store/upkeep/rekey"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -79,7 +80,7 @@ func (g *PlaintextGuard) CheckPlan(ctx context.Context, st *store.Store, plan *t
 
 // CheckSignal checks the payload of a signal to some jobs.
 func (g *PlaintextGuard) CheckSignal(ctx context.Context, st *store.Store, d storetype.Delivery, to ...tree.ID) error {
-	if raw, _ := tree.Encode(d.Payload); len(raw) == 0 || string(raw) == "null" {
+	if raw, _ := validate.Encode(d.Payload); len(raw) == 0 || string(raw) == "null" {
 		return nil
 	}
 	return g.check(ctx, st, func(node *pgdb.DB) []string {

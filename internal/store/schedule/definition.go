@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -125,14 +126,14 @@ func checkSettings(def scheduletype.Definition) error {
 	case !def.End.IsZero() && def.End.Before(def.Start):
 		return invalidf("the end, %s, is before the start, %s", def.End.Format(time.RFC3339), def.Start.Format(time.RFC3339))
 	case !slices.Contains([]scheduletype.MissedPolicy{MissedSkip, MissedLatest, MissedAll}, def.Missed):
-		return invalidf("invalid policy for missed ticks %q: expected skip, latest or all", tree.Clip(string(def.Missed), 60))
+		return invalidf("invalid policy for missed ticks %q: expected skip, latest or all", clip.String(string(def.Missed), 60))
 	}
 	return cmp.Or(checkOverlap(def.Overlap), checkPace(def.Pace), checkTime("start", def.Start), checkTime("end", def.End))
 }
 
 func checkOverlap(policy scheduletype.OverlapPolicy) error {
 	if !slices.Contains([]scheduletype.OverlapPolicy{OverlapSkip, OverlapQueue, OverlapWait, OverlapCancel, OverlapAllow}, policy) {
-		return invalidf("invalid overlap policy %q: expected wait, skip, queue, cancel or allow", tree.Clip(string(policy), 60))
+		return invalidf("invalid overlap policy %q: expected wait, skip, queue, cancel or allow", clip.String(string(policy), 60))
 	}
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // The limits of one description, and of those of all steps together.
@@ -63,7 +63,7 @@ func takeDescriptions(def *scheduletype.Definition) (d descriptions, err error) 
 		return d, err
 	}
 	if unknown := unknownSteps(def.Document, d.Steps); len(unknown) > 0 {
-		return d, invalidf("invalid description of the step %q: no child of the job has that key, or that kind and no key", tree.Clip(unknown[0], 80))
+		return d, invalidf("invalid description of the step %q: no child of the job has that key, or that kind and no key", clip.String(unknown[0], 80))
 	}
 	def.Description = ""
 	def.StepDescriptions = nil
@@ -79,7 +79,7 @@ func cleanDescriptions(noun string, byName map[string]string) (map[string]string
 		size += len(text)
 		switch {
 		case err != nil:
-			return nil, invalidf("invalid description of the %s %q: %w", noun, tree.Clip(name, 80), err)
+			return nil, invalidf("invalid description of the %s %q: %w", noun, clip.String(name, 80), err)
 		case size > maxStepDescriptionsBytes:
 			return nil, invalidf("the descriptions of the %ss together are longer than %d MiB", noun, maxStepDescriptionsBytes>>20)
 		case text != "":

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // A list of periods is text with single values and ranges: "2026-03-02,2026-03-05..2026-03-07".
@@ -48,15 +48,15 @@ func (t timeline) parseList(text string) (periodList, error) {
 		first, errFirst := t.parseStart(strings.TrimSpace(from), false)
 		last, errLast := t.parseStart(strings.TrimSpace(to), true)
 		if err := cmp.Or(errFirst, errLast); err != nil {
-			return list, invalidf("invalid period %q: %w; write a range as FIRST..LAST", tree.Clip(item, 80), err)
+			return list, invalidf("invalid period %q: %w; write a range as FIRST..LAST", clip.String(item, 80), err)
 		}
 		if last.Before(first) {
-			return list, invalidf("the range of periods %q ends before its start", tree.Clip(item, 80))
+			return list, invalidf("the range of periods %q ends before its start", clip.String(item, 80))
 		}
 		if first.Equal(last) {
 			list.single[first] = true
 		}
-		ranges = append(ranges, periodRange{first, last, tree.Clip(item, 80)})
+		ranges = append(ranges, periodRange{first, last, clip.String(item, 80)})
 	}
 	slices.SortFunc(ranges, func(a, b periodRange) int { return a.first.Compare(b.first) })
 	for _, r := range ranges {

@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // systemActor is the actor of automatic changes.
@@ -177,7 +177,7 @@ func wrap(db *pgdb.DB, verb, name string, err error) error {
 	if err == nil || errors.Is(err, pgdb.ErrRollback) {
 		return nil
 	}
-	return fmt.Errorf("%s schedule %q: %w", verb, tree.Clip(name, 128), db.ExplainMissing(err))
+	return fmt.Errorf("%s schedule %q: %w", verb, clip.String(name, 128), db.ExplainMissing(err))
 }
 
 // A scheduler checks a run that something waits for at intervals that grow with the run's age.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -75,7 +76,7 @@ func (c *cluster) play(t *testing.T, insert inserter, s insertScenario) (e effec
 		if returned = append(returned, id); d.refusal == "" {
 			require.NoError(t, err)
 		} else if assert.Error(t, err, "it must be refused") {
-			assert.Regexp(t, "(?i)"+d.refusal, tree.Clip(err.Error(), 1000), "the refusal names the cause")
+			assert.Regexp(t, "(?i)"+d.refusal, clip.String(err.Error(), 1000), "the refusal names the cause")
 		}
 	}
 	ids := query[[]tree.ID](t, c, `SELECT array_agg(id ORDER BY id) FROM coppice.jobs WHERE id > $1`, before)

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -143,7 +144,7 @@ func FuzzJSON(f *testing.F) {
 			return // other tests cover the size limits
 		}
 		plan, err := tree.NewPlan(tree.New(storetest.Raw(text)))
-		storable := json.Valid(text) && tree.CheckJSON(text, tree.MaxArgsBytes) == nil
+		storable := json.Valid(text) && validate.JSON(text, tree.MaxArgsBytes) == nil
 		if !storable {
 			requireValidationError(t, err, "args")
 			return

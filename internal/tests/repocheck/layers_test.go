@@ -14,7 +14,8 @@ import (
 // not, and on none that follows a "!" on its own line. "x/..." is one unit, without the packages that have an entry of their own.
 // Libraries that are not listed may be used anywhere.
 const layers = `
-internal/reserved  internal/offset  internal/startgate  internal/reload
+internal/reserved  internal/offset  internal/startgate  internal/reload  internal/clip
+internal/validate
 tree
 store/storetype
 dlq/dlqtype

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // Parse returns the documents of a text, except for empty ones. It refuses unquoted text that YAML would drop as a tag, an
@@ -109,13 +109,13 @@ func (c *checker) checkText(n *yaml.Node, inList bool) error {
 	switch {
 	case n.Style&yaml.TaggedStyle != 0 && !hasJSONTag(n) && !isMerge(n):
 		return c.errorf(n.Line, "the tag %s is not supported; if it is part of a text, put the value in quotes",
-			tree.Clip(strings.TrimSuffix(n.Tag, ","), 60))
+			clip.String(strings.TrimSuffix(n.Tag, ","), 60))
 	case (isPlain || n.Style == yaml.FlowStyle || inList) && bareTag.MatchString(source):
 		return c.errorf(n.Line, "YAML takes ! for a tag, and drops it; put the value in quotes")
 	case isPlain && isEmpty && n.Anchor != "" && !c.aliased[n]:
-		return c.errorf(n.Line, "has no value, since & begins an anchor; put &%s in quotes", tree.Clip(n.Anchor, 60))
+		return c.errorf(n.Line, "has no value, since & begins an anchor; put &%s in quotes", clip.String(n.Anchor, 60))
 	case isPlain && isEmpty && inList && hashWord.MatchString(source):
-		return c.errorf(n.Line, "has no value, since # begins a comment; put %s in quotes", tree.Clip(hashWord.FindStringSubmatch(source)[1], 60))
+		return c.errorf(n.Line, "has no value, since # begins a comment; put %s in quotes", clip.String(hashWord.FindStringSubmatch(source)[1], 60))
 	case isEmpty && inList && n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0:
 		return c.errorf(n.Line, "has no value, since | and > begin a block of text; put the item in quotes")
 	}

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 var (
@@ -40,13 +40,13 @@ func (c *converter) scalar(n *yaml.Node, isText bool) error {
 	case tag == "" && plainNumber.MatchString(text), (tag == "!!int" || tag == "!!float") && jsonNumber.MatchString(text):
 		c.out.WriteString(text)
 	case tag != "":
-		return c.errorf(n.Line, "%q is not a %s that JSON can hold", tree.Clip(text, 60), tag)
+		return c.errorf(n.Line, "%q is not a %s that JSON can hold", clip.String(text, 60), tag)
 	case word != "":
 		return c.errorf(n.Line, `%s is ambiguous: YAML 1.1 reads it as %s, and YAML 1.2 as text; write %[2]s, or "%[1]s" for text`,
 			text, map[bool]string{true: "true", false: "false"}[word == "yes" || word == "on"])
 	case otherNumber.MatchString(text):
 		return c.errorf(n.Line, `%s is ambiguous: %s; write "%[1]s" for text, or the number in plain decimal digits`,
-			tree.Clip(text, 60), numberProblem(text))
+			clip.String(text, 60), numberProblem(text))
 	default:
 		c.text(text)
 	}
@@ -86,7 +86,7 @@ func (c *converter) checkEntry(mapping, key, value *yaml.Node) error {
 	}
 	switch comment := key.LineComment + value.LineComment; {
 	case len(comment) > 1 && !strings.ContainsAny(comment[1:2], " \t#"):
-		return c.errorf(key.Line, "has no value, since # begins a comment; put %s in quotes, or write null", tree.Clip(comment, 60))
+		return c.errorf(key.Line, "has no value, since # begins a comment; put %s in quotes, or write null", clip.String(comment, 60))
 	case mapping.Style&yaml.FlowStyle != 0:
 		return c.errorf(key.Line, "has no value; within { }, a colon needs a space after it, and text with a comma needs quotes")
 	}

@@ -17,6 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -122,7 +123,7 @@ func (l *location) errorf(line int, format string, args ...any) error {
 	if n := len(path); n > 24 {
 		path = slices.Concat(path[:12], []string{".*"}, path[n-10:])
 	}
-	return &Error{line, tree.Clip(strings.TrimPrefix(strings.Join(path, ""), "."), 400), fmt.Sprintf(format, args...)}
+	return &Error{line, clip.String(strings.TrimPrefix(strings.Join(path, ""), "."), 400), fmt.Sprintf(format, args...)}
 }
 
 // moveTo continues the output on a line, unless it is past that line.
@@ -253,7 +254,7 @@ func (c *converter) takeKeys(n *yaml.Node, taken map[string]bool) (map[string]bo
 		case key.Kind != yaml.ScalarNode && (key.Kind != yaml.AliasNode || key.Alias.Kind != yaml.ScalarNode):
 			return nil, c.errorf(key.Line, "a key must be text, not a list or a mapping; if this is text such as {{ name }}, put it in quotes")
 		case key.Style&yaml.TaggedStyle != 0 && key.Tag != "!!str" && !isMerge(key):
-			return nil, c.errorf(key.Line, "a key must be text, not %s", tree.Clip(key.Tag, 60))
+			return nil, c.errorf(key.Line, "a key must be text, not %s", clip.String(key.Tag, 60))
 		case key.Style&quotedStyles == 0 && strings.HasPrefix(name, "\u00a0"):
 			return nil, c.errorf(key.Line, nonBreakingSpace)
 		case lines[name] != 0 && isMerge(key):

@@ -12,7 +12,7 @@ import (
 
 	robfig "github.com/robfig/cron/v3"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // MaxLength is the length of the longest expression, in bytes.
@@ -72,7 +72,7 @@ func invalid(expr string, reason error) error {
 func quote(text string) string {
 	const limit = 60
 	if len(text) > limit {
-		return strconv.Quote(tree.Clip(text, limit)) + "..."
+		return strconv.Quote(clip.String(text, limit)) + "..."
 	}
 	return strconv.Quote(text)
 }

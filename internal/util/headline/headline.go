@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -31,7 +32,7 @@ func Of(text string) string {
 		short = extract(text)
 	}
 	if len(short) > MaxBytes {
-		return tree.Clip(short, MaxBytes-len("…")) + "…"
+		return clip.String(short, MaxBytes-len("…")) + "…"
 	}
 	return short
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,7 +58,7 @@ func (s *Service) EndStep(request context.Context, w *remote.Worker, f jobsql.Fe
 	if err != nil || jobs[0].ID == 0 {
 		return cmp.Or(err, ErrStale)
 	}
-	if !slices.Contains(strings.Split(jobs[0].InFlight, tree.StepSeparator), name) {
+	if !slices.Contains(strings.Split(jobs[0].InFlight, validate.StepSeparator), name) {
 		return nil
 	}
 	if result, err = s.db.Cipher().Encrypt(payload.Step(jobs[0].Kind, name), result); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -83,7 +84,7 @@ func Save(ctx context.Context, db *pgdb.DB, entries []Entry) (failed error) {
 	var statuses, kinds, logs []string
 	var keeps []bool
 	for _, e := range entries {
-		log, err := tree.Encode(e.Log)
+		log, err := validate.Encode(e.Log)
 		if err == nil {
 			log, err = db.Cipher().Encrypt(Field(e.Kind), log)
 		}

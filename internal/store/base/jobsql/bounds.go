@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +29,7 @@ func PageSize(limit int) int {
 // CheckSearchTerm rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
 func CheckSearchTerm(what, term string) error {
 	if term != tree.CleanText(term, len(term)) {
-		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, tree.Clip(term, tree.MaxKindBytes))
+		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, clip.String(term, tree.MaxKindBytes))
 	}
 	return nil
 }

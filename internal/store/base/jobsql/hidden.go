@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // HiddenError refuses an export that would hold [Hidden] in place of a queue's data. Such a file looks complete, and may be all that
@@ -16,7 +16,7 @@ import (
 type HiddenError struct{ Queue string }
 
 func (e *HiddenError) Error() string {
-	return fmt.Sprintf("queue %q is hidden, so the export would lack its args, results and errors", tree.Clip(e.Queue, 60))
+	return fmt.Sprintf("queue %q is hidden, so the export would lack its args, results and errors", clip.String(e.Queue, 60))
 }
 
 // Withheld lists the queues whose data a DB redacts.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // A once-only job has [reserved.OnceEffect] as the first of its effects in flight, from its start until its worker knows that the work
@@ -24,5 +24,5 @@ func HasOnceEffect(row string) string {
 // CutOnceEffect returns the handler's own effects among those in flight, and whether the marker was there too.
 func CutOnceEffect(effects string) (named string, isOnce bool) {
 	rest, isOnce := strings.CutPrefix(effects, reserved.OnceEffect)
-	return strings.TrimPrefix(rest, tree.StepSeparator), isOnce
+	return strings.TrimPrefix(rest, validate.StepSeparator), isOnce
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -65,7 +66,7 @@ func parseWake(payload string) (queue, sender string) {
 // WakeOthers is [Wake] for a sender that has woken its own workers directly: listeners whose
 // [Handlers.Sender] is sender ignore it. The sender is a short word without tabs; no listener ignores an empty one.
 func WakeOthers(ctx context.Context, db *pgdb.DB, sender string, queues []string) error {
-	queues = slices.DeleteFunc(slices.Clone(queues), func(q string) bool { return tree.CheckQueue(q) != nil })
+	queues = slices.DeleteFunc(slices.Clone(queues), func(q string) bool { return validate.Queue(q) != nil })
 	return Send(ctx, db, WakeChannel(db), pgdb.Column(queues, func(q string) string { return wakePayload(q, sender) }))
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // SetFair sets whether a queue divides its slots among shares (docs/internals/fair.md). It returns false if nothing changed.
@@ -20,7 +20,7 @@ import (
 // It builds or drops the queue's index while work continues, which requires the role that owns the tables, and waits for
 // older transactions. After an interruption, another call finishes the change. It opens two connections outside the pool.
 func SetFair(ctx context.Context, db *pgdb.DB, queue string, fair bool, by storetype.By) (bool, error) {
-	if err := tree.CheckQueue(queue); err != nil {
+	if err := validate.Queue(queue); err != nil {
 		return false, fmt.Errorf("coppice: queue %w", err)
 	}
 	if err := by.Check(); err != nil {

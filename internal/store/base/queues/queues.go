@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +37,7 @@ type Settings struct {
 func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]Settings, error) {
 	out := make(map[string]Settings, len(names))
 	for _, n := range names {
-		if err := tree.CheckQueue(n); err != nil {
+		if err := validate.Queue(n); err != nil {
 			return nil, fmt.Errorf("coppice: queue %w", err)
 		}
 		out[n] = Settings{KeepHistory: tree.DefaultHistoryRetention}

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // noSettings is true for a row of queues without settings.
@@ -31,7 +31,7 @@ const removeSQL = `DELETE FROM {s}.queues q WHERE name = $1
 // Remove removes the row of a queue that is no longer used. A queue with live jobs, dead letters or settings keeps
 // its row, which is not an error. The next worker that registers for the queue creates the row again.
 func Remove(ctx context.Context, db *pgdb.DB, name string) error {
-	if err := tree.CheckQueue(name); err != nil {
+	if err := validate.Queue(name); err != nil {
 		return fmt.Errorf("coppice: queue %w", err)
 	}
 	if err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(removeSQL), Args: []any{name}}); err != nil {

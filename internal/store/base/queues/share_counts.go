@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -66,7 +67,7 @@ type QueueShares struct {
 // It reads the running jobs, whose counts are exact, and at most 90,000 others. From 10,000 ready jobs on, the counts of those
 // may be lower bounds.
 func CountShares(ctx context.Context, db *pgdb.DB, queue string, limit int) (out QueueShares, err error) {
-	if err := tree.CheckQueue(queue); err != nil {
+	if err := validate.Queue(queue); err != nil {
 		return out, fmt.Errorf("coppice: queue %w", err)
 	}
 	if out.Fair, err = pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], `SELECT `+IsFair("$1::text"), queue); err == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Pause stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
@@ -69,7 +69,7 @@ func auditedSetting(action string) string {
 // Update runs a change of one queue's row, and if that changed anything, writes it to the audit log and notifies workers.
 // change must return true for a changed row, and otherwise no row. action is the name in the audit log.
 func Update(ctx context.Context, db *pgdb.DB, name string, by storetype.By, action, change string, args ...any) (bool, error) {
-	if err := tree.CheckQueue(name); err != nil {
+	if err := validate.Queue(name); err != nil {
 		return false, fmt.Errorf("coppice: queue %w", err)
 	}
 	if err := by.Check(); err != nil {

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Field is a property of a job. The zero value is not usable.
@@ -31,7 +31,7 @@ func ParseField(text string) (Field, error) {
 		return Field{}, err
 	}
 	if len(fields) > 1 {
-		return Field{}, fmt.Errorf("%w: expected one field, not %q", jobsql.ErrBadFilter, tree.Clip(text, quotedBytes))
+		return Field{}, fmt.Errorf("%w: expected one field, not %q", jobsql.ErrBadFilter, clip.String(text, quotedBytes))
 	}
 	return fields[0], nil
 }
@@ -62,7 +62,7 @@ func appendFields(fields []Field, text string) ([]Field, error) {
 		case rest == "":
 			return append(fields, f), nil
 		case rest[0] != ',':
-			return nil, fmt.Errorf("unexpected %q after the field %s", tree.Clip(rest, quotedBytes), f)
+			return nil, fmt.Errorf("unexpected %q after the field %s", clip.String(rest, quotedBytes), f)
 		}
 		fields, text = append(fields, f), rest[1:]
 	}
@@ -157,12 +157,12 @@ func unknownField(name string, parts, path []string) error {
 	if near == nil {
 		near = lookUp(input.Nearest(name, names))
 	}
-	name, guess := tree.Clip(name, quotedBytes), tree.Clip(inArgs.String(), quotedBytes)
+	name, guess := clip.String(name, quotedBytes), clip.String(inArgs.String(), quotedBytes)
 	switch {
 	case near != nil && near.isMeta() && len(path) == 0:
 		return fmt.Errorf("unknown field %q; did you mean %s.KEY?", name, near.name)
 	case near != nil && near.typ == jsonType:
-		return fmt.Errorf("unknown field %q; did you mean %s?", name, tree.Clip(Field{near, path}.String(), quotedBytes))
+		return fmt.Errorf("unknown field %q; did you mean %s?", name, clip.String(Field{near, path}.String(), quotedBytes))
 	case near != nil:
 		return fmt.Errorf("unknown field %q; did you mean %s or %s?", name, near.name, guess)
 	}

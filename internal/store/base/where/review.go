@@ -10,8 +10,8 @@ import (
 	"sync"
 	"unicode"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Candidates are the jobs that a list or an action would select without its conditions.
@@ -50,7 +50,7 @@ func (s Selection) Review(ctx context.Context, jobs Candidates) (doubts []Doubt,
 			return nil, err
 		}
 		if doubt.Text != "" {
-			doubt.Text = tree.Clip(c.String(), quotedBytes) + ": " + doubt.Text
+			doubt.Text = clip.String(c.String(), quotedBytes) + ": " + doubt.Text
 			doubts = append(doubts, doubt)
 		}
 	}
@@ -209,7 +209,7 @@ func (r review) misspelledValue(ctx context.Context, s Sample) (string, error) {
 		if near != "" && !slices.Contains(r.typedValues(), near) && (len(word) >= minLength || strings.EqualFold(word, near)) {
 			if inUse, err := r.jobs.InUse(ctx, r.field, word); err != nil || !inUse {
 				return fmt.Sprintf("no job has exactly the value %q, so that leaves nothing out; did you mean %q?",
-					tree.Clip(word, quotedBytes), tree.Clip(near, quotedBytes)), err
+					clip.String(word, quotedBytes), clip.String(near, quotedBytes)), err
 			}
 		}
 	}
@@ -224,7 +224,7 @@ func (r review) unlikeFingerprints(s Sample) string {
 	for _, word := range r.absentWords(s) {
 		if !slices.ContainsFunc(s.Texts, func(text string) bool { return len(text) == len(word) }) {
 			return fmt.Sprintf("%q is not a whole fingerprint, so that leaves nothing out; write all its characters, or exclude a cause",
-				tree.Clip(word, quotedBytes))
+				clip.String(word, quotedBytes))
 		}
 	}
 	return ""
@@ -270,12 +270,12 @@ func (r review) unlikeDates(s Sample) string {
 	hasTime := func(text string) bool { return strings.ContainsAny(text, "T ") }
 	if r.op.orders() && all(unsortedDate().MatchString) {
 		return fmt.Sprintf("the jobs have dates such as %q, whose order as text is not their order in time; list the dates after =",
-			tree.Clip(s.Texts[0], quotedBytes))
+			clip.String(s.Texts[0], quotedBytes))
 	}
 	if !all(isoDate().MatchString) {
 		return ""
 	}
-	example := tree.Clip(s.Texts[0], quotedBytes)
+	example := clip.String(s.Texts[0], quotedBytes)
 	_, isBound := r.operand.(string)
 	for _, text := range r.typedValues() {
 		switch {

@@ -13,8 +13,8 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Table is the name of a table of jobs.
@@ -42,7 +42,7 @@ func Parse(texts []string) (s Selection, err error) {
 			err = c.checkMeaning()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: condition %q: %w", jobsql.ErrBadFilter, tree.Clip(text, quotedBytes), err)
+			return nil, fmt.Errorf("%w: condition %q: %w", jobsql.ErrBadFilter, clip.String(text, quotedBytes), err)
 		}
 		s = append(s, c)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -30,7 +31,7 @@ func tablesOf(states []tree.State) (tables []string) {
 func checkStates(states []tree.State) error {
 	for _, state := range states {
 		if !slices.Contains(tree.States(), state) {
-			return fmt.Errorf("%w: unknown state %q", jobsql.ErrBadFilter, tree.Clip(string(state), tree.MaxKindBytes))
+			return fmt.Errorf("%w: unknown state %q", jobsql.ErrBadFilter, clip.String(string(state), tree.MaxKindBytes))
 		}
 	}
 	return nil

@@ -14,13 +14,14 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // CheckOrigin returns an error if an origin's name is invalid.
 func CheckOrigin(origin string) error {
-	if err := tree.CheckKind(origin); err != nil {
+	if err := validate.Kind(origin); err != nil {
 		return fmt.Errorf("coppice: origin %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -55,7 +56,7 @@ var subjectSQL = sync.OnceValue(func() string {
 
 // OfSubject returns the worst impact of a subject's live and dead jobs, and those jobs by origin.
 func OfSubject(ctx context.Context, db *pgdb.DB, subject string) (Subject, error) {
-	if err := tree.CheckKey(subject); err != nil {
+	if err := validate.Key(subject); err != nil {
 		return Subject{}, fmt.Errorf("coppice: subject %w", err)
 	}
 	origins, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[storetype.OriginImpact], subjectSQL(), subject, MaxCount)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -136,7 +137,7 @@ func Labels(ctx context.Context, db *pgdb.DB, roots []tree.ID, queues []string) 
 		if r.Kind != tree.GroupKind {
 			label = params.Label(r.Kind, []byte(r.Args))
 		}
-		labels[r.ID] = tree.Clip(label, maxLabel)
+		labels[r.ID] = clip.String(label, maxLabel)
 	}
 	return labels, nil
 }

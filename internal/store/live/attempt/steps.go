@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,7 +27,7 @@ type StepStatus struct {
 
 // Tracked in place of the steps in flight adds the step to those in the job's row, or removes it. It is for a caller that does not know
 // the others, and whose calls may overtake each other. No list of steps equals it.
-const Tracked = tree.StepSeparator
+const Tracked = validate.StepSeparator
 
 // StepWrite is the arguments of one [BeginStep] or [EndStep].
 type StepWrite struct {
@@ -42,7 +43,7 @@ type StepWrite struct {
 // one.
 func stepsSQL(lock string) string {
 	const (
-		separator = `'` + tree.StepSeparator + `'`
+		separator = `'` + validate.StepSeparator + `'`
 		held      = `j.claim_seq = u.seq AND j.worker_id + 0 = u.worker`
 		full      = `coalesce(octet_length(j.steps::text), 0) >= $9::integer`
 	)

@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Limit restricts the jobs with one key (tree.Limit), across all processes and queues.
@@ -110,7 +110,7 @@ func DeleteLimit(ctx context.Context, db *pgdb.DB, key string, by storetype.By) 
 func changeLimit(
 	ctx context.Context, db *pgdb.DB, key string, capacity int, by storetype.By, action, change string, args ...any,
 ) (changed bool, err error) {
-	if err := tree.CheckKey(key); err != nil {
+	if err := validate.Key(key); err != nil {
 		return false, fmt.Errorf("coppice: limit key %w", err)
 	}
 	if err := by.Check(); err != nil {

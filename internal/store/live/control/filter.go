@@ -8,6 +8,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -34,7 +35,7 @@ func CheckFilter(f storetype.JobFilter) error {
 	}
 	for _, s := range f.States {
 		if !s.Live() {
-			return fmt.Errorf("%w: invalid state %q: expected ready, scheduled, running or waiting", jobsql.ErrBadFilter, tree.Clip(string(s), 40))
+			return fmt.Errorf("%w: invalid state %q: expected ready, scheduled, running or waiting", jobsql.ErrBadFilter, clip.String(string(s), 40))
 		}
 	}
 	if !f.CreatedBefore.IsZero() && f.CreatedAfter.After(f.CreatedBefore) {

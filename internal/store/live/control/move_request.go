@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // This file gives live or dead jobs another queue or kind. The caller selects and locks them.
@@ -30,10 +30,10 @@ func CheckMoveTarget(t storetype.MoveTarget) error {
 	if t.Queue == "" && t.Kind == "" {
 		return errors.New("coppice: a move needs a new queue or a new kind")
 	}
-	if err := tree.CheckQueue(t.Queue); err != nil && t.Queue != "" {
+	if err := validate.Queue(t.Queue); err != nil && t.Queue != "" {
 		return fmt.Errorf("coppice: the new queue %w", err)
 	}
-	if err := tree.CheckKind(t.Kind); err != nil && t.Kind != "" {
+	if err := validate.Kind(t.Kind); err != nil && t.Kind != "" {
 		return fmt.Errorf("coppice: the new kind %w", err)
 	}
 	if strings.HasPrefix(t.Kind, builtIn) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -18,7 +19,7 @@ func checkScope(s storetype.Scope) error {
 	case storetype.ScopeJob, storetype.ScopeBranch, storetype.ScopeTree:
 		return nil
 	}
-	return fmt.Errorf("coppice: invalid scope %q: expected %q, %q or %q", tree.Clip(string(s), 40), storetype.ScopeJob, storetype.ScopeBranch, storetype.ScopeTree)
+	return fmt.Errorf("coppice: invalid scope %q: expected %q, %q or %q", clip.String(string(s), 40), storetype.ScopeJob, storetype.ScopeBranch, storetype.ScopeTree)
 }
 
 // ScopeCounts counts the live jobs that an operation would affect.

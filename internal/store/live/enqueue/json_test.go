@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +28,7 @@ func TestCheckJSONAgreesWithPostgreSQL(t *testing.T) {
 		var same bool
 		err := in.DB.Pool.QueryRow(t.Context(), `SELECT $1::text::json::text = $1::text AND $1::text::json #>> '{}' IS NOT NULL`,
 			text).Scan(&same)
-		if tree.CheckJSON([]byte(text), tree.MaxArgsBytes) == nil {
+		if validate.JSON([]byte(text), tree.MaxArgsBytes) == nil {
 			accepted++
 			require.NoError(rt, err, text)
 			require.True(rt, same)

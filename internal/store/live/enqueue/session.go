@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -89,7 +90,7 @@ func inPoolEncoding(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 		spec.Args = []byte(pgdb.EscapeNonASCII(string(spec.Args)))
 		if text := findGarbled(spec, client, pool.client); text != "" {
 			return nil, fmt.Errorf("coppice: cannot store %q: the transaction's client_encoding is %s and the pool's is %s: %s",
-				tree.Clip(text, tree.MaxKindBytes), client, pool.client, pgdb.EncodingHint)
+				clip.String(text, tree.MaxKindBytes), client, pool.client, pgdb.EncodingHint)
 		}
 	}
 	return &adapted, nil

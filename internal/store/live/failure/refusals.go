@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -15,7 +16,7 @@ import (
 // StoredResult returns what to store for a result of at most limit bytes. Errors: [*jobsql.BadResult], or an ordinary
 // failure to encrypt.
 func StoredResult(cipher payload.Cipher, kind string, raw []byte, limit int) ([]byte, error) {
-	if err := tree.CheckJSON(raw, limit); err != nil {
+	if err := validate.JSON(raw, limit); err != nil {
 		if len(raw) <= limit { // the other errors lack a subject
 			err = fmt.Errorf("its values %w", err)
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // Termination (docs/internals/settle.md, Termination) ends a job and its descendants from outside, by cancelling or
@@ -59,7 +59,7 @@ const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcom
 // StepInFlightErrorSQL is the error text for a job j that ended during a once-only effect. Quotes and backslashes are removed from
 // the name, so that all such texts have the same fingerprint.
 const StepInFlightErrorSQL = `CASE WHEN j.effect = '` + reserved.OnceEffect + `' THEN '` + onceStoppedError + `'
-		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, '` + reserved.OnceEffect + tree.StepSeparator + `', ''), '"' || chr(92), '') || '"' END`
+		ELSE 'it ended in the middle of the step "' || translate(replace(j.effect, '` + reserved.OnceEffect + validate.StepSeparator + `', ''), '"' || chr(92), '') || '"' END`
 
 // NeverSealedError is the error text for a job that was not sealed in time.
 const NeverSealedError = "it was not sealed in time: whoever added its children stopped half-way"

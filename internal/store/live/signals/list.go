@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -51,7 +52,7 @@ func (f Filter) check() error {
 		return fmt.Errorf("%w: the name %w", jobsql.ErrBadFilter, err)
 	}
 	for _, queue := range f.Queues {
-		if err := tree.CheckQueue(queue); err != nil {
+		if err := validate.Queue(queue); err != nil {
 			return fmt.Errorf("%w: the queue %w", jobsql.ErrBadFilter, err)
 		}
 	}

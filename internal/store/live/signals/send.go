@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -65,7 +66,7 @@ func newMessage(db *pgdb.DB, d storetype.Delivery) (m message, err error) {
 	if err := checkName(d.Name); err != nil && d.Name != "" {
 		return m, fmt.Errorf("%w: the name %w", ErrInvalid, err)
 	}
-	raw, err := tree.Encode(d.Payload)
+	raw, err := validate.Encode(d.Payload)
 	switch {
 	case err != nil:
 		return m, fmt.Errorf("%w: the payload does not encode as JSON: %w", ErrInvalid, db.Cipher().Redact(err))
@@ -74,8 +75,8 @@ func newMessage(db *pgdb.DB, d storetype.Delivery) (m message, err error) {
 	case d.Reject:
 		return m, fmt.Errorf("%w: a rejection has no payload; use its note", ErrInvalid)
 	}
-	if err = tree.CheckJSON(raw, tree.MaxSignalPayloadBytes); err == nil {
-		err = tree.CheckStrings(d.Payload, raw)
+	if err = validate.JSON(raw, tree.MaxSignalPayloadBytes); err == nil {
+		err = validate.Strings(d.Payload, raw)
 	}
 	if err != nil {
 		return m, fmt.Errorf("%w: the payload cannot be stored: %w", ErrInvalid, err)

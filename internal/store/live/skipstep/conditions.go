@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // CheckBranch refuses the steps for which [LacksCondition] is true, if there are any. They would be dropped, although nobody named them.
@@ -17,7 +17,7 @@ func CheckBranch(steps []string) error {
 		return nil
 	}
 	return fmt.Errorf("steps cannot run while their condition is skipped; run the condition, or skip them too: %s",
-		tree.Clip(strings.Join(steps, ", "), 500))
+		clip.String(strings.Join(steps, ", "), 500))
 }
 
 // Conditions returns the keys of the steps whose results decide whether a step with this metadata runs.

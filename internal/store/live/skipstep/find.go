@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -46,7 +47,7 @@ func CheckKeys(keys []string) error {
 			return fmt.Errorf("%w a step with an empty name", ErrRefused)
 		}
 		if jobsql.CheckSearchTerm("key", key) != nil {
-			return fmt.Errorf("%w %q: %w", ErrRefused, tree.Clip(key, 100), ErrNoStep)
+			return fmt.Errorf("%w %q: %w", ErrRefused, clip.String(key, 100), ErrNoStep)
 		}
 	}
 	return nil
@@ -95,7 +96,7 @@ func Find(jobs []Job, keys []string) ([]tree.ID, error) {
 	for _, key := range keys {
 		switch found := nearest[key]; {
 		case found == nil:
-			return nil, fmt.Errorf("%w %q: %w; %s", ErrRefused, tree.Clip(key, 100), ErrNoStep, listSteps(jobs))
+			return nil, fmt.Errorf("%w %q: %w; %s", ErrRefused, clip.String(key, 100), ErrNoStep, listSteps(jobs))
 		case len(found) > 1:
 			return nil, fmt.Errorf("%w %q: several jobs have that key", ErrRefused, key)
 		case found[0].Producer:
@@ -141,7 +142,7 @@ func listSteps(jobs []Job) string {
 	var keys []string
 	for _, j := range jobs {
 		if j.Parent == jobs[0].ID && j.Key != "" {
-			keys = append(keys, tree.Clip(j.Key, 100))
+			keys = append(keys, clip.String(j.Key, 100))
 		}
 	}
 	switch {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
@@ -51,7 +52,7 @@ func (t *Tree) addPeriod(l link) {
 	by := l.period.supersededBy
 	t.set(Superseded, by != 0 && !slices.Contains(t.Runs, by), by, 0)
 	if l.period.givenUp != "" {
-		t.facts[GivenUp] = &Fact{State: GivenUp, Tree: l.root, text: tree.Clip(l.period.givenUp, 500)}
+		t.facts[GivenUp] = &Fact{State: GivenUp, Tree: l.root, text: clip.String(l.period.givenUp, 500)}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -309,7 +310,7 @@ func (c *runCase) paused() []tree.Finding {
 	}
 	return []tree.Finding{{
 		Code: tree.FindingPaused, Steps: []tree.StepRef{{Schedule: c.Schedule}},
-		Text:   fmt.Sprintf("this starts work in schedule %s, which %s has paused", c.Schedule, cmp.Or(tree.Clip(c.schedule.pausedBy, 100), "an operator")),
+		Text:   fmt.Sprintf("this starts work in schedule %s, which %s has paused", c.Schedule, cmp.Or(clip.String(c.schedule.pausedBy, 100), "an operator")),
 		Remedy: tree.Remedy{Action: tree.RemedyResume, Schedule: c.Schedule},
 	}}
 }

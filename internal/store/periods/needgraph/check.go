@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -158,7 +159,7 @@ func suggest(name string, steps []string) string {
 	if similar := input.Nearest(name, steps); similar != "" {
 		return fmt.Sprintf("did you mean %q?", similar)
 	}
-	return "it has " + tree.Clip(strings.Join(steps, ", "), 300)
+	return "it has " + clip.String(strings.Join(steps, ", "), 300)
 }
 
 // sampleTime is fixed, so that a verdict does not depend on the day of a deployment.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/util/cron"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Calendar maps the ticks of an expression to periods, without I/O. It ignores a schedule's start and end, so that changing them
@@ -157,7 +157,7 @@ func (c *Calendar) Parse(text string) (Period, error) {
 	}
 	value, err := params.Normalize(param, text, c.cron.Location())
 	if err != nil {
-		return Period{}, fmt.Errorf("invalid period %q: %w", tree.Clip(text, 80), err)
+		return Period{}, fmt.Errorf("invalid period %q: %w", clip.String(text, 80), err)
 	}
 	p := Named(c.kind, value)
 	if c.kind == ByTick {

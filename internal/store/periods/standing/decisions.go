@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
@@ -98,10 +99,10 @@ func (d Decision) String() string {
 	case Rejection: // its error says who rejected it
 	}
 	if d.By != "" {
-		text += " by " + tree.Clip(d.By, 100)
+		text += " by " + clip.String(d.By, 100)
 	}
 	if d.Why != "" {
-		text += ": " + tree.Clip(d.Why, 300)
+		text += ": " + clip.String(d.Why, 300)
 	}
 	return text
 }

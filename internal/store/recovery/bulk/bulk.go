@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -104,7 +105,7 @@ func (p Spec) Check() error {
 // checked returns the operation with its defaults filled in.
 func (p Spec) checked() (Spec, error) {
 	if p.Kind != KindRetry && p.Kind != KindDelete {
-		return p, fmt.Errorf("coppice: Kind is %q; a bulk operation is a BulkRetry or a BulkDelete", tree.Clip(string(p.Kind), tree.MaxKindBytes))
+		return p, fmt.Errorf("coppice: Kind is %q; a bulk operation is a BulkRetry or a BulkDelete", clip.String(string(p.Kind), tree.MaxKindBytes))
 	}
 	if err := checkSelection(p.IDs, p.Filter.IsZero(), deadletter.ErrAll); err != nil {
 		return p, err

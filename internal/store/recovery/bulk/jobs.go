@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -59,11 +60,11 @@ func (p JobBulkSpec) Check() error {
 			return err
 		}
 	default:
-		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority, run_now or move", tree.Clip(string(p.Kind), 40))
+		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority, run_now or move", clip.String(string(p.Kind), 40))
 	}
 	switch {
 	case p.Scope != storetype.ScopeJob && p.Scope != storetype.ScopeBranch && p.Scope != storetype.ScopeTree:
-		return fmt.Errorf("coppice: invalid scope %q: expected job, branch or tree", tree.Clip(string(p.Scope), 40))
+		return fmt.Errorf("coppice: invalid scope %q: expected job, branch or tree", clip.String(string(p.Scope), 40))
 	case p.Priority != 0 && p.Kind != KindPriority:
 		return fmt.Errorf("coppice: a bulk %s does not accept a priority", p.Kind)
 	}

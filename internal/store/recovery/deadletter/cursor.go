@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite
@@ -69,5 +69,5 @@ func ParseCursor(text string, oldest bool) (*DeadKey, error) {
 
 func malformedCursor(text string) error {
 	return fmt.Errorf("list dead letters: %w: %q was not returned by a list; start again without a cursor",
-		ErrBadCursor, tree.Clip(text, 64))
+		ErrBadCursor, clip.String(text, 64))
 }

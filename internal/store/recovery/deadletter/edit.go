@@ -10,11 +10,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -138,14 +140,14 @@ func (e *Edit) Check() error {
 			return fmt.Errorf("coppice: a step result needs the name of its step")
 		}
 		if !json.Valid(e.StepResult) {
-			return fmt.Errorf("coppice: the result of the step is not JSON: %q", tree.Clip(string(e.StepResult), 64))
+			return fmt.Errorf("coppice: the result of the step is not JSON: %q", clip.String(string(e.StepResult), 64))
 		}
-		if err := tree.CheckJSON(e.StepResult, tree.MaxCheckpointBytes); err != nil {
+		if err := validate.JSON(e.StepResult, tree.MaxCheckpointBytes); err != nil {
 			return fmt.Errorf("coppice: the result of the step: %w", err)
 		}
 	}
 	if e.StepDone != "" {
-		if err := tree.CheckStep(e.StepDone); err != nil {
+		if err := validate.Step(e.StepDone); err != nil {
 			return fmt.Errorf("coppice: the name of a step %w", err)
 		}
 	}
@@ -158,19 +160,19 @@ func (e *Edit) Check() error {
 		}
 	}
 	if e.Args != nil {
-		if err := tree.CheckArgs(e.Args); err != nil {
-			return fmt.Errorf("coppice: %w", err)
+		if err := validate.Args(e.Args); err != nil {
+			return fmt.Errorf("coppice: args: %w", err)
 		}
 	}
 	if e.IfArgs != nil && !json.Valid(e.IfArgs) {
-		return fmt.Errorf("coppice: the expected args are not JSON: %q", tree.Clip(string(e.IfArgs), 64))
+		return fmt.Errorf("coppice: the expected args are not JSON: %q", clip.String(string(e.IfArgs), 64))
 	}
 	if _, err := e.patchOps(); err != nil {
 		return err
 	}
 	if e.Tags != nil {
-		if err := tree.CheckTags(*e.Tags); err != nil {
-			return fmt.Errorf("coppice: %w", err)
+		if err := validate.Tags(*e.Tags); err != nil {
+			return fmt.Errorf("coppice: tags: %w", err)
 		}
 	}
 	if err := checkPriority(e.Priority); err != nil {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // earlierArgsSQL returns the args that job $2 of tree $1 had before each of its last ten edits, newest first. It uses audit_tree, and takes
@@ -47,7 +47,7 @@ func (e *Edit) checkCurrent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job ed
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(earlierArgsSQL), []any{int64(job.root), job.id}, read); err != nil {
 		return err
 	}
-	undone := tree.Clip(strings.Join(jsonedit.Undone(earlier, current, plain(e.Args)), ", "), 200)
+	undone := clip.String(strings.Join(jsonedit.Undone(earlier, current, plain(e.Args)), ", "), 200)
 	if undone == "" {
 		return nil
 	}

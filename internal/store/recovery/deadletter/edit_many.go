@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -242,7 +243,7 @@ func (e *editor) resolve(edit Edit, job editedJob) (Edit, error) {
 	edit, err := edit.resolve(e.db.Cipher(), job)
 	switch {
 	case err != nil:
-	case edit.StepDone != "" && !slices.Contains(strings.Split(job.steps, tree.StepSeparator), edit.StepDone):
+	case edit.StepDone != "" && !slices.Contains(strings.Split(job.steps, validate.StepSeparator), edit.StepDone):
 		err = fmt.Errorf("%w: %q", ErrNotInStep, edit.StepDone)
 	case e.Retry != nil && e.Retry.SkipSuperseded && edit.newKey(e.db.Cipher(), job) != "":
 		err = errEditChangesKey

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	runparams "github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -164,7 +165,7 @@ func (c argsChange) checkStage() error {
 	for _, key := range c.addedKeys() {
 		if isForeign(key) {
 			return refuseEdit("a stage of a pipeline would not read this field; set input.%s for its input, or .args.%[1]s for its copy of the "+
-				"pipeline's args", tree.Clip(key, 80))
+				"pipeline's args", clip.String(key, 80))
 		}
 	}
 	return nil

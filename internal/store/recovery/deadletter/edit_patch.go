@@ -11,11 +11,13 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/clip"
 	runparams "github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -43,11 +45,11 @@ func (e *Edit) patchOps() (ops []jsonedit.Op, err error) {
 	check := func(value json.RawMessage) error {
 		switch {
 		case len(value) <= tree.MaxArgsBytes && !json.Valid(value):
-			return fmt.Errorf("invalid JSON: %s", tree.Clip(string(value), 80))
+			return fmt.Errorf("invalid JSON: %s", clip.String(string(value), 80))
 		case string(bytes.TrimSpace(value)) == jobsql.HiddenJSON:
 			return fmt.Errorf("%s is the placeholder for a redacted value", jobsql.HiddenJSON)
 		}
-		return tree.CheckJSON(value, tree.MaxArgsBytes)
+		return validate.JSON(value, tree.MaxArgsBytes)
 	}
 	if e.Patch != nil {
 		if err = check(e.Patch); err == nil {
@@ -66,7 +68,7 @@ func (e *Edit) patchOps() (ops []jsonedit.Op, err error) {
 			err = check(f.Value)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("coppice: field %q: %w", tree.Clip(f.Path, 80), err)
+			return nil, fmt.Errorf("coppice: field %q: %w", clip.String(f.Path, 80), err)
 		}
 		ops = append(ops, jsonedit.Op{Path: path, Value: f.Value, KeepString: f.KeepString})
 	}
@@ -171,7 +173,9 @@ func (e Edit) patched(c payload.Cipher, job editedJob) (Edit, error) {
 		e.Args = json.RawMessage(job.args)
 	}
 	if e.Args, err = jsonedit.Apply(e.Args, ops); err == nil {
-		err = tree.CheckArgs(e.Args)
+		if err = validate.Args(e.Args); err != nil {
+			err = fmt.Errorf("args: %w", err)
+		}
 	}
 	if e.Patch, e.Fields = nil, nil; err != nil {
 		return e, fmt.Errorf("%w: %w", ErrBadPatch, err)
@@ -188,7 +192,7 @@ func (e *Edit) diff(job editedJob) dlqtype.EditDiff {
 			out.More++
 			return
 		}
-		clip := func(text string) string { return tree.Clip(text, maxDiffValueBytes) }
+		clip := func(text string) string { return clip.String(text, maxDiffValueBytes) }
 		out.Changes = append(out.Changes, dlqtype.FieldChange{clip(field), clip(before), clip(after)})
 	}
 	switch {

@@ -12,6 +12,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/cause"
@@ -59,7 +60,7 @@ func normalizeCauseIDs(list *[]string, resolved **resolvedCauses) error {
 		normal, ok := cause.NormalizeID(id)
 		if !ok {
 			return fmt.Errorf("%w: invalid cause %q: expected an id from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503",
-				jobsql.ErrBadFilter, tree.Clip(id, 64))
+				jobsql.ErrBadFilter, clip.String(id, 64))
 		}
 		ids[i] = normal
 	}

@@ -11,9 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,7 +36,7 @@ func (f *DeadFilter) normalize() error {
 			continue
 		}
 		return fmt.Errorf("%w: invalid reason %q: expected one of %s",
-			jobsql.ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(pgdb.Strings(tree.Reasons()), ", "))
+			jobsql.ErrBadFilter, clip.String(string(reason), tree.MaxKindBytes), strings.Join(pgdb.Strings(tree.Reasons()), ", "))
 	}
 	for _, impact := range f.Impacts {
 		if err := impact.Check(); err != nil {
@@ -55,7 +57,7 @@ func (f *DeadFilter) normalize() error {
 	for _, word := range words {
 		if word != tree.CleanText(word, len(word)) {
 			return fmt.Errorf("%w: %q contains NUL or invalid UTF-8",
-				jobsql.ErrBadFilter, tree.Clip(word, tree.MaxKindBytes))
+				jobsql.ErrBadFilter, clip.String(word, tree.MaxKindBytes))
 		}
 	}
 	for _, at := range []time.Time{f.FailedAfter, f.FailedBefore} {
@@ -93,9 +95,9 @@ func (f *DeadFilter) normalizeIDs() error {
 // stricter than json's.
 func checkFilterArgs(args json.RawMessage) error {
 	if !json.Valid(args) {
-		return fmt.Errorf("%w: the args filter is not JSON: %q", jobsql.ErrBadFilter, tree.Clip(string(args), 64))
+		return fmt.Errorf("%w: the args filter is not JSON: %q", jobsql.ErrBadFilter, clip.String(string(args), 64))
 	}
-	if err := tree.CheckJSON(args, MaxFilterArgs); err != nil {
+	if err := validate.JSON(args, MaxFilterArgs); err != nil {
 		return fmt.Errorf("%w: the args filter: %w", jobsql.ErrBadFilter, err)
 	}
 	const maxDigits = 1000

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,7 +48,7 @@ const isSpared = `(d.kept OR ` + Undecided + `)`
 const decideSQL = `UPDATE {s}.jobs SET once_decided_at = least($2::timestamptz, clock_timestamp()) WHERE id = ANY ($1::bigint[])`
 
 // handlersEffects is the effects in flight of dead letter p, without the marker.
-const handlersEffects = `replace(nullif(p.effect, '` + reserved.OnceEffect + `'), '` + reserved.OnceEffect + tree.StepSeparator + `', '')`
+const handlersEffects = `replace(nullif(p.effect, '` + reserved.OnceEffect + `'), '` + reserved.OnceEffect + validate.StepSeparator + `', '')`
 
 // recordDecisions dates the decisions from the start of the request, which may be hours ago. Suppose that a paced retry has selected two
 // dead letters for one payment. The first runs, and is interrupted. When the second gets its turn, nobody has answered for that, so it asks.

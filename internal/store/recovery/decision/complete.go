@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -66,7 +67,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by sto
 	if !json.Valid(result) || payload.IsEncrypted(result) {
 		return Result{}, fmt.Errorf("%w: expected unencrypted JSON, or null for none", ErrBadResult)
 	}
-	if err := tree.CheckJSON(result, tree.MaxResultBytes); err != nil {
+	if err := validate.JSON(result, tree.MaxResultBytes); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrBadResult, err)
 	}
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"

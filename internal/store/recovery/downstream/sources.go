@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -148,7 +149,7 @@ func (p *planner) findFrom(ctx context.Context, r *run, root tree.ID) (_ []*step
 		}
 	}
 	return nil, 0, rerun.Refuse(deadletter.RefusedNoSuchJob, "the run has no step %q; %s",
-		cmp.Or(tree.Clip(name, 100), from.String()), listSteps(r.names(func(s *step) bool { return s.Name != "" })))
+		cmp.Or(clip.String(name, 100), from.String()), listSteps(r.names(func(s *step) bool { return s.Name != "" })))
 }
 
 func listSteps(names []string) string {

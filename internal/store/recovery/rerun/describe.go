@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/tree"
@@ -42,7 +43,7 @@ func (d *draft) describe(elsewhere []*job) {
 		out.Warnings = append(out.Warnings, warningAbout(those(jobs, applies), text, (*job).String)...)
 	}
 	effects := func(j *job) string {
-		return tree.Clip(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String()
+		return clip.String(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String()
 	}
 	onceOnly := those(jobs, func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })

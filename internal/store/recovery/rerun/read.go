@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -164,7 +165,7 @@ func find(jobs []*job, o Options) (*job, error) {
 	switch named := byID(jobs, o.From); {
 	case len(keyed) == 0 && named == nil:
 		return nil, Refuse(deadletter.RefusedNoSuchJob, "the tree has no job %q, or no longer stores it or one of its ancestors",
-			cmp.Or(tree.Clip(o.FromKey, 100), o.From.String()))
+			cmp.Or(clip.String(o.FromKey, 100), o.From.String()))
 	case len(keyed) == 0:
 		return named, nil
 	case named != nil && named != keyed[0]:

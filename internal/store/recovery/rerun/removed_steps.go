@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
@@ -28,5 +29,5 @@ func removedStepWarnings(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*j
 		return nil, err
 	}
 	return []string{"the new tree will wait for steps that the schedule no longer has and no worker runs: " +
-		tree.Clip(strings.Join(removed, ", "), 200) + "; put them back, skip them, or rerun the period with a backfill, which uses the current steps"}, nil
+		clip.String(strings.Join(removed, ", "), 200) + "; put them back, skip them, or rerun the period with a backfill, which uses the current steps"}, nil
 }

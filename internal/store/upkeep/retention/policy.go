@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -61,7 +62,7 @@ var policySQL = `SELECT ` + pgdb.Nanos("coalesce(archive_after, dead_retention)"
 
 // ReadPolicy reads the retention settings of a queue. A queue without a row has the defaults.
 func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (storetype.Retention, error) {
-	if err := tree.CheckQueue(queue); err != nil {
+	if err := validate.Queue(queue); err != nil {
 		return storetype.Retention{}, fmt.Errorf("coppice: queue %w", err)
 	}
 	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Retention], policySQL, queue)

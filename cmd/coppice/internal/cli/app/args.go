@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // noSubcommand rejects arguments to a command group. By default, Cobra prints the help and succeeds.
@@ -35,7 +35,7 @@ func Operands(names ...string) cobra.PositionalArgs {
 			return Usage(cmd, "unexpected argument %q", args[len(names)])
 		}
 		for i, name := range names {
-			check := map[string]func(string) error{"QUEUE": tree.CheckQueue, "KEY": tree.CheckKey}[name]
+			check := map[string]func(string) error{"QUEUE": validate.Queue, "KEY": validate.Key}[name]
 			if check == nil {
 				continue
 			}

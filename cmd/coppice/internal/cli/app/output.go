@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -160,7 +161,7 @@ func FormatJSON(raw json.RawMessage) string {
 		}
 	}
 	if len(text) > maxJSONBytes {
-		text = tree.Clip(text, maxJSONBytes) + fmt.Sprintf("\n... (%s in total; use --json to see it all)", human.Bytes(int64(len(raw))))
+		text = clip.String(text, maxJSONBytes) + fmt.Sprintf("\n... (%s in total; use --json to see it all)", human.Bytes(int64(len(raw))))
 	}
 	return strings.ReplaceAll(Indent(text), "\n  ", "\n") // WriteFields indents
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -157,7 +158,7 @@ func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []strin
 		}
 	case view.WarnInFlight:
 		for _, h := range r.HalfDone {
-			for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
+			for step := range strings.SplitSeq(h.Step, validate.StepSeparator) {
 				switch {
 				case !r.DryRun:
 				case step == reserved.OnceEffect:

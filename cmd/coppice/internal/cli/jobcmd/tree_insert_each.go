@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -146,7 +147,7 @@ func previewTable(a *app.App, t *tabular.Table) error {
 		{"rows", human.Count(t.Count)},
 	}
 	for _, row := range t.First {
-		fields = append(fields, term.Field{"key " + human.OneLine(row.Key, 40), tree.Clip(string(row.Args), width)})
+		fields = append(fields, term.Field{"key " + human.OneLine(row.Key, 40), clip.String(string(row.Args), width)})
 	}
 	defer fmt.Fprintf(a.Err, "dry run: a parent and %s would be inserted\n", human.Inflect(t.Count, "child", "children"))
 	return a.WriteFields(fields...)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/impact"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -47,7 +48,7 @@ Columns:
 		Example: "  coppice impact show user:42\n  coppice impact show order:1017 --json",
 		Args:    app.Operands("SUBJECT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := tree.CheckKey(args[0]); err != nil {
+			if err := validate.Key(args[0]); err != nil {
 				return app.Usage(cmd, "subject %v", err)
 			}
 			s, err := a.SessionOfAll(cmd)

@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 func queuePause(a *app.App) *cobra.Command {
@@ -38,7 +38,7 @@ func queuePauseCommand(a *app.App, pause bool, cmd *cobra.Command) *cobra.Comman
 	cmd.Args = app.Operands("QUEUE")
 	cmd.RunE = a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) (err error) {
 		result := view.QueuePause{Queue: args[0], Paused: pause}
-		if !pause && tree.CheckQueue(args[0]) == nil { // confirmQueue reports an invalid name
+		if !pause && validate.Queue(args[0]) == nil { // confirmQueue reports an invalid name
 			if result.Lifts, err = s.QueuePauses(cmd.Context(), args[0]); err != nil {
 				return err
 			}

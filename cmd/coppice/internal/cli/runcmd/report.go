@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -138,7 +139,7 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	lines = append(lines[max(0, len(lines)-maxLogLines):], headline.Line(cmp.Or(job.Error, string(job.Reason)), 400))
 	fmt.Fprintf(s.Err, "--- %s (%s)\n", human.Sanitize(name), s.Invocation.Rewrite(fmt.Sprintf("coppice job logs %d", id)))
 	for _, line := range lines {
-		fmt.Fprintln(s.Err, "  "+human.Sanitize(tree.Clip(line, 2000)))
+		fmt.Fprintln(s.Err, "  "+human.Sanitize(clip.String(line, 2000)))
 	}
 	if strings.HasPrefix(job.Effect, reserved.OnceEffect) {
 		s.Hint("  decide first: if its work did not happen, run %s; if it did, run %s",

@@ -23,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -245,7 +246,7 @@ func (f *runFlags) describe(r *localrun.Run, target string) (string, error) {
 		name, _, hasValue := strings.Cut(variable, "=")
 		flags += " --env " + shell.Quote(name) + app.TextIf(hasValue, "=...")
 	}
-	flags = tree.Clip(flags, 1000) + app.TextIf(f.tenant.Name != "", " --tenant "+shell.Quote(f.tenant.Name))
+	flags = clip.String(flags, 1000) + app.TextIf(f.tenant.Name != "", " --tenant "+shell.Quote(f.tenant.Name))
 	if r.ByRows {
 		dir, err := os.Getwd()
 		text := fmt.Sprintf("coppice run --each %s%s ... -- %s ... (in %s on %s)", shell.Quote(f.each[0]), flags, shell.Quote(target), dir, r.Host)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +23,7 @@ func newExtra(object json.RawMessage) (e extra, err error) {
 	if e.object, err = json.Marshal(object); err != nil || e.object[0] != '{' {
 		return e, errors.New("--args must be a JSON object, whose fields are added to every row")
 	}
-	if err := tree.CheckJSON(e.object, tree.MaxArgsBytes); err != nil {
+	if err := validate.JSON(e.object, tree.MaxArgsBytes); err != nil {
 		return e, fmt.Errorf("--args: the values %w", err)
 	}
 	e.names = fieldNames(e.object)

@@ -3,7 +3,8 @@ package tabular
 import (
 	"encoding/json"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // field returns the string or number in the field that a flag names.
@@ -21,7 +22,7 @@ func (r Row) field(flag, name string) (text string, err error) {
 	case value[0] == '-' || value[0] >= '0' && value[0] <= '9':
 		return string(value), nil
 	default:
-		return "", errorAt(r.Line, "%s: %s must be a string or a number, got %s", flag, quote(name), tree.Clip(string(value), 60))
+		return "", errorAt(r.Line, "%s: %s must be a string or a number, got %s", flag, quote(name), clip.String(string(value), 60))
 	}
 }
 
@@ -33,7 +34,7 @@ func (r *Row) readShare(column string) (err error) {
 	if r.Share, err = r.field("--share-column", column); err != nil {
 		return err
 	}
-	if err := tree.CheckKey(r.Share); err != nil {
+	if err := validate.Key(r.Share); err != nil {
 		return errorAt(r.Line, "the share in column %s %v", quote(column), err)
 	}
 	return nil

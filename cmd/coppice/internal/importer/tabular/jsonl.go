@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // checkJSON reads all of a JSON Lines file or a JSON array.
@@ -58,7 +58,7 @@ func (t *Table) objectRow(line int, text []byte) (Row, error) {
 	if args[0] != '{' {
 		return Row{}, errorAt(line, "expected a JSON object, got %s", quote(string(args)))
 	}
-	if err := tree.CheckJSON(args, len(args)); err != nil { // the caller checks the size
+	if err := validate.JSON(args, len(args)); err != nil { // the caller checks the size
 		return Row{}, errorAt(line, "the row's values %v", err)
 	}
 	if t.extra.names != nil {

@@ -21,8 +21,10 @@ import (
 
 	"golang.org/x/text/encoding"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -109,7 +111,7 @@ func errorAt(line int, format string, args ...any) error {
 }
 
 // quote shows a part of a file in a message.
-func quote(text string) string { return strconv.Quote(tree.Clip(text, 60)) }
+func quote(text string) string { return strconv.Quote(clip.String(text, 60)) }
 
 const allowEmptyHint = "for a parent without children, use --allow-empty"
 
@@ -179,7 +181,7 @@ func (t *Table) read(ctx context.Context, visit func(Row) bool) (p pass, err err
 		}
 		if t.options.Key == "" {
 			row.Key = strconv.Itoa(p.rows)
-		} else if err := tree.CheckKey(row.Key); err != nil {
+		} else if err := validate.Key(row.Key); err != nil {
 			return false, errorAt(row.Line, "the key in column %s %v; choose another --key, or omit it to number the rows",
 				quote(t.options.Key), err)
 		}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -259,7 +260,7 @@ func FuzzCheck(f *testing.F) {
 		_, rows, _ := check(t, text, Options{})
 		for _, row := range rows {
 			require.True(t, json.Valid(row.Args), "%s", row.Args)
-			require.NoError(t, tree.CheckArgs(row.Args))
+			require.NoError(t, validate.Args(row.Args))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,7 +42,7 @@ func (c *resultCache) put(step cachedStep, token int64, result json.RawMessage) 
 	if c.steps == nil {
 		c.steps = map[cachedStep]*cachedResult{}
 	}
-	if value, err := tree.Encode(result); err == nil { // as the engine stores it
+	if value, err := validate.Encode(result); err == nil { // as the engine stores it
 		c.steps[step] = &cachedResult{token: token, value: value}
 	}
 }

@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/tree"
 )
 
 var (
@@ -69,7 +69,7 @@ func (f Values) Fill(command []string, allowOptions bool) ([]string, error) {
 			return nil, errors.New("an argument cannot have a NUL character")
 		case strings.HasPrefix(args[i], "-") && template[0] != '-' && !operands && !allowOptions:
 			return nil, fmt.Errorf(`%q would be read as an option; write ./%s for a file, put "--" before it, `+
-				"or allow it with --allow-options (in a file, allow_options: true)", tree.Clip(args[i], 100), template)
+				"or allow it with --allow-options (in a file, allow_options: true)", clip.String(args[i], 100), template)
 		}
 	}
 	return args, nil
@@ -206,10 +206,10 @@ func (f Values) checkPlaces(args []string, places []place) error {
 			return errors.New("the program's name cannot have a placeholder")
 		case places[i].isCode && FillText(arg, f.Params) != arg:
 			return fmt.Errorf(`a placeholder in the script %q would run its value as code; `+
-				`each param is also an environment variable, so read that instead`, tree.Clip(arg, 100))
+				`each param is also an environment variable, so read that instead`, clip.String(arg, 100))
 		case places[i].isCode:
 			return fmt.Errorf(`a placeholder in the script %q would run its value as code; pass it as an argument, `+
-				`as in sh -c 'gzip "$1"' sh {}; for the braces themselves, double them`, tree.Clip(arg, 100))
+				`as in sh -c 'gzip "$1"' sh {}; for the braces themselves, double them`, clip.String(arg, 100))
 		}
 	}
 	return nil
@@ -240,13 +240,13 @@ func (f Values) checkArgument(template string, script language) error {
 		case err != nil:
 			return err
 		case !reader.isData(before, value, after):
-			return fmt.Errorf("%q would run as code in the script %q; %s", tree.Clip(value, 100), tree.Clip(template, 100), script.remedy())
+			return fmt.Errorf("%q would run as code in the script %q; %s", clip.String(value, 100), clip.String(template, 100), script.remedy())
 		case value == "" && script == notScript && isPathElement(before, after):
 			remedy := "remove the row, or give it a value"
 			if _, isParam := f.Params[name]; isParam {
 				remedy = "give the param a value"
 			}
-			return fmt.Errorf("%s is empty, so %s would name another path; %s", match, tree.Clip(template, 100), remedy)
+			return fmt.Errorf("%s is empty, so %s would name another path; %s", match, clip.String(template, 100), remedy)
 		}
 	}
 	return nil

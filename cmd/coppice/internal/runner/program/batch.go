@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // CheckBatchArguments refuses the values that Windows would run if a program is a batch file. It starts such a file through cmd.exe,
@@ -28,7 +28,7 @@ func CheckBatchArguments(p *Program, written []string) error {
 		for _, c := range special {
 			if strings.Count(p.Args[i], string(c)) > strings.Count(template, string(c)) {
 				return fmt.Errorf("%q would run as code, because cmd.exe reads the arguments of the batch file %s; "+
-					"pass the value on standard input, or use another kind of program", tree.Clip(p.Args[i], 100), written[0])
+					"pass the value on standard input, or use another kind of program", clip.String(p.Args[i], 100), written[0])
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // Command says how the jobs of a kind are run.
@@ -42,7 +42,7 @@ func Find(args []string, dir string, env []string) (*Program, error) {
 	if !filepath.IsAbs(name) {
 		local = filepath.Join(dir, name)
 	}
-	quoted := fmt.Sprintf("%q", tree.Clip(name, 200))
+	quoted := fmt.Sprintf("%q", clip.String(name, 200))
 	if filepath.Base(name) != name {
 		path, err := exec.LookPath(local)
 		if err == nil {
@@ -130,7 +130,7 @@ func checkInterpreter(path string) error {
 // CheckVariableName checks the name of an environment variable.
 func CheckVariableName(name string) error {
 	if name == "" || strings.ContainsAny(name, "= \x00") {
-		return fmt.Errorf("invalid variable name %q", tree.Clip(name, 60))
+		return fmt.Errorf("invalid variable name %q", clip.String(name, 60))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -89,7 +90,7 @@ func (a *attempt) failure(summary string) error {
 	case i < 0:
 		return fmt.Errorf("%s: %s", summary, text)
 	default:
-		return fmt.Errorf("%s: %s\n\n%s", summary, tree.Clip(strings.TrimSpace(text[i:]), 500), text)
+		return fmt.Errorf("%s: %s\n\n%s", summary, clip.String(strings.TrimSpace(text[i:]), 500), text)
 	}
 }
 
@@ -155,7 +156,7 @@ func (a *attempt) parseOutcome(ctx context.Context, words []string, code int) (o
 	case name == "retry" && rest == "":
 		return a.failure(status), nil
 	case name != "retry" && name != "snooze":
-		return nil, fmt.Errorf("unknown outcome %q", runner.Quote(ctx, tree.Clip(words[0], 60)))
+		return nil, fmt.Errorf("unknown outcome %q", runner.Quote(ctx, clip.String(words[0], 60)))
 	case delayErr != nil:
 		return nil, runner.QuoteError(ctx, delayErr)
 	case delay < 0:

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/secret"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -182,7 +183,7 @@ func (e *Endpoint) excerpt(ctx context.Context, text string, cut bool) string {
 	if cut {
 		mask = secrets.MaskStart
 	}
-	text = strings.Join(strings.Fields(mask(tree.Clip(text, excerptBytes))), " ")
+	text = strings.Join(strings.Fields(mask(clip.String(text, excerptBytes))), " ")
 	if cut && text != "" {
 		text += " [...]"
 	}

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
 // This file refuses values such as a[$(date)], whose command a shell runs if it evaluates the value as an expression.
@@ -30,7 +30,7 @@ func (t *template) checkArithmetic(text string) error {
 		return nil
 	}
 	if arithmetic.MatchString(t.script) || (commandInIndex.MatchString(plainIndex.ReplaceAllString(text, "")) && t.anyShellCode(evaluatesValues)) {
-		return fmt.Errorf("the script does arithmetic, in which %q could run as code", tree.Clip(text, 100))
+		return fmt.Errorf("the script does arithmetic, in which %q could run as code", clip.String(text, 100))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/tree"
@@ -54,9 +55,9 @@ func (l *pipelineLoader) checkCondition(s *Step, v value) error {
 		return v.errorf("takes the name of a step, not an expression; %s", advice)
 	}
 	if similar := input.Nearest(name, slices.Sorted(maps.Keys(l.byName))); similar != "" && similar != s.Name {
-		return v.errorf("there is no step %q; did you mean %q?", tree.Clip(name, 100), similar)
+		return v.errorf("there is no step %q; did you mean %q?", clip.String(name, 100), similar)
 	}
-	return v.errorf("there is no step %q", tree.Clip(name, 100))
+	return v.errorf("there is no step %q", clip.String(name, 100))
 }
 
 // passOnConditions sets the Conditions of all steps, whose dependencies must exist and have no cycle.

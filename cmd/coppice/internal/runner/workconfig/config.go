@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -179,7 +180,7 @@ func (l *loader) queues(v value) error {
 			return err
 		}
 		l.config.Queues[text] = concurrency
-		return name.wrap(tree.CheckQueue(text))
+		return name.wrap(validate.Queue(text))
 	}
 	if len(v.node.Content) == 0 && v.node.Kind != yaml.ScalarNode {
 		return v.errorf("is empty; omit it to serve every queue")
@@ -208,7 +209,7 @@ func (l *loader) kinds(v value) error {
 
 func (l *loader) kind(name, v value) error {
 	k := &Kind{Name: name.node.Value}
-	if err := tree.CheckKind(k.Name); err != nil {
+	if err := validate.Kind(k.Name); err != nil {
 		return name.wrap(err)
 	}
 	if v.node.Kind != yaml.MappingNode {

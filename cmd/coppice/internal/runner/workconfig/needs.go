@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -139,7 +140,7 @@ func (l *pipelineLoader) addNeed(s *Step, v value, need treedoc.Need) error {
 		return v.errorf("the steps have more than %d needs in all; give shared needs to one step, and put the others after it", maxNeeds)
 	case need.Previous:
 	case !schedule.IsName(need.Schedule):
-		return v.errorf("%q cannot be the name of a pipeline; "+needForms, tree.Clip(need.Schedule, 80))
+		return v.errorf("%q cannot be the name of a pipeline; "+needForms, clip.String(need.Schedule, 80))
 	case need.Schedule == l.Name && need.From == "" && need.To == "":
 		return v.errorf(`names this very run; use "after" for one of its steps, or "previous" for this step in the period before`)
 	}

@@ -30,7 +30,7 @@ func TestFormsOfNeeds(t *testing.T) {
 		p, err := parsePipeline(fileBeforeNeeds + text)
 		require.NoError(t, err, text)
 		assert.Equal(t, want, p.Step("s").DescribeNeeds())
-		assert.NoError(t, validate(t, schema, fileBeforeNeeds+text), text)
+		assert.NoError(t, check(t, schema, fileBeforeNeeds+text), text)
 	}
 }
 

@@ -25,8 +25,8 @@ func compileSchema(t *testing.T, pointer string) *jsonschema.Schema {
 	return schema
 }
 
-// validate checks YAML against the schema, as an editor does.
-func validate(t *testing.T, schema *jsonschema.Schema, text string) error {
+// check validates YAML against the schema, as an editor does.
+func check(t *testing.T, schema *jsonschema.Schema, text string) error {
 	t.Helper()
 	var document any
 	require.NoError(t, yaml.Unmarshal([]byte(text), &document), text)
@@ -86,7 +86,7 @@ func TestTheSchemaAndTheParserAgreeOnValues(t *testing.T) {
 			for value := range strings.SplitSeq(values, "|") {
 				_, err := parsePipeline(c.start + value)
 				assert.Equal(t, valid, err == nil, "the parser: %s: %v", c.start+value, err)
-				assert.Equal(t, valid, validate(t, schema, c.start+value) == nil, "the schema: %s", c.start+value)
+				assert.Equal(t, valid, check(t, schema, c.start+value) == nil, "the schema: %s", c.start+value)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func TestTheSchemaAndTheParserAcceptTheExamples(t *testing.T) {
 	for _, text := range examples {
 		p, err := parsePipeline(text)
 		assert.NoError(t, err, text)
-		assert.NoError(t, validate(t, schema, text), text)
+		assert.NoError(t, check(t, schema, text), text)
 		assert.Empty(t, p.Warnings, text)
 	}
 }
@@ -126,6 +126,6 @@ func TestTheSchemaLetsAStepDeclineAnyDefaultWithNull(t *testing.T) {
 		text := "steps: {s: {script: x, " + field + ": null}}"
 		_, err := parsePipeline(text)
 		assert.NoError(t, err, field)
-		assert.NoError(t, validate(t, schema, text), field)
+		assert.NoError(t, check(t, schema, text), field)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/program"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -95,7 +96,7 @@ func (l *pipelineLoader) addStep(name, v value) error {
 	l.Steps, l.values[s], l.byName[s.Name] = append(l.Steps, s), v, s
 	variable := resultVariable(s.Name)
 	put(&l.byVariable, variable, append(l.byVariable[variable], s.Name))
-	return name.wrap(errors.Join(tree.CheckKey(s.Name), tree.CheckKind(s.Kind.Name)))
+	return name.wrap(errors.Join(validate.Key(s.Name), validate.Kind(s.Kind.Name)))
 }
 
 // stepFields returns the fields that a step can have.

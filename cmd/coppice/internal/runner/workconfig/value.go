@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // value is a part of the file. Its errors name the line and the path.
@@ -60,7 +60,7 @@ func (v value) mergeEntries(seen map[string]bool, merged map[*yaml.Node]bool, f 
 	own := map[string]bool{}
 	var bases []value
 	for pair := range slices.Chunk(v.node.Content, 2) {
-		step := "." + tree.Clip(v.child(pair[0], "").node.Value, 60)
+		step := "." + clip.String(v.child(pair[0], "").node.Value, 60)
 		name, entry := v.child(pair[0], step), v.child(pair[1], step)
 		switch text := name.node.Value; {
 		case name.node.Kind != yaml.ScalarNode:

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // maxReadings is how often the files are read if they keep changing.
@@ -153,7 +153,7 @@ func (l *Loading) addProgram(command *program.Command) {
 	l.fail("", err)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(l.flags.Kinds))) {
 		kind := &workconfig.Kind{Name: name, Command: command}
-		if invalid := cmp.Or(tree.CheckKind(name), checkRegistration(kind)); invalid != nil {
+		if invalid := cmp.Or(validate.Kind(name), checkRegistration(kind)); invalid != nil {
 			l.failFlagf("--kind: %v", invalid)
 		}
 		if strings.Contains(name, ",") {

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -101,7 +102,7 @@ func (f *Options) apply(config *setup) (err error) {
 		inFile := config.Queues
 		config.Queues = map[string]int{}
 		for _, name := range f.Queues {
-			if err := tree.CheckQueue(name); err != nil {
+			if err := validate.Queue(name); err != nil {
 				return fmt.Errorf("--queue: %w", err)
 			}
 			config.Queues[name] = inFile[name]

@@ -1,4 +1,4 @@
-package tree
+package validate
 
 import (
 	"bytes"
@@ -9,12 +9,23 @@ import (
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/clip"
 )
 
-// CheckJSON returns an error if raw cannot be stored and read back unchanged: it is longer than limit bytes, is nested
+// Args returns an error unless raw is valid as a job's args: JSON of at most [MaxArgsBytes] that PostgreSQL
+// accepts.
+func Args(raw []byte) error {
+	if len(raw) <= MaxArgsBytes && !json.Valid(raw) {
+		return fmt.Errorf("invalid JSON: %s", clip.String(string(raw), 80))
+	}
+	return JSON(raw, MaxArgsBytes)
+}
+
+// JSON returns an error if raw cannot be stored and read back unchanged: it is longer than limit bytes, is nested
 // deeper than [MaxJSONDepth], is not UTF-8, or contains an escape that PostgreSQL rejects as text (\u0000 or a lone
 // surrogate). raw must have been produced or accepted by encoding/json.
-func CheckJSON(raw []byte, limit int) error {
+func JSON(raw []byte, limit int) error {
 	if len(raw) > limit {
 		return fmt.Errorf("%d bytes of JSON are more than %d", len(raw), limit)
 	}
@@ -73,10 +84,10 @@ func escapedRune(b []byte) (rune, bool) {
 
 // Encode is json.Marshal of a pointer to v, or of v if it is a pointer. With a plain value json.Marshal
 // ignores methods that only the pointer has, and silently writes {} for a big.Int.
-func Encode(v any) ([]byte, error) { return json.Marshal(asPointer(v)) }
+func Encode(v any) ([]byte, error) { return json.Marshal(AsPointer(v)) }
 
-// asPointer returns a pointer to a copy of v, or v if it is one.
-func asPointer(v any) any {
+// AsPointer returns a pointer to a copy of v, or v if it is one.
+func AsPointer(v any) any {
 	value := reflect.ValueOf(v)
 	if !value.IsValid() || value.Kind() == reflect.Pointer {
 		return v
@@ -86,15 +97,15 @@ func asPointer(v any) any {
 	return p.Interface()
 }
 
-// CheckStrings returns an error if v contains strings that are not valid UTF-8. raw is v's JSON, in which encoding/json
+// Strings returns an error if v contains strings that are not valid UTF-8. raw is v's JSON, in which encoding/json
 // has replaced the invalid bytes, so the stored value would differ from v. v is searched only if raw contains the
 // replacement character, as U+FFFD or \ufffd.
-func CheckStrings(v any, raw []byte) error {
+func Strings(v any, raw []byte) error {
 	if !bytes.Contains(raw, []byte(`\ufffd`)) && !bytes.Contains(raw, []byte("\uFFFD")) {
 		return nil
 	}
 	valid := func(part reflect.Value) bool { return part.Kind() != reflect.String || utf8.ValidString(part.String()) }
-	if !everyPart(reflect.ValueOf(asPointer(v)), 0, valid) {
+	if !EveryPart(reflect.ValueOf(AsPointer(v)), 0, valid) {
 		return fmt.Errorf("hold a string that is not valid UTF-8; encode bytes as []byte")
 	}
 	return nil
@@ -104,8 +115,8 @@ func CheckStrings(v any, raw []byte) error {
 // embedded struct), and the parts that encoding/json omits may contain a cycle.
 const maxValueDepth = 20 * MaxJSONDepth
 
-// everyPart reports whether ok holds for v and for all its parts that encoding/json writes without a custom encoder.
-func everyPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
+// EveryPart reports whether ok holds for v and for all its parts that encoding/json writes without a custom encoder.
+func EveryPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
 	if !v.IsValid() || depth > maxValueDepth {
 		return true
 	}
@@ -117,11 +128,11 @@ func everyPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return everyPart(v.Elem(), depth+1, ok)
+		return EveryPart(v.Elem(), depth+1, ok)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			f := v.Type().Field(i)
-			if (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" && !everyPart(v.Field(i), depth+1, ok) {
+			if (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" && !EveryPart(v.Field(i), depth+1, ok) {
 				return false
 			}
 		}
@@ -131,7 +142,7 @@ func everyPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
 			if key.Kind() == reflect.String && !ok(key) {
 				return false // even with a custom encoder, which encoding/json ignores for string keys
 			}
-			if !everyPart(key, depth+1, ok) || !everyPart(it.Value(), depth+1, ok) {
+			if !EveryPart(key, depth+1, ok) || !EveryPart(it.Value(), depth+1, ok) {
 				return false
 			}
 		}
@@ -140,7 +151,7 @@ func everyPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
 			return true
 		}
 		for i := range v.Len() {
-			if !everyPart(v.Index(i), depth+1, ok) {
+			if !EveryPart(v.Index(i), depth+1, ok) {
 				return false
 			}
 		}
