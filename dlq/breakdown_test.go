@@ -52,7 +52,7 @@ func TestVariantSelectsItsDeadLetters(t *testing.T) {
 	require.Equal(t, offline, f.matching(dlq.Filter{ExcludeCauses: []string{rare.ID}}))
 	require.ErrorIs(t, dlq.Filter{Causes: []string{rare.ID[:len(rare.ID)-1]}}.Check(), dlq.ErrBadFilter)
 
-	shares, err := causes.Split(t.Context(), pgdb.Of(f.store), dlq.Filter{IDs: closed})
+	shares, err := causes.Split(t.Context(), pgdb.Of(f.store), deadletter.DeadFilter{IDs: closed})
 	require.NoError(t, err)
 	require.Equal(t, []causes.Share{{ID: rare.ID, Cause: f.causeWith("payout").ID, Headline: rare.Headline, Variant: rare.Value, Count: 2}}, shares)
 

@@ -1,24 +1,32 @@
 package dlq
 
 import (
+	"time"
+
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// BulkSpec defines a bulk operation. Its Check method validates it without using the database. Fields:
-//
-//   - Kind ([dlqtype.BulkKind]): [BulkRetry] or [BulkDelete].
-//   - Filter ([Filter]): selects the dead letters. Exactly one of Filter and IDs must be set.
-//   - IDs ([]tree.ID): lists at most [MaxBulkIDs] dead letters.
-//   - Options ([Options]): apply to a retry.
-//   - Pace (float64): the rate limit, in dead letters per second, from one per day to [MaxBulkPace]. Zero means no limit.
-//     A tree is restored all at once, and the next one waits correspondingly longer.
-//   - Canary ([*Canary]): if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
-//   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
-//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
-//   - Owner (string): stored with the operation, for a front end that decides who may control it.
-type BulkSpec = bulk.Spec
+// BulkSpec defines a bulk operation.
+type BulkSpec struct {
+	Kind    dlqtype.BulkKind // [BulkRetry] or [BulkDelete]
+	Filter  Filter           // selects the dead letters. Exactly one of Filter and IDs must be set.
+	IDs     []tree.ID        // lists at most [MaxBulkIDs] dead letters
+	Options Options          // apply to a retry
+	// Pace is the rate limit, in dead letters per second, from one per day to [MaxBulkPace]. Zero means no limit. A tree is restored all at
+	// once, and the next one waits correspondingly longer.
+	Pace       float64
+	Canary     *Canary   // if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
+	Stop       *BulkStop // if not nil, a retry stops when too many restored jobs die again
+	MaxMatched *int64    // if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches]
+	Owner      string    // stored with the operation, for a front end that decides who may control it
+}
+
+// Check validates the spec without using the database.
+func (s BulkSpec) Check() error { return twin.Of[bulk.Spec](s).Check() }
 
 // ErrTooManyMatches is wrapped by the error returned when more dead letters match than MaxMatched allows.
 var ErrTooManyMatches = deadletter.ErrTooManyMatches
@@ -34,22 +42,24 @@ const (
 //
 // A tree is restored all at once, so a canary of 5 restores all 349 dead children of one tree, whatever the pace. For large trees, set
 // the option Only, with which the canary and the pace take single dead letters. [Letters.PlanCanary] gives both sizes.
-//
-// Fields:
-//
-//   - Trees (int): how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters.
-//   - Share (float64): the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every
-//     restored job completes, along with the finalizers that it unblocks and all jobs that either adds, in any round.
-//   - Within (time.Duration): the time allowed after the last of them is restored, from [MinCanaryWithin] to
-//     [MaxCanaryWithin]. Zero means [DefaultCanaryWithin].
-type Canary = bulk.Canary
+type Canary struct {
+	// Trees is how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters, and the canary also takes any that a
+	// finalizer would otherwise run without.
+	Trees int
+	// Share is the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every restored job completes, along
+	// with the finalizers that it unblocks and all jobs that either adds, in any round.
+	Share float64
+	// Within is the time allowed after the last of them is restored, from [MinCanaryWithin] to [MaxCanaryWithin]. Zero means
+	// [DefaultCanaryWithin].
+	Within time.Duration
+}
 
 // BulkStop stops a bulk retry when too many of its jobs die, including those of later rounds (see [BulkOutcomes]). Steps and finalizers
-// that only waited for restored jobs count only if they die. It can only hold back what is not restored yet, so set a Pace too. Fields:
-//
-//   - Share (float64): the fraction of the ended jobs that may have died, at least 0 and less than 1.
-//   - After (int): how many jobs must end before Share applies. Zero means [DefaultStopAfter].
-type BulkStop = bulk.Stop
+// that only waited for restored jobs count only if they die. It can only hold back what is not restored yet, so set a Pace too.
+type BulkStop struct {
+	Share float64 // the fraction of the ended jobs that may have died, at least 0 and less than 1
+	After int     // how many jobs must end before Share applies. Zero means [DefaultStopAfter].
+}
 
 // Limits and defaults of a [BulkSpec].
 const (

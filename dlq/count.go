@@ -10,13 +10,13 @@ import (
 // Count returns the number of dead letters that match f. A filter on only queue, kind, reason and fingerprint
 // uses precomputed counts; any other filter reads the matching rows.
 func (l *Letters) Count(ctx context.Context, f Filter) (int64, error) {
-	return deadletter.CountDead(ctx, l.db, f)
+	return deadletter.CountDead(ctx, l.db, f.internal())
 }
 
 // Unevaluated returns the number of dead letters that lists, plans and actions leave out only because f.Where cannot be
 // evaluated for them: a value is encrypted or hidden, or a log was not kept. It reads the matches of f's other fields.
 func (l *Letters) Unevaluated(ctx context.Context, f Filter) (int64, error) {
-	n, _, err := deadletter.CountUnevaluated(ctx, l.db, f, false)
+	n, _, err := deadletter.CountUnevaluated(ctx, l.db, f.internal(), false)
 	return n, err
 }
 
@@ -31,5 +31,5 @@ const MaxGroups = deadletter.MaxDeadGroups
 //
 // Errors: [ErrBadFilter].
 func (l *Letters) Groups(ctx context.Context, f Filter) (groups []dlqtype.Group, more bool, err error) {
-	return deadletter.DeadGroups(ctx, l.db, f)
+	return deadletter.DeadGroups(ctx, l.db, f.internal())
 }

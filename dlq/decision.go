@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -60,7 +62,7 @@ func (d *Decided) Releases() []tree.StepRef { return slices.Clone(d.outlook.Rele
 func decided(r decision.Result, err error) (*Decided, error) {
 	return &Decided{
 		Matched: r.Matched, Changed: r.Changed, Finalizers: r.Finalizers, Cancelled: r.Cancelled, DeadParents: r.DeadParents, Orphans: r.Orphans,
-		Refused: r.Refused, Undecided: r.Undecided, LeftUndecided: r.LeftUndecided,
+		Refused: twin.Of[[]Refusal](r.Refused), Undecided: r.Undecided, LeftUndecided: r.LeftUndecided,
 		Expired: r.Expired, FailureJobs: r.FailureJobs, outlook: r.Outlook,
 	}, err
 }
@@ -69,30 +71,35 @@ func decided(r decision.Result, err error) (*Decided, error) {
 // them, and end as cancelled: their parents and dependents treat them as missing ([tree.OnMissing]). They stay as evidence, with
 // their errors and logs and regardless of retention; see [Letters.Dismissed]. Errors: [ErrNoReason].
 func (l *Letters) Dismiss(ctx context.Context, by By, d Decision) (*Decided, error) {
-	return decided(decision.Dismiss(ctx, l.db, decision.Request(d), by))
+	return decided(decision.Dismiss(ctx, l.db, twin.Of[decision.Request](d), by))
 }
 
 // Undismiss makes dismissed entries dead letters again. It refuses one whose parent or dependents have started without it or
 // were cancelled ([RefusedActedOn]). Retention applies again, counted from the job's death.
 func (l *Letters) Undismiss(ctx context.Context, by By, d Decision) (*Decided, error) {
-	return decided(decision.Undismiss(ctx, l.db, decision.Request(d), by))
+	return decided(decision.Undismiss(ctx, l.db, twin.Of[decision.Request](d), by))
 }
 
 // DeleteDismissed permanently removes dismissed entries, with their errors and logs.
 func (l *Letters) DeleteDismissed(ctx context.Context, by By, d Decision) (*Decided, error) {
-	return decided(decision.Delete(ctx, l.db, decision.Request(d), by))
+	return decided(decision.Delete(ctx, l.db, twin.Of[decision.Request](d), by))
 }
 
 // Complete ends dead letters as if their handlers had returned result, which is JSON; null means none. Their parents and
 // dependents go on with it. It is encrypted if the store has keys. This cannot be undone. Errors: [ErrBadResult].
 func (l *Letters) Complete(ctx context.Context, by By, d Decision, result json.RawMessage) (*Decided, error) {
-	return decided(decision.Complete(ctx, l.db, decision.Request(d), result, by))
+	return decided(decision.Complete(ctx, l.db, twin.Of[decision.Request](d), result, by))
 }
 
 // Dismissal is a dismissed dead letter.
-type Dismissal = decision.Dismissed
+type Dismissal struct {
+	Entry Entry     // as it was, without Orphan and PurgeAt
+	At    time.Time // when it was dismissed
+	By    By        // by whom and why
+}
 
 // Dismissed is [Letters.List] for dismissed entries. It ignores Page.Quick, and cannot select by cause ([ErrBadFilter]).
 func (l *Letters) Dismissed(ctx context.Context, f Filter, p Page) (list []Dismissal, next string, err error) {
-	return decision.List(ctx, l.db, f, deadletter.Page(p))
+	found, next, err := decision.List(ctx, l.db, f.internal(), deadletter.Page(p))
+	return twin.Of[[]Dismissal](found), next, err
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -42,7 +44,7 @@ func TestAFilterExcludesCauses(t *testing.T) {
 	require.ErrorIs(t, dlq.Filter{ExcludeCauses: []string{"poison"}}.Check(), dlq.ErrBadFilter)
 
 	for i, excluded := range [][]string{{causeOf[ids[0]], causeOf[ids[1]]}, {causeOf[ids[0]]}} {
-		b := k.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{ExcludeCauses: excluded}})
+		b := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{ExcludeCauses: excluded}})
 		k.RunBulk(b.ID)
 		left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 		require.NoError(t, err)

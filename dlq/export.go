@@ -20,13 +20,13 @@ type ExportOptions struct {
 // Export writes the dead letters that match f with their args, attempts and logs, oldest first and in constant memory, and
 // returns their number. One that exists throughout is written exactly once, and later deaths are left out. After an error, the
 // output is empty or ends with a line that does not parse. docs/reference/retention.md lists the fields. Errors: [ErrBadFilter].
-// With a [store.Store.Redacted] store, it fails rather than leave out the data of a hidden queue.
+// With a store.Store.Redacted store, it fails rather than leave out the data of a hidden queue.
 func (l *Letters) Export(ctx context.Context, w io.Writer, f Filter, o ExportOptions) (int64, error) {
 	format := export.JSONLines
 	if o.CSV {
 		format = export.CSV
 	}
-	return archive.Export(ctx, l.db, w, f, archive.Options{Format: format, Dismissed: o.Dismissed, Decrypt: o.Decrypt})
+	return archive.Export(ctx, l.db, w, f.internal(), archive.Options{Format: format, Dismissed: o.Dismissed, Decrypt: o.Decrypt})
 }
 
 // DecryptExport copies an export or archive in JSON Lines from r to w, with its payloads and logs as plaintext.

@@ -1,45 +1,87 @@
 package dlq
 
 import (
+	"encoding/json"
+	"time"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// Filter selects the dead letters that match every field that is set. The zero value matches all of them. Its IsZero
-// method reports whether no field is set, and its Check method validates it without using the database. Fields:
-//
-//   - IDs ([]tree.ID): at most [MaxFilterIDs] jobs, in any order. Nil matches any job; an empty list matches none.
-//   - Queue, Kind (string): the exact name.
-//   - Reason (tree.Reason): why the job died.
-//   - RootID, ParentID (tree.ID): the job's root or parent, which may be in any state.
-//   - Fingerprint (string): the complete [tree.Fingerprint] of the error.
-//   - Causes ([]string): at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches
-//     any job. An empty list matches none, and neither does an id that no dead letter has. A [dlqtype.Variant] has such an id too.
-//   - ExcludeCauses ([]string): at most [MaxFilterCauses] ids of causes that the job must not have. A retry still
-//     restores such a job along with an entry of its tree, unless the option Only is set. A delete, a dismissal, a completion and
-//     the end of an exemption fail with [ErrBadFilter] if no dead letter has one of the ids.
-//   - Orphans (bool): only jobs with an ancestor that has completed, was cancelled or no longer exists.
-//   - RootsOnly (bool): excludes children. A job that never had children is a root too.
-//   - Text (string): a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored.
-//   - Args (json.RawMessage): JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most
-//     [MaxFilterArgs] bytes. Args with a number that jsonb cannot represent never match.
-//   - Tags ([]string): tags that must all be present. The job may have others too.
-//   - Queues, Kinds, Fingerprints ([]string): the job must have one of the values. Nil matches any job; an empty list
-//     matches none. A list has at most [MaxFilterIDs] values, and none may be empty or zero.
-//   - Reasons ([]tree.Reason): likewise.
-//   - RootIDs, ParentIDs ([]tree.ID): likewise.
-//   - Subjects, Origins ([]string): likewise.
-//   - Impacts ([]tree.Impact): likewise, by the mapping of origins at the time of each read.
-//   - AllTexts ([]string): further values of Text, all of which must match.
-//   - AllArgs ([]json.RawMessage): further values of Args, all of which must match.
-//   - Where ([]string): conditions such as "args.site=7" or "log~accepted", all of which must hold (docs/reference/selecting.md).
-//     A job for which one cannot be evaluated never matches; [Letters.Unevaluated] counts those.
-//   - FailedAfter, FailedBefore (time.Time): bounds on when the job died, inclusive and exclusive respectively, in the
-//     years 1 to 9999. Zero means no bound.
-//   - MinAttempts, MaxAttempts (int): inclusive bounds on the attempts started. Zero means no bound.
-//   - Kept (*bool): whether the dead letter is exempt from retention. Nil matches both.
-//   - All (bool): confirms that every dead letter is intended; see [ErrAll]. It does not override the other fields.
-type Filter = deadletter.DeadFilter
+// Filter selects the dead letters that match every field that is set. The zero value matches all of them.
+type Filter struct {
+	// IDs has at most [MaxFilterIDs] jobs, in any order. Nil matches any job; an empty list matches none.
+	IDs []tree.ID `json:"ids,omitzero"`
+
+	Queue    string      `json:"queue,omitempty"`     // the exact name
+	Kind     string      `json:"kind,omitempty"`      // likewise
+	Reason   tree.Reason `json:"reason,omitempty"`    // why the job died
+	RootID   tree.ID     `json:"root_id,omitempty"`   // the job's root, which may be in any state
+	ParentID tree.ID     `json:"parent_id,omitempty"` // its parent, likewise
+
+	Fingerprint string `json:"fingerprint,omitempty"` // the complete [tree.Fingerprint] of the error
+
+	// Causes has at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches any job. An empty list matches
+	// none, and neither does an id that no dead letter has. A [dlqtype.Variant] has such an id too.
+	Causes []string `json:"causes,omitzero"`
+	// ExcludeCauses has at most [MaxFilterCauses] ids of causes that the job must not have. A retry still restores such a job along with an
+	// entry of its tree, unless the option Only is set. A delete, a dismissal, a completion and the end of an exemption fail with [ErrBadFilter]
+	// if no dead letter has one of the ids.
+	ExcludeCauses []string `json:"exclude_causes,omitempty"`
+
+	// Orphans selects only jobs with an ancestor that has completed, was cancelled or no longer exists.
+	Orphans bool `json:"orphans,omitempty"`
+	// RootsOnly excludes children. A job that never had children is a root too.
+	RootsOnly bool `json:"roots_only,omitempty"`
+	// Text is a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored, by Unicode simple folding,
+	// whatever the database's locale.
+	Text string `json:"text,omitempty"`
+	// Args is JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most [MaxFilterArgs] bytes. Args with a number that
+	// jsonb cannot represent never match.
+	Args json.RawMessage `json:"args,omitempty"`
+	Tags []string        `json:"tags,omitempty"` // tags that must all be present. The job may have others too.
+
+	// The job must have one of the values in each of these lists. Nil matches any job; an empty list matches none. A list has at most
+	// [MaxFilterIDs] values, and none may be empty or zero.
+	Queues       []string      `json:"queues,omitzero"`
+	Kinds        []string      `json:"kinds,omitzero"`
+	Reasons      []tree.Reason `json:"reasons,omitzero"`
+	Fingerprints []string      `json:"fingerprints,omitzero"`
+	RootIDs      []tree.ID     `json:"root_ids,omitzero"`
+	ParentIDs    []tree.ID     `json:"parent_ids,omitzero"`
+	Subjects     []string      `json:"subjects,omitzero"`
+	Origins      []string      `json:"origins,omitzero"`
+	Impacts      []tree.Impact `json:"impacts,omitzero"` // by the mapping of origins at the time of each read
+
+	AllTexts []string          `json:"all_texts,omitempty"` // further values of Text, all of which must match
+	AllArgs  []json.RawMessage `json:"all_args,omitempty"`  // further values of Args, all of which must match
+
+	// Where lists conditions such as "args.site=7" or "log~accepted", all of which must hold (docs/reference/selecting.md). A job for which one
+	// cannot be evaluated never matches; [Letters.Unevaluated] counts those.
+	Where []string `json:"where,omitempty"`
+
+	// FailedAfter (inclusive) and FailedBefore (exclusive) bound when the job died, in the years 1 to 9999. Zero means no bound.
+	FailedAfter  time.Time `json:"failed_after,omitzero"`
+	FailedBefore time.Time `json:"failed_before,omitzero"`
+
+	MinAttempts int `json:"min_attempts,omitempty"` // of the attempts started, inclusive; zero: no bound
+	MaxAttempts int `json:"max_attempts,omitempty"` // likewise
+
+	Kept *bool `json:"kept,omitempty"` // whether the dead letter is exempt from retention. Nil matches both.
+
+	// All confirms that every dead letter is intended; see [ErrAll]. It does not override the other fields.
+	All bool `json:"all,omitempty"`
+}
+
+// IsZero reports whether no field is set, not even All.
+func (f Filter) IsZero() bool { return f.internal().IsZero() }
+
+// Check validates the filter without using the database. Errors: [ErrBadFilter].
+func (f Filter) Check() error { return f.internal().Check() }
+
+func (f Filter) internal() deadletter.DeadFilter { return twin.Of[deadletter.DeadFilter](f) }
 
 // Limits of a [Filter].
 const (

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,7 +21,7 @@ const MaxErrors = jobsql.MaxPage
 // Letter is a complete dead letter.
 type Letter struct {
 	// JobRow holds the stored job. Args is preserved byte for byte.
-	JobRow
+	storetype.JobRow
 	// DeadFor is the time since the job died, by the database clock.
 	DeadFor time.Duration
 	// Orphan reports whether an ancestor has completed, was cancelled or no longer exists. A retry must then reopen that
@@ -30,7 +31,7 @@ type Letter struct {
 	// not purged before its children.
 	PurgeAt *time.Time
 	// Errors lists up to MaxErrors failed attempts, newest first, including those from before earlier restores.
-	Errors []AttemptError
+	Errors []storetype.AttemptError
 }
 
 // Get returns one dead letter. If id is not in the dead-letter queue, the error wraps [ErrNotFound] and
@@ -42,7 +43,7 @@ func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 		return nil, fmt.Errorf("job %d: %w, and neither live nor in the history", id, ErrNotFound)
 	case err != nil:
 		return nil, err
-	case job.Place != PlaceDead || job.FailedAt == nil:
+	case job.Place != storetype.PlaceDead || job.FailedAt == nil:
 		return nil, fmt.Errorf("job %d: %w: it is %s", id, ErrNotFound, job.State)
 	}
 	standings, err := deadletter.ReadStandings(ctx, l.db, id)

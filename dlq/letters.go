@@ -3,6 +3,7 @@ package dlq
 import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -19,17 +20,16 @@ type sealed = pgdb.Store
 // New returns a Letters for st, which must not be nil. It does not need to be closed.
 func New(st Store) *Letters { return &Letters{db: pgdb.Of(st)} }
 
-// By identifies the actor of a change and the reason for it, for the audit log. Its Check method validates it. Fields:
-//
-//   - Actor (string): a person or a program, in at most [MaxActorBytes]. Required.
-//   - Reason (string): at most [MaxReasonBytes]. Optional.
+// By identifies the Actor of a change and the Reason for it, for the audit log. See [storetype.By].
 type By = storetype.By
-
-// Limits of a [By], in bytes.
-const (
-	MaxActorBytes  = storetype.MaxActorBytes  // 256
-	MaxReasonBytes = storetype.MaxReasonBytes // 2,048
-)
 
 // MaxEntries is the maximum number of dead letter ids per call: 10,000.
 const MaxEntries = deadletter.MaxRestoreEntries
+
+// reporting returns a caller's progress function as one for the protocols' twin of its argument. Nil stays nil.
+func reporting[Internal, Public any](progress func(Public)) func(Internal) {
+	if progress == nil {
+		return nil
+	}
+	return func(v Internal) { progress(twin.Of[Public](v)) }
+}

@@ -2,10 +2,13 @@ package dlq
 
 import (
 	"context"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/store/storetype"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Page sizes of [Letters.List].
@@ -18,35 +21,29 @@ const (
 // sort order.
 var ErrBadCursor = deadletter.ErrBadCursor
 
-// Entry is one dead letter in a list. Fields:
-//
-//   - ID, RootID, ParentID (tree.ID): the job, its tree and its parent. ParentID is zero for a root.
-//   - Kind, Queue (string): the job's kind and queue.
-//   - Reason (tree.Reason): why it died.
-//   - Fingerprint (string): the [tree.Fingerprint] of Error. It is empty for a row that was inserted manually.
-//   - Error (string): the last error, if any, in at most [tree.MaxErrorBytes].
-//   - FailedAt (time.Time): when it died.
-//   - DeadFor (time.Duration): the time since FailedAt, by the database clock.
-//   - Attempt, MaxAttempts (int): the attempts started, and the attempts allowed.
-//   - Lost (int): how often a worker died while running it.
-//   - WorkerID (tree.WorkerID): the last worker to run it, or zero if unknown.
-//   - Version (string): the application's version in its last attempt, or empty if unknown.
-//   - CreatedAt (time.Time): when it was inserted.
-//   - DroppedKey (string): its former dedup key, if any.
-//   - Counters (embedded [Counters]): its children by state, as Pending, Completed, Dead, Cancelled and Removed.
-//   - Tags ([]string): the job's tags.
-//   - Subject, Origin (string), Impact (tree.Impact): as in [JobRow].
-//   - Kept (bool): whether it is exempt from retention.
-//   - Orphan (bool), PurgeAt (*time.Time): as in [Letter].
-type Entry = deadletter.DeadRow
-
-// Counters counts a job's direct children. Fields, all of type int:
-//
-//   - Pending: not yet settled.
-//   - Completed, Cancelled: ended in that state.
-//   - Dead: in the dead-letter queue.
-//   - Removed: deleted from the dead-letter queue.
-type Counters = storetype.Counters
+// Entry is one dead letter in a list.
+type Entry struct {
+	ID, RootID, ParentID tree.ID       // the job, its tree and its parent. ParentID is zero for a root.
+	Kind, Queue          string        // the job's kind and queue
+	Reason               tree.Reason   // why it died
+	Fingerprint          string        // the [tree.Fingerprint] of Error. It is empty for a row that was inserted manually.
+	Error                string        // the last error, if any, in at most [tree.MaxErrorBytes]
+	FailedAt             time.Time     // when it died
+	DeadFor              time.Duration // the time since FailedAt, by the database clock
+	Attempt, MaxAttempts int           // the attempts started, and the attempts allowed
+	Lost                 int           // how often a worker died while running it
+	WorkerID             tree.WorkerID // the last worker to run it, or zero if unknown
+	Version              string        // the application's version in its last attempt, or empty if unknown
+	CreatedAt            time.Time     // when it was inserted
+	DroppedKey           string        // its former dedup key, if any
+	storetype.Counters                 // its children by state
+	Tags                 []string      // the job's tags
+	Subject, Origin      string        // as in [storetype.JobRow]
+	Impact               tree.Impact   // likewise
+	Kept                 bool          // whether it is exempt from retention
+	Orphan               bool          // as in [Letter]
+	PurgeAt              *time.Time    // likewise
+}
 
 // Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
 type Page struct {
@@ -77,5 +74,6 @@ func (p Page) Check() error {
 //
 // Errors: [ErrBadFilter], [ErrBadCursor].
 func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, next string, err error) {
-	return deadletter.List(ctx, l.db, f, deadletter.Page(p))
+	rows, next, err := deadletter.List(ctx, l.db, f.internal(), deadletter.Page(p))
+	return twin.Of[[]Entry](rows), next, err
 }

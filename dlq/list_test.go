@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -86,11 +87,11 @@ func TestEntriesShowWhatDiedAndWhy(t *testing.T) {
 	require.Equal(t, dlq.Entry{
 		ID: 2, RootID: 1, ParentID: 1, Kind: "k2", Queue: "q2", Reason: tree.ReasonLost, Error: "gone", FailedAt: e.FailedAt,
 		DeadFor: e.DeadFor, Attempt: 3, MaxAttempts: 4, Lost: 2, WorkerID: 8, CreatedAt: at.In(e.CreatedAt.Location()), DroppedKey: "d",
-		Counters: dlq.Counters{Completed: 5, Cancelled: 6, Removed: 7}, Tags: []string{"a", "b"}, Kept: true, Impact: tree.ImpactNone,
+		Counters: storetype.Counters{Completed: 5, Cancelled: 6, Removed: 7}, Tags: []string{"a", "b"}, Kept: true, Impact: tree.ImpactNone,
 	}, e)
 	require.Equal(t, dlq.Entry{
 		ID: 1, RootID: 1, Kind: "k", Queue: "q", Reason: tree.ReasonFatal, FailedAt: got[0].FailedAt, DeadFor: got[0].DeadFor,
-		MaxAttempts: 10, CreatedAt: got[0].CreatedAt, Counters: dlq.Counters{Dead: 1}, Impact: tree.ImpactNone,
+		MaxAttempts: 10, CreatedAt: got[0].CreatedAt, Counters: storetype.Counters{Dead: 1}, Impact: tree.ImpactNone,
 	}, got[0], "unset fields are zero")
 }
 

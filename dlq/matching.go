@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
 )
 
 // RetryMatching retries the dead letters that match f when it is called, oldest first, in batches of 5,000.
@@ -16,20 +17,25 @@ import (
 //
 // Rejected signal steps that match stay dead ([RefusedRejected]), unless f selects by id, tree, parent, queue, kind, reason or error.
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
-	return deadletter.RetryMatching(ctx, l.db, f, o, by, progress)
+	var report func(deadletter.Restored)
+	if progress != nil {
+		report = func(r deadletter.Restored) { progress(*newRetried(&r)) }
+	}
+	out, err := deadletter.RetryMatching(ctx, l.db, f.internal(), o.internal(), by, report)
+	return newRetried(out), err
 }
 
 // DeleteMatching deletes the dead letters that match f when it is called, oldest first. Batching, progress and
 // errors are as for [Letters.RetryMatching].
 func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress func(Deleted)) (*Deleted, error) {
-	return deadletter.DeleteMatching(ctx, l.db, f, by, progress)
+	return twin.Result[*Deleted](deadletter.DeleteMatching(ctx, l.db, f.internal(), by, reporting[deadletter.Deleted](progress)))
 }
 
 // KeepMatching exempts the dead letters that match f from retention, or removes the exemption if keep is false.
 // It works in batches like [Letters.RetryMatching] and returns the number changed. Rows locked by other
 // transactions are skipped and counted in the error; see [Letters.Keep].
 func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, progress func(changed int)) (changed int, err error) {
-	return deadletter.KeepMatching(ctx, l.db, f, keep, by, progress)
+	return deadletter.KeepMatching(ctx, l.db, f.internal(), keep, by, progress)
 }
 
 // PlanEntries is the maximum number of refusals and roots that a [Plan] lists: 10,000.
@@ -38,5 +44,6 @@ const PlanEntries = MaxEntries
 // PlanMatching reports what retrying all matches of f would do, and their number, from one snapshot. It writes nothing,
 // and takes time in proportion to the number of matches. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
-	return deadletter.PreviewMatching(ctx, l.db, f, o)
+	planned, matched, err := deadletter.PreviewMatching(ctx, l.db, f.internal(), o.internal())
+	return newPlan(planned), matched, err
 }

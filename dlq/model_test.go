@@ -330,7 +330,7 @@ func (m *model) act(t *rapid.T, f dlq.Filter) {
 	plan, matched, err := m.PlanMatching(ctx, dlq.Options{}, f)
 	require.NoError(t, err)
 	require.EqualValues(t, len(want), matched)
-	requireRetried(t, retried, &plan.Restored)
+	requireRetried(t, retried, &plan.Retried)
 
 	left := map[tree.ID]bool{}
 	for _, l := range m.matching(dlq.Filter{}) {

@@ -21,7 +21,7 @@ const (
 //
 // Called at every start of a program, it would undo an operator's change. Use Config.Retention of package engine/service for that.
 //
-// A pass purges at most 1,000 dead letters of a queue ([deadletter.PurgeLimit]), so that its locks are brief and every queue
+// A pass purges at most 1,000 dead letters of a queue, so that its locks are brief and every queue
 // gets its turn.
 func (l *Letters) SetRetention(ctx context.Context, by By, queue string, keep time.Duration) (bool, error) {
 	return deadletter.SetDeadRetention(ctx, l.db, queue, &keep, by)
@@ -41,7 +41,7 @@ func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.
 
 // Keep exempts dead letters from retention until [Letters.Unkeep] is called. It ignores ids that are not dead letters,
 // and returns the number changed, even with an error. Rows that another transaction keeps locked for two seconds are
-// skipped and reported with [*store.LockedError]; the others are still changed.
+// skipped and reported with [*storetype.LockedError]; the others are still changed.
 func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
 	return deadletter.KeepDead(ctx, l.db, ids, true, by)
 }

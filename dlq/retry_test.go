@@ -77,7 +77,7 @@ func TestPlanPredictsTheRetryAndWritesNothing(t *testing.T) {
 	require.NoError(t, err)
 	actual := *got
 	actual.Roots, actual.Woken, actual.Workers = plan.Roots, plan.Woken, plan.Workers
-	require.Equal(t, plan.Restored, actual)
+	require.Equal(t, plan.Retried, actual)
 }
 
 func TestRetryRollsBackWithTheCallersTransaction(t *testing.T) {

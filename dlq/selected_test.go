@@ -10,8 +10,10 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +42,7 @@ func TestBulkLeavesADeadLetterThatComesToMatch(t *testing.T) {
 			for _, n := range confirmed {
 				other := k.InsertDead(w, n+1)[0]
 				c.leave(other)
-				b := k.MustStartBulk(dlq.BulkSpec{Kind: kind, Filter: c.filter})
+				b := k.MustStartBulk(bulk.Spec{Kind: kind, Filter: twin.Of[deadletter.DeadFilter](c.filter)})
 				c.join(other)
 				done := k.RunBulk(b.ID)
 				require.EqualValues(t, n, done.Matched, name)

@@ -44,7 +44,8 @@ func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retri
 	if t.tx == nil {
 		return &Retried{}, errNoTx
 	}
-	return deadletter.RestoreTx(ctx, t.db, t.tx, ids, o, by)
+	out, err := deadletter.RestoreTx(ctx, t.db, t.tx, ids, o.internal(), by)
+	return newRetried(out), err
 }
 
 // Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
@@ -53,10 +54,10 @@ func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	if t.tx == nil {
 		return errNoTx
 	}
-	return notFound(id, deadletter.EditDeadTx(ctx, t.db, t.tx, id, edit, by))
+	return notFound(id, deadletter.EditDeadTx(ctx, t.db, t.tx, id, edit.internal(), by))
 }
 
 // Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
 func (l *Letters) Wake(ctx context.Context, r *Retried) error {
-	return deadletter.AfterRestore(ctx, l.db, r)
+	return deadletter.AfterRestore(ctx, l.db, r.internal())
 }

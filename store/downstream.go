@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -124,7 +125,7 @@ func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (Downst
 	}
 	return DownstreamPlan{
 		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, Digest: p.Digest(), planned: p, findings: p.Findings.All,
-		LeftOut: pgdb.Column(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
+		LeftOut: twin.Of[[]DownstreamRefusal](p.LeftOut),
 	}, nil
 }
 
@@ -146,5 +147,5 @@ func (s *Store) StartDownstream(ctx context.Context, plan DownstreamPlan, by By)
 	if err := plan.planned.Recheck(ctx, s.db); err != nil {
 		return nil, err
 	}
-	return bulk.StartParts(ctx, s.db, []bulk.Part{plan.planned.Part}, nil, by)
+	return twin.Result[*dlq.Bulk](bulk.StartParts(ctx, s.db, []bulk.Part{plan.planned.Part}, nil, by))
 }

@@ -3,29 +3,36 @@ package store
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/twin"
+	"github.com/coppicehq/coppice/store/storetype"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// JobEditSpec describes an edit of live jobs. Either Edits or Filter must be set. An edit is a
-// dlq.Edit without StepDone and Move. The Check method validates the spec. Fields:
-//
-//   - Edits (map[tree.ID]dlq.Edit): an edit for each job.
-//   - Filter ([storetype.JobFilter]): selects the jobs to which Edit applies. Those that are running are counted and left as they are.
-//   - Edit (dlq.Edit): the edit for all matches of Filter.
-//   - SkipUnavailable (bool): a job in Edits that is running or has ended is left out, as with a filter, and is not an error.
-//   - DryRun (bool): writes nothing.
-//   - MaxMatched (*int64): if not nil and more jobs match, nothing is changed and the error wraps [dlq.ErrTooManyMatches].
-type JobEditSpec = deadletter.LiveEditSpec
+// JobEditSpec describes an edit of live jobs. Either Edits or Filter must be set. An edit must have no StepDone and no Move.
+type JobEditSpec struct {
+	Edits           map[tree.ID]dlq.Edit // an edit for each job
+	Filter          storetype.JobFilter  // selects the jobs to which Edit applies. Those that are running are counted and left as they are.
+	Edit            dlq.Edit             // the edit for all matches of Filter
+	SkipUnavailable bool                 // a job in Edits that is running or has ended is left out, as with a filter, and is not an error
+	DryRun          bool                 // writes nothing
+	MaxMatched      *int64               // if not nil and more jobs match, nothing is changed and the error wraps [dlq.ErrTooManyMatches]
+}
 
-// JobsEdited is the result of [Store.EditJobs]. Fields:
-//
-//   - Matched (int): the jobs selected.
-//   - Running (int): those that were left out because a worker has claimed them.
-//   - Changed (int): those in which the edit changes a value. Hidden or encrypted args always count as changed.
-//   - Written (int): the changed jobs that were written; zero in a dry run.
-//   - DedupKeys (int): the jobs that get other args and keep a dedup key.
-//   - Diffs ([]dlq.EditDiff): the changes to the first 100.
-type JobsEdited = deadletter.LiveEdited
+// Check validates the spec without using the database.
+func (s *JobEditSpec) Check() error { return twin.Of[*deadletter.LiveEditSpec](s).Check() }
+
+// JobsEdited is the result of [Store.EditJobs].
+type JobsEdited struct {
+	Matched   int                // the jobs selected
+	Running   int                // those that were left out because a worker has claimed them
+	Changed   int                // those in which the edit changes a value. Hidden or encrypted args always count as changed.
+	Written   int                // the changed jobs that were written; zero in a dry run
+	DedupKeys int                // the jobs that get other args and keep a dedup key
+	Diffs     []dlqtype.EditDiff // the changes to the first 100
+}
 
 // ErrJobRunning is wrapped by the error for an edit that names a job which is running, or which a worker has prefetched.
 var ErrJobRunning = deadletter.ErrRunning
@@ -39,5 +46,6 @@ var ErrEditRefused = deadletter.ErrEditRefused
 //
 // Errors: [ErrAllJobs], [ErrBadFilter], [ErrEditRefused], [ErrJobRunning], [*NotLiveError], dlq.ErrBadPatch, dlq.ErrEncrypted.
 func (s *Store) EditJobs(ctx context.Context, spec JobEditSpec, by By) (JobsEdited, error) {
-	return deadletter.EditLive(ctx, s.db, spec, by)
+	edited, err := deadletter.EditLive(ctx, s.db, twin.Of[deadletter.LiveEditSpec](spec), by)
+	return JobsEdited(edited), err
 }

@@ -4,8 +4,12 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/util/twin"
+	"github.com/coppicehq/coppice/store/storetype"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Kinds of bulk operation on live jobs and trees.
@@ -21,23 +25,26 @@ const (
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
 var ErrAllJobs = control.ErrAllJobs
 
-// JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
-//
-//   - Kind ([dlqtype.BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove].
-//   - Scope ([Scope]): [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees.
-//   - Filter ([storetype.JobFilter]): the selection. Exactly one of Filter and IDs must be set.
-//   - IDs ([]tree.ID): at most [dlq.MaxBulkIDs] jobs. A tree may be named by any of its jobs.
-//   - Priority (int): for BulkPriority.
-//   - To ([storetype.MoveTarget]): for BulkMove, which may fail with [ErrMoveRefused].
-//   - Pace (float64): jobs per second, from one per day to [dlq.MaxBulkPace]; zero means no limit. A cancelled tree or branch
-//     counts as one.
-//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [dlq.ErrTooManyMatches].
-//   - Owner (string): stored with the operation, for a front end that decides who may control it.
-type JobBulkSpec = bulk.JobBulkSpec
+// JobBulkSpec defines a bulk operation on live jobs or trees.
+type JobBulkSpec struct {
+	Kind     dlqtype.BulkKind    // [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove]
+	Scope    storetype.Scope     // [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees
+	Filter   storetype.JobFilter // the selection. Exactly one of Filter and IDs must be set.
+	IDs      []tree.ID           // at most [dlq.MaxBulkIDs] jobs. A tree may be named by any of its jobs.
+	Priority int                 // for BulkPriority
+	// Pace is jobs per second, from one per day to [dlq.MaxBulkPace]; zero means no limit. A cancelled tree or branch counts as one.
+	Pace       float64
+	MaxMatched *int64               // if not nil and more entries match, nothing is changed and the error wraps [dlq.ErrTooManyMatches]
+	Owner      string               // stored with the operation, for a front end that decides who may control it
+	To         storetype.MoveTarget // for BulkMove, which may fail with [ErrMoveRefused]
+}
+
+// Check validates the spec without using the database.
+func (s JobBulkSpec) Check() error { return bulk.JobBulkSpec(s).Check() }
 
 // StartJobBulk starts a bulk operation on live jobs or trees. It stores the ids that match now: jobs that match later are
 // not included, and those that stop matching still are. Reapers or [dlq.Letters.Run] do the work, so it outlives the caller.
 // Errors: [ErrAllJobs], [ErrBadFilter]; [*storetype.HasChildrenError] if [ScopeJob] is to cancel a job with live children.
 func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*dlq.Bulk, error) {
-	return bulk.StartJobBulk(ctx, s.db, spec, by)
+	return twin.Result[*dlq.Bulk](bulk.StartJobBulk(ctx, s.db, bulk.JobBulkSpec(spec), by))
 }

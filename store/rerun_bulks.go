@@ -9,7 +9,9 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -77,7 +79,9 @@ func (p RerunBulkPlan) Findings() []tree.Finding { return slices.Clone(p.finding
 
 // Err returns an error if the plan refuses a tree, unless that has been rerun already, was given up or needs a dismissed job. The Err
 // method of the [dlq.Bulk] does the same.
-func (p RerunBulkPlan) Err() error { return bulk.RerunPlanError(rerun.Shortfall(p.RefusedBy)) }
+func (p RerunBulkPlan) Err() error {
+	return bulk.RerunPlanError(rerun.Shortfall(twin.Of[map[deadletter.RefusedBecause]int64](p.RefusedBy)))
+}
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.
@@ -89,7 +93,8 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 	return RerunBulkPlan{
 		Jobs: p.Jobs, Unevaluated: p.Unevaluated, Trees: p.Trees, Unchecked: p.Unchecked,
 		Repeated: p.Repeated, Reused: p.Reused, OnceOnly: p.OnceOnly, First: pgdb.Column(p.First, newRerun),
-		Refused: p.Refused, RefusedBy: p.RefusedBy, Refusals: p.Refusals, Warnings: p.Warnings,
+		Refused: p.Refused, RefusedBy: twin.Of[map[dlq.RefusedBecause]int64](p.RefusedBy),
+		Refusals: twin.Of[[]dlq.Refusal](p.Refusals), Warnings: p.Warnings,
 		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters, Outdates: p.Outdates,
 		findings: p.Findings.All,
 	}, nil
@@ -103,5 +108,5 @@ func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (
 	if err != nil {
 		return nil, err
 	}
-	return bulk.StartRerun(ctx, s.db, p, by)
+	return twin.Result[*dlq.Bulk](bulk.StartRerun(ctx, s.db, p, by))
 }

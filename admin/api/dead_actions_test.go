@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -58,7 +59,7 @@ func TestRetryRequeuesOnceAndSaysSo(t *testing.T) {
 	require.EqualValues(t, 1, requeued.Load())
 	require.Equal(t, []any{tree.Scheduled, 7}, []any{f.MustJob(ids[0]).State, f.MustJob(ids[0]).Priority})
 	repeat := f.retry(object{"ids": []tree.ID{ids[0], 4711}})
-	require.Equal(t, []any{false, 0, 2}, []any{repeat.Requeued, repeat.Jobs, repeat.Refused[dlq.RefusedNotDead]})
+	require.Equal(t, []any{false, 0, 2}, []any{repeat.Requeued, repeat.Jobs, repeat.Refused[deadletter.RefusedNotDead]})
 	require.Equal(t, "ann fixed", f.QueryText(`SELECT actor || ' ' || reason FROM coppice.audit`))
 
 	for _, body := range []object{

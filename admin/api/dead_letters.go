@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/store/storetype"
 )
 
 func (s *server) deadLetterRoutes() {
@@ -56,7 +56,7 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 
 func getDeadLetter(ctx context.Context, c *call, in *getJobInput) (view.Job, error) {
 	job, err := getJob(ctx, c, in)
-	if err == nil && job.Place != dlq.PlaceDead {
+	if err == nil && job.Place != storetype.PlaceDead {
 		err = problemNotDead.errorf("job %d is not a dead letter: it is %s", job.ID, job.State)
 	}
 	return job, err

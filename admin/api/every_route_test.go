@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
@@ -104,7 +106,7 @@ func (f *fixture) seedTwoQueues() (ids []tree.ID) {
 	insert(in("payroll"))
 	insert(in("mail").Add(in("mail")))
 	require.NoError(f.t, dlq.New(f.Store).Edit(f.t.Context(), storetest.Actor(), ids[0], dlq.Edit{Args: mustJSON(f.t, secretArgs{secret + "2"})}))
-	bulk := f.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Text: secret}})
+	bulk := f.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Text: secret}})
 	_, err = dlq.New(f.Store).Cancel(f.t.Context(), storetest.Actor(), bulk.ID)
 	require.NoError(f.t, err)
 	for queue, args := range map[string]any{"mail": object{}, "payroll": secretArgs{secret}} {

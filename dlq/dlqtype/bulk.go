@@ -17,7 +17,9 @@ type BulkState string
 // Ended reports whether the state is final.
 func (s BulkState) Ended() bool { return s == "stopped" || s == "cancelled" || s == "done" }
 
-// JobBulk holds the parameters that only a bulk operation on live jobs or trees has. They are as in store.JobBulkSpec.
+// JobBulk holds the parameters that only a bulk operation on live jobs or trees has, as in store.JobBulkSpec. The entries of such an
+// operation are the selected jobs or trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without
+// their descendants, cancelled.
 type JobBulk struct {
 	Scope    storetype.Scope      `json:"scope"`              // whether the entries are jobs, branches or trees
 	Priority int                  `json:"priority,omitempty"` // for store.BulkPriority

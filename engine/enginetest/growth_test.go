@@ -21,7 +21,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -165,11 +164,11 @@ func (s *site) work(_ context.Context, job *engine.Job[stamped]) (string, error)
 	return "ok", nil
 }
 
-func (s *site) runBulk(b *bulk.Bulk, err error) {
+func (s *site) runBulk(b *dlq.Bulk, err error) {
 	s.t.Helper()
 	require.NoError(s.t, err)
 	require.Positive(s.t, b.Matched)
-	s.must(bulk.Run(s.t.Context(), pgdb.Of(s.store), b.ID, nil))
+	s.must(s.letters.Run(s.t.Context(), b.ID, nil))
 	s.RunUntilBlocked(s.t)
 }
 

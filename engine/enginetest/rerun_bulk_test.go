@@ -8,22 +8,19 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // rerunAll runs a bulk rerun. Its canary is larger than the selection, so that it lists all new trees.
-func (r *reruns) rerunAll(spec store.RerunBulkSpec) *bulk.Bulk {
+func (r *reruns) rerunAll(spec store.RerunBulkSpec) *dlq.Bulk {
 	r.t.Helper()
-	spec.Canary = &bulk.Canary{Trees: 100}
+	spec.Canary = &dlq.Canary{Trees: 100}
 	b, err := r.store.StartRerunBulk(r.t.Context(), spec, r.by)
 	require.NoError(r.t, err)
-	b, err = bulk.Run(r.t.Context(), pgdb.Of(r.store), b.ID, nil)
+	b, err = dlq.New(r.store).Run(r.t.Context(), b.ID, nil)
 	require.NoError(r.t, err)
 	r.run = 2
 	return b
@@ -56,7 +53,7 @@ func TestBulkRerunFollowsTheRulesOfASingleRerun(t *testing.T) {
 
 	spec.Where = []string{`key=["a","b"]`}
 	b := r.rerunAll(spec)
-	want := map[deadletter.RefusedBecause]int64{"once_only": 1, "not_ended": 1, "no_such_job": 1, "not_repeatable": 1, "undone": 1, "dismissed": 1}
+	want := map[dlq.RefusedBecause]int64{"once_only": 1, "not_ended": 1, "no_such_job": 1, "not_repeatable": 1, "undone": 1, "dismissed": 1}
 	require.Equal(t, want, b.RefusedBy, b.Refusals)
 	require.Len(t, b.CanaryTrees, 2)
 	r.finish(b.CanaryTrees[0], "[a1 b2(a1) c2(b2(a1))]")

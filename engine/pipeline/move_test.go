@@ -39,7 +39,7 @@ func TestItemsFollowARunThatWasMovedBeforeTheyExisted(t *testing.T) {
 		require.ErrorContains(t, err, ".args.Text", "the stage would not read that field")
 
 		to := storetype.MoveTarget{Queue: "cpu"}
-		plan, err := bulk.CountJobBulk(k.ctx, pgdb.Of(k.Store()), store.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeTree, IDs: []tree.ID{id}, To: to})
+		plan, err := bulk.CountJobBulk(k.ctx, pgdb.Of(k.Store()), bulk.JobBulkSpec{Kind: store.BulkMove, Scope: store.ScopeTree, IDs: []tree.ID{id}, To: to})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, plan.Pipelines)
 		_, err = k.Store().Move(k.ctx, id, store.ScopeTree, to, by)

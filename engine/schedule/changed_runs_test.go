@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -32,7 +33,7 @@ func (f *fixture) renameKind(from, to string) {
 }
 
 func (f *fixture) removedKinds(dead tree.ID) []string {
-	plan, err := dlq.New(f.client.Store()).Plan(f.t.Context(), dlq.Options{}, dead)
+	plan, err := deadletter.Preview(f.t.Context(), pgdb.Of(f.client.Store()), []tree.ID{dead}, deadletter.RestoreOptions{})
 	require.NoError(f.t, err)
 	return deadletter.SideEffectsOf(plan).RemovedKinds
 }

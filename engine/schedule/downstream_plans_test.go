@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -111,7 +110,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			r.nights(1)
 			first := r.tree("s", 1)
 			spec := store.RerunBulkSpec{Where: []string{"schedule=s"}}
-			rerunAll := func() *bulk.Bulk {
+			rerunAll := func() *dlq.Bulk {
 				b, err := r.client.Store().StartRerunBulk(r.t.Context(), spec, ann())
 				require.NoError(r.t, err)
 				r.finish(b.ID)
@@ -123,7 +122,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			}
 			r.requireDone("pay1")
 			r.failing = ""
-			require.EqualValues(r.t, 1, rerunAll().RefusedBy[rerun.RefusedCutShort])
+			require.EqualValues(r.t, 1, rerunAll().RefusedBy[dlq.RefusedCutShort])
 			r.requireDone("")
 			r.plan(store.DownstreamSpec{Tree: first}, "")
 			spec.Again = true

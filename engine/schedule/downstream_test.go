@@ -213,13 +213,13 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			r.work()
 			for range 2 {
 				spec := r.fromLoad()
-				require.Equal(r.t, deadletter.RefusedOnceOnly, r.plan(spec, "load1 sum1 mail1").LeftOut[0].Because)
+				require.Equal(r.t, dlq.RefusedOnceOnly, r.plan(spec, "load1 sum1 mail1").LeftOut[0].Because)
 				spec.RepeatOnceOnly = true
 				r.plan(spec, wholeChain)
 				r.expire()
 			}
 			spec := store.DownstreamSpec{Tree: r.tree("s", 2), FromKey: "load"}
-			require.Equal(r.t, deadletter.RefusedDismissed, r.plan(spec, "load2").LeftOut[0].Because)
+			require.Equal(r.t, dlq.RefusedDismissed, r.plan(spec, "load2").LeftOut[0].Because)
 			spec.Skip = []string{"report:mail"}
 			r.repair(spec, "load2<sum2<copy2")
 		},

@@ -71,8 +71,8 @@ func TestRetriedRunsGoByPeriod(t *testing.T) { //nolint:tparallel // the scenari
 		"in a canary": func(f *fixture) {
 			runs := f.failInOrder(document, 3, 2, 4, 1)
 			f.exec(`UPDATE coppice.dead_jobs SET kind = 'late' WHERE root_id = $1`, int64(runs[2]))
-			spec := dlq.BulkSpec{Kind: bulk.KindRetry, Filter: all, Canary: &bulk.Canary{Trees: 2, Share: 1}}
-			plan, err := bulk.PlanCanary(f.t.Context(), pgdb.Of(f.client.Store()), spec)
+			spec := dlq.BulkSpec{Kind: bulk.KindRetry, Filter: all, Canary: &dlq.Canary{Trees: 2, Share: 1}}
+			plan, err := dlq.New(f.client.Store()).PlanCanary(f.t.Context(), spec)
 			require.NoError(f.t, err)
 			require.Equal(f.t, []string{"late"}, plan.MissedKinds)
 			require.Equal(f.t, runs[:2], f.stepInTurn(spec))

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // FuzzFilter checks that no value is dropped: a filter with one is rejected, or narrower than none.
@@ -41,7 +41,7 @@ func TestFilterBoundsAllHold(t *testing.T) {
 	values := ops.Values{"since": {"2026-12-26", "10h"}, "until": {"now", "2027-01-01"}, "args": {"1"}}
 	f, err := ops.ParseDeadFilter(values, now)
 	require.NoError(t, err)
-	require.Equal(t, dlq.Filter{FailedAfter: now.Add(-9 * time.Hour), FailedBefore: now, AllArgs: []json.RawMessage{[]byte("1")}}, f)
+	require.Equal(t, deadletter.DeadFilter{FailedAfter: now.Add(-9 * time.Hour), FailedBefore: now, AllArgs: []json.RawMessage{[]byte("1")}}, f)
 	f, err = ops.ParseDeadFilter(values, now.Add(2*time.Hour))
 	require.NoError(t, err)
 	require.Equal(t, now.Add(-8*time.Hour), f.FailedAfter, "which bound is tighter depends on the clock")

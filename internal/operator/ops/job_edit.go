@@ -26,9 +26,9 @@ func (s *Session) PlanJobEdit(ctx context.Context, sel JobSelection, e Edit) (*P
 	}
 	within := slices.Concat(sel.IDs, pgdb.SliceOf(sel.Filter.RootID))
 	p, err := planNodes(ctx, s, within, (*view.Edit).Add, func(node *Session, own []tree.ID) (*Plan[view.Edit], error) {
-		spec := store.JobEditSpec{Filter: sel.Filter, Edit: e.Common}
+		spec := deadletter.LiveEditSpec{Filter: sel.Filter, Edit: e.Common}
 		if len(sel.IDs) > 0 {
-			spec = store.JobEditSpec{Edits: map[tree.ID]deadletter.Edit{}, SkipUnavailable: sel.Matches}
+			spec = deadletter.LiveEditSpec{Edits: map[tree.ID]deadletter.Edit{}, SkipUnavailable: sel.Matches}
 			for _, id := range own {
 				spec.Edits[id] = e.Of(id)
 			}
@@ -46,9 +46,9 @@ func (s *Session) PlanJobEdit(ctx context.Context, sel JobSelection, e Edit) (*P
 	return p, err
 }
 
-func (s *Session) planJobEdit(ctx context.Context, spec store.JobEditSpec) (*Plan[view.Edit], error) {
+func (s *Session) planJobEdit(ctx context.Context, spec deadletter.LiveEditSpec) (*Plan[view.Edit], error) {
 	spec.DryRun = true
-	preview, err := s.Store.EditJobs(ctx, spec, s.By)
+	preview, err := deadletter.EditLive(ctx, s.db(), spec, s.By)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (s *Session) planJobEdit(ctx context.Context, spec store.JobEditSpec) (*Pla
 		if len(spec.Edits) == 0 {
 			spec.Filter.CreatedBefore = s.before(spec.Filter.CreatedBefore)
 		}
-		got, err := s.Store.EditJobs(ctx, spec, s.By)
+		got, err := deadletter.EditLive(ctx, s.db(), spec, s.By)
 		p.Result = view.NewJobEdit(spec, got)
 		return err
 	}

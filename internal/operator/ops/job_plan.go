@@ -52,7 +52,7 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 	}
 	p := newPlan(s, view.NewJobAction(r.Name, id, r.Scope, reach, s.DryRun), 1)
 	if r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree || r.Bulk == store.BulkMove || r.Bulk == store.BulkRelease {
-		spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}, To: r.To}
+		spec := bulk.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}, To: r.To}
 		if err := spec.Check(); err != nil {
 			return nil, invalid(err)
 		}
@@ -97,7 +97,7 @@ func (e *ParentsError) Error() string {
 // PlanJobs plans a bulk operation on ids, or on a filter from [Session.JobFilter]. Errors: [store.ErrAllJobs], [*InvalidError],
 // [*ParentsError].
 func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f storetype.JobFilter) (*Plan[view.JobBulk], error) {
-	spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, To: r.To, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
+	spec := bulk.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, To: r.To, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
 	if err := spec.Check(); errors.Is(err, store.ErrAllJobs) {
 		return nil, err
 	} else if err != nil {
@@ -123,7 +123,7 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 	return p, err
 }
 
-func (s *Session) planJobs(ctx context.Context, spec store.JobBulkSpec, ids []tree.ID) (*Plan[view.JobBulk], error) {
+func (s *Session) planJobs(ctx context.Context, spec bulk.JobBulkSpec, ids []tree.ID) (*Plan[view.JobBulk], error) {
 	spec.IDs = ids
 	counts, err := bulk.CountJobBulk(ctx, pgdb.Of(s.Store), spec)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Plan is a change that has been checked and counted.
@@ -79,7 +78,7 @@ func (p *Plan[R]) reportLeftOut() {
 }
 
 // asBulkParts returns the bulk operation of one server's plan.
-func (p *Plan[R]) asBulkParts(dead bulk.Spec, live *store.JobBulkSpec) []bulk.Part {
+func (p *Plan[R]) asBulkParts(dead bulk.Spec, live *bulk.JobBulkSpec) []bulk.Part {
 	return []bulk.Part{{DB: p.session.db(), Node: p.session.Node, Matched: p.count, Dead: dead, Live: live}}
 }
 

@@ -64,7 +64,7 @@ func (s *Session) UnevaluatedLive(ctx context.Context, f storetype.JobFilter, sc
 		return view.LeftOut{}, err
 	}
 	return s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {
-		counts, err := bulk.CountJobBulk(ctx, pgdb.Of(node.Store), store.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f}) // any kind would do
+		counts, err := bulk.CountJobBulk(ctx, pgdb.Of(node.Store), bulk.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f}) // any kind would do
 		return counts.Unevaluated, false, err
 	})
 }

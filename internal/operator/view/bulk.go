@@ -98,7 +98,7 @@ type JobBulk struct {
 func (j *JobBulk) SetBulk(b bulk.Bulk) { j.Bulk = new(NewBulk(b)) }
 
 // NewJobBulk returns the plan of an action on many jobs or trees.
-func NewJobBulk(spec store.JobBulkSpec, n control.SelectionCounts, dryRun bool) JobBulk {
+func NewJobBulk(spec bulk.JobBulkSpec, n control.SelectionCounts, dryRun bool) JobBulk {
 	out := JobBulk{
 		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
 		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)}, Above: n.Above,

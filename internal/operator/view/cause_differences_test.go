@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 func TestCausesWithTheSameLineShowWhatDiffers(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 200)
-	differences := view.CauseDifferences([]dlq.Cause{
+	differences := view.CauseDifferences([]deadletter.DeadCause{
 		{ID: "disk", Headline: "exit status 1", Template: "exit status # while it wrote: disk full", Error: "at 10:00"},
 		{ID: "denied", Headline: "exit status 1", Template: "exit status # while it wrote: access denied", Error: "at 11:00"},
 		{ID: "alone", Headline: "timeout", Template: "timeout"},

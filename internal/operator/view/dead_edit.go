@@ -3,7 +3,6 @@ package view
 import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,7 +56,7 @@ func NewEdit(spec deadletter.EditSpec, got *deadletter.Edited, plan *deadletter.
 }
 
 // NewJobEdit returns the result of an edit of live jobs.
-func NewJobEdit(spec store.JobEditSpec, got store.JobsEdited) Edit {
+func NewJobEdit(spec deadletter.LiveEditSpec, got deadletter.LiveEdited) Edit {
 	out := NewEdit(deadletter.EditSpec{Edits: spec.Edits, DryRun: spec.DryRun},
 		&deadletter.Edited{Matched: got.Matched, Changed: got.Changed, Written: got.Written, Diffs: got.Diffs}, nil)
 	out.Running, out.DedupKeys = got.Running, got.DedupKeys

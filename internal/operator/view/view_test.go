@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
@@ -69,8 +68,8 @@ func TestSentencesSuggestNoCommands(t *testing.T) {
 func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	t.Parallel()
 	for _, v := range []any{
-		NewRetry(&dlq.Plan{}, nil, true), NewDelete(dlqtype.DeletePlan{}, nil, true), NewKeep(dlqtype.DeletePlan{}, nil, false),
-		NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
+		NewRetry(&deadletter.RestorePlan{}, nil, true), NewDelete(dlqtype.DeletePlan{}, nil, true), NewKeep(dlqtype.DeletePlan{}, nil, false),
+		NewEdit(deadletter.EditSpec{}, &deadletter.Edited{}, nil),
 		NewDiagnosis(Database{}, storetype.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),
 	} {

@@ -39,7 +39,7 @@ func TestTheInputOfADependentWithoutHistoryIsNotReopened(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.history WHERE id = $1`, ids[3]) // the fixture keeps what a worker would not
 	got, err := dlq.New(k.Store).Retry(t.Context(), storetest.Actor(), dlq.Options{Reopen: true}, ids[2])
 	require.NoError(t, err)
-	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
+	require.Equal(t, []dlq.Refusal{{ID: ids[2], Because: dlq.RefusedResultUsed, Ancestor: ids[0]}}, got.Refused)
 }
 
 func TestARestoreCancelsAndCountsDependentsThatCannotRun(t *testing.T) {
@@ -58,7 +58,7 @@ func TestARestoreCancelsAndCountsDependentsThatCannotRun(t *testing.T) {
 		options := dlq.Options{SkipSuperseded: skip}
 		plan, err := dlq.New(k.Store).Plan(t.Context(), options, ids[2])
 		require.NoError(t, err)
-		require.Equal(t, []int{2, 2}, []int{plan.Cancelled, k.MustRestore(options, ids[2]).Cancelled})
+		require.Equal(t, []int{2, 2}, []int{plan.Cancelled, k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: skip}, ids[2]).Cancelled})
 		k.RequireState(tree.Cancelled, ids[2:]...)
 	}
 }

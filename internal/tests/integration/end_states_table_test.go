@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -85,7 +86,7 @@ func (c *tableCase) reach(state endstate.State) {
 		endstate.Undone:              func() { failed("failure", undo) },
 		endstate.UndoFailed:          func() { failed("!failure", undo); c.purge("failure") },
 		endstate.FailureJobLive:      func() { failed("", cleanup) },
-		endstate.FailureJobRetried:   func() { failed("", cleanup); c.MustRestore(dlq.Options{}, c.run("!failure")) },
+		endstate.FailureJobRetried:   func() { failed("", cleanup); c.MustRestore(deadletter.RestoreOptions{}, c.run("!failure")) },
 		endstate.Superseded:          func() { failed(""); c.backfill(); c.run("job other default") },
 		endstate.GivenUp:             func() { failed(""); c.giveUp(c.root) },
 		endstate.RelatedRunLive: func() {
@@ -94,7 +95,7 @@ func (c *tableCase) reach(state endstate.State) {
 			c.root = c.rerun(first, store.RerunOptions{}).Tree
 			c.job = c.run("other !job")
 			c.orphan = c.job
-			c.MustRestore(dlq.Options{}, first)
+			c.MustRestore(deadletter.RestoreOptions{}, first)
 		},
 	}[state]()
 

@@ -11,11 +11,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -132,13 +133,13 @@ func (e *endings) retryRefused(id tree.ID, o dlq.Options, want dlq.RefusedBecaus
 // retryAll runs a bulk retry of everything, and checks that it and its plan refuse n dead letters for one reason.
 func (e *endings) retryAll(o dlq.Options, n int, because dlq.RefusedBecause) {
 	e.T.Helper()
-	spec := storetest.RetryAll()
-	spec.Options = o
+	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}, Options: o}
 	plan, _, err := e.letters.PlanMatching(e.T.Context(), o, spec.Filter)
 	require.NoError(e.T, err)
-	id := e.MustStartBulk(spec).ID
-	e.RunBulk(id)
-	done, err := bulk.Get(e.T.Context(), pgdb.Of(e), id)
+	started, err := e.letters.Start(e.T.Context(), storetest.Actor(), spec)
+	require.NoError(e.T, err)
+	e.RunBulk(started.ID)
+	done, err := e.letters.Bulk(e.T.Context(), started.ID)
 	require.NoError(e.T, err)
 	require.Equal(e.T, []int{n, n, plan.Jobs, 0}, []int{plan.RefusedBy[because], int(done.RefusedBy[because]), int(done.Jobs), int(done.Failed)})
 }
@@ -208,7 +209,7 @@ func TestAPartialRerunDoesNotUndoReusedWork(t *testing.T) {
 	e.run("charge ship default")
 	partial := e.rerun(root, store.RerunOptions{FromKey: "ship"})
 	require.Regexp(t, "undo job does not start", partial.Warnings)
-	e.MustRestore(dlq.Options{}, e.run("!ship"))
+	e.MustRestore(deadletter.RestoreOptions{}, e.run("!ship"))
 	e.MustCancel(partial.Tree, store.ScopeTree)
 	requireReady(e.Fixture, "")
 
@@ -292,7 +293,7 @@ func TestARetriedCleanupNeverRunsBesideItsTree(t *testing.T) {
 	requireReady(e.Fixture, "ship")
 
 	e.run("!ship failure")
-	e.MustRestore(dlq.Options{}, cleanup)
+	e.MustRestore(deadletter.RestoreOptions{}, cleanup)
 	e.retryAll(dlq.Options{}, 2, dlq.RefusedFailureJob)
 	e.rerunRefused(root, store.RerunOptions{}, "still in progress")
 
@@ -332,7 +333,7 @@ func TestARerunSupersedesTheOldDeadLetters(t *testing.T) {
 	e.expire(third.Tree)
 	e.retryAll(dlq.Options{SkipSuperseded: true, Again: true, AllowUndone: true, Detach: true}, 6, dlq.RefusedRerun)
 	requireReady(e.Fixture, "")
-	require.Equal(t, 1, e.MustRestore(dlq.Options{}, first).AlreadyRerun)
+	require.Equal(t, 1, e.MustRestore(deadletter.RestoreOptions{}, first).AlreadyRerun)
 
 	e.next("the records go with the last tree")
 	e.expire(first)
@@ -377,7 +378,7 @@ func TestASupersededJobIsNotCompletedWhileItsCopyCanRun(t *testing.T) {
 	dead := e.run("!charge")
 	requireRefused()
 	e.complete(dead)
-	e.MustRestore(dlq.Options{}, second)
+	e.MustRestore(deadletter.RestoreOptions{}, second)
 	e.run("ship default")
 	e.complete(old)
 }
@@ -499,14 +500,14 @@ func TestRemovingAStepDoesNotResumeACleanupBesideItsTree(t *testing.T) {
 	e := newEndings(t)
 	e.order(tree.OnFailure(storetest.Tree(keyed("wipe")).With(tree.Queue("failure"))))
 	charge, step := e.run("!charge"), e.run("!wipe")
-	e.MustRestore(dlq.Options{}, charge)
+	e.MustRestore(deadletter.RestoreOptions{}, charge)
 
 	deleted := e.MustDeleteDead(step)
 	require.Len(t, deleted.Refused, 1)
-	require.Equal(t, dlq.RefusedRelatedRun, deleted.Refused[0].Because)
+	require.Equal(t, deadletter.RefusedRelatedRun, deleted.Refused[0].Because)
 	dismissed, err := e.letters.Dismiss(t.Context(), storetest.Actor(), decisionOn(step))
 	require.NoError(t, err)
-	require.Equal(t, deleted.Refused, dismissed.Refused)
+	require.Equal(t, twin.Of[[]dlq.Refusal](deleted.Refused), dismissed.Refused)
 	e.purge("wipe")
 	require.Equal(t, tree.Dead, e.MustJob(step).State)
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -58,7 +58,7 @@ func applyPlanned(k *storetest.Fixture, action string, id tree.ID) (named *tree.
 		require.NoError(k.T, err)
 		named, apply = p.Result.FailureJobs, p.Apply
 	case action == "retry":
-		p, err := s.PlanRetry(ctx, sel, dlq.BulkSpec{})
+		p, err := s.PlanRetry(ctx, sel, bulk.Spec{})
 		require.NoError(k.T, err)
 		named, apply = p.Result.FailureJobs, p.Apply
 	default:

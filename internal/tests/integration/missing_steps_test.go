@@ -23,7 +23,7 @@ func approval(options ...tree.Option) *tree.Node {
 
 func previewCancelled(t *testing.T, k *storetest.Fixture, ids ...tree.ID) int {
 	t.Helper()
-	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids})
+	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids})
 	require.NoError(t, err)
 	return int(counts.Above.Cancelled)
 }

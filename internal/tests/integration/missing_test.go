@@ -120,7 +120,7 @@ func TestAChainIsCancelledUpToTheFirstJobThatProceeds(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Tree(requiring().Add(requiring().Add(tree.New(storetest.Task{}, tree.Queue("child"), tree.KeepFor(0))))))
-	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids[3:]})
+	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: ids[3:]})
 	require.NoError(t, err)
 	assert.Equal(t, control.FinalizersAbove{Run: 1, Cancelled: 2, First: []control.FinalizerAbove{
 		{ID: ids[0], Kind: "task"}, {ID: ids[1], Kind: "task", Cancelled: true}, {ID: ids[2], Kind: "task", Cancelled: true},

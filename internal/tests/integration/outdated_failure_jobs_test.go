@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -22,8 +23,8 @@ func TestADeadFailureJobIsRetriedOnlyWhileItsFailureIsTheLatest(t *testing.T) {
 		return got
 	}
 	for name, repair := range map[string]func(root, dead tree.ID){
-		"retry":            func(_, dead tree.ID) { e.MustRestore(dlq.Options{}, dead); e.run("ship default") },
-		"another failure":  func(_, dead tree.ID) { e.MustRestore(dlq.Options{}, dead); e.run("!ship failure") },
+		"retry":            func(_, dead tree.ID) { e.MustRestore(deadletter.RestoreOptions{}, dead); e.run("ship default") },
+		"another failure":  func(_, dead tree.ID) { e.MustRestore(deadletter.RestoreOptions{}, dead); e.run("!ship failure") },
 		"completed step":   func(_, dead tree.ID) { e.complete(dead); e.run("default") },
 		"going on without": func(_, dead tree.ID) { e.MustDeleteDead(dead); e.run("default") },
 		"rerun": func(root, _ tree.ID) {
@@ -42,7 +43,7 @@ func TestADeadFailureJobIsRetriedOnlyWhileItsFailureIsTheLatest(t *testing.T) {
 		got := retry()
 		require.Zero(t, got.Jobs)
 		require.Contains(t, got.Refused[0].String(), "belongs to an earlier failure")
-		require.Equal(t, 1, e.MustRestore(dlq.Options{}, cleanup).AlreadyRerun, "a retry by id only warns")
+		require.Equal(t, 1, e.MustRestore(deadletter.RestoreOptions{}, cleanup).AlreadyRerun, "a retry by id only warns")
 	}
 
 	e.next("an operator completes the root")
@@ -57,7 +58,7 @@ func TestADeadFailureJobIsRetriedOnlyWhileItsFailureIsTheLatest(t *testing.T) {
 	e.run("failure")
 	e.rerun(root, store.RerunOptions{})
 	e.run("!default !failure")
-	e.MustRestore(dlq.Options{}, root)
+	e.MustRestore(deadletter.RestoreOptions{}, root)
 	e.run("default")
 	require.Zero(t, retry().Jobs)
 
@@ -65,7 +66,7 @@ func TestADeadFailureJobIsRetriedOnlyWhileItsFailureIsTheLatest(t *testing.T) {
 	root = e.InsertDead(e.w, 1, tree.OnFailure(failureJob()))[0]
 	e.rerun(root, store.RerunOptions{})
 	e.run("failure default")
-	e.MustRestore(dlq.Options{}, root)
+	e.MustRestore(deadletter.RestoreOptions{}, root)
 	e.MustCancel(root, store.ScopeTree)
 	e.run("!failure")
 	require.Zero(t, retry().Jobs)

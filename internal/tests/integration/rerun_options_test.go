@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -55,7 +56,7 @@ func TestRerunSkipsSteps(t *testing.T) {
 	root = e.order(tree.OnDead(tree.Fail))
 	e.run("charge ship default")
 	e.rerun(root, skipping("ship"))
-	e.MustRestore(dlq.Options{}, e.run("!charge"))
+	e.MustRestore(deadletter.RestoreOptions{}, e.run("!charge"))
 	e.run("charge default")
 	e.rerun(root, skipping("charge", "ship"))
 	requireReady(e.Fixture, "default")
@@ -117,7 +118,7 @@ func TestRerunReplacesAStalledTree(t *testing.T) {
 
 	e.next("a retry that comes first wins")
 	root, dead = stall()
-	hooked := e.WithHooks(storetest.Hook{Before: "FOR UPDATE", Do: func() { e.MustRestore(dlq.Options{}, dead) }})
+	hooked := e.WithHooks(storetest.Hook{Before: "FOR UPDATE", Do: func() { e.MustRestore(deadletter.RestoreOptions{}, dead) }})
 	require.ErrorContains(t, storetest.ErrorOf(hooked.RerunTree(t.Context(), root, replace, storetest.Actor())), "only a stalled tree")
 	e.MustClaim(e.w, "row", 1)
 	e.rerunRefused(root, replace, "still running")

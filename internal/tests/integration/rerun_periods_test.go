@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -58,7 +57,7 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	require.Equal(t, want, outcomes())
 	plan := e.planReruns(spec)
 	require.Equal(t, []tree.ID{dead}, plan.Trees, "the cancelled rerun has charged")
-	require.Equal(t, map[deadletter.RefusedBecause]int64{deadletter.RefusedRerunBefore: 2, rerun.RefusedCutShort: 1, deadletter.RefusedNotEnded: 1}, plan.RefusedBy)
+	require.Equal(t, map[dlq.RefusedBecause]int64{dlq.RefusedRerunBefore: 2, dlq.RefusedCutShort: 1, dlq.RefusedNotEnded: 1}, plan.RefusedBy)
 	spec.Replace = true
 	require.Equal(t, []tree.ID{dead, stalled}, e.planReruns(spec).Trees)
 
@@ -114,7 +113,7 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 	leap := e.run("!load !load !load") - 1
 	require.Equal(t, []tree.ID{first, third, leap}, e.planReruns(all).Trees)
 	require.Equal(t, "2024-03-01", e.planReruns(all).First[0].Period)
-	plan, _, err := e.letters.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{All: true})
+	plan, _, err := deadletter.PreviewMatching(t.Context(), pgdb.Of(e), deadletter.DeadFilter{All: true}, deadletter.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []string{"schedule days: 2024-03-01, 2024-03-03", "schedule leap: 2024-02-29T04:00:00+01:00"},
 		view.DescribeRuns(view.NewRetry(plan, nil, true).Periods))
@@ -124,13 +123,13 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 	e.run("!load")
 	trigger(4)
 	madeUp := e.run("load mail default")
-	plan, _, err = e.letters.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{All: true})
+	plan, _, err = deadletter.PreviewMatching(t.Context(), pgdb.Of(e), deadletter.DeadFilter{All: true}, deadletter.RestoreOptions{})
 	require.NoError(t, err)
 	require.NotContains(t, fmt.Sprint(view.NewRetry(plan, nil, true).Warnings), view.WarnLaterRun)
 	e.expire(madeUp)
 	e.retryAll(dlq.Options{}, 1, dlq.RefusedRerun)
 	require.EqualValues(t, 1, e.planReruns(all).RefusedBy[dlq.RefusedRerun])
-	require.Equal(t, 1, e.MustRestore(dlq.Options{}, failed+1).AlreadyRerun)
+	require.Equal(t, 1, e.MustRestore(deadletter.RestoreOptions{}, failed+1).AlreadyRerun)
 
 	e.next("of two failed runs of a period, one is retried; a cancelled run does not count")
 	trigger(5)

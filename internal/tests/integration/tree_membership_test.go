@@ -77,7 +77,7 @@ func TestTreesSelectedByKindIncludeRootsThatHaveNotFannedOut(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Rare{}))
 	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, Filter: storetype.JobFilter{All: true}}
-	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), spec)
+	counts, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec(spec))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, counts.Matched)
 	require.EqualValues(t, 2, counts.Childless)

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -92,7 +93,7 @@ func TestRetryWarnsOfOrdersThatTheSupplierHadAccepted(t *testing.T) {
 	f.env["COPPICE_ENCRYPTION_KEYS"] = "k1:" + strings.Repeat("A", 42) + "E="
 	f.do("encryption reencrypt --yes")
 	plan := readJSON[view.Retry](f.run("dlq", "retry", "--all", "--superseded-by", "args.N", "--dry-run", "--json"))
-	require.Equal(t, [2]int{0, 7}, [2]int{plan.Jobs, plan.Refused[dlq.RefusedUnreadable]})
+	require.Equal(t, [2]int{0, 7}, [2]int{plan.Jobs, plan.Refused[deadletter.RefusedUnreadable]})
 	require.Contains(t, f.do("dlq retry --all --dry-run"), "encrypted logs or checkpoints of 7 dead letters were not compared")
 }
 

@@ -164,7 +164,7 @@ func TestASupersededJobDoesNotCancelTheJobsThatAreRetried(t *testing.T) {
 			s.completed(a+"x", tree.Dedup(a+"x"))
 			retry := func(more string) []int {
 				r := readJSON[view.Retry](s.run("dlq retry --tree %d --where args.sku!=null --json %s %s", ids[0], flags, more))
-				return []int{r.Skipped, r.Cancelled, r.Refused[dlq.RefusedRequired], r.Jobs, r.Waiting, r.Trees}
+				return []int{r.Skipped, r.Cancelled, r.Refused[deadletter.RefusedRequired], r.Jobs, r.Waiting, r.Trees}
 			}
 			planned := retry("--dry-run")
 			require.Equal(t, []int{1, 0, 1}, planned[:3], a)
@@ -206,7 +206,7 @@ func TestTheStepsOfABulkRetryAgreeOnRequiredJobs(t *testing.T) {
 		s.completed("a")
 		s.completed("c")
 		b := s.MustStartBulk(bulk.Spec{
-			Kind: dlq.BulkRetry, Filter: dlq.Filter{RootID: ids[0]}, Pace: 0.001, Options: dlq.Options{SupersededBy: "args.sku", Only: only},
+			Kind: dlq.BulkRetry, Filter: deadletter.DeadFilter{RootID: ids[0]}, Pace: 0.001, Options: deadletter.RestoreOptions{SupersededBy: "args.sku", Only: only},
 		})
 		for !b.State.Ended() {
 			b = &s.MustStepBulk(b.ID).Bulk

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -153,7 +153,7 @@ func TestTheAdviceAfterAnOutageWorksAsPrinted(t *testing.T) {
 	require.Contains(t, f.run(printed(status, "dlq show")[0]...).ok(), "dlq")
 
 	plan := readJSON[view.Retry](f.run("dlq", "retry", "--all", "--dry-run", "--json"))
-	require.Equal(t, n, plan.Refused[dlq.RefusedUndecided])
+	require.Equal(t, n, plan.Refused[deadletter.RefusedUndecided])
 	require.NotEmpty(t, plan.Shortfall)
 	f.run("dlq", "retry", "--all", "--yes", "--no-wait").fails(exitFailed, "undecided")
 

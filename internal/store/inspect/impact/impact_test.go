@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -135,7 +136,7 @@ func TestDeadLettersShowAndFilterByImpact(t *testing.T) {
 	require.ErrorIs(t, dlq.Filter{Impacts: []tree.Impact{"bad"}}.Check(), dlq.ErrBadFilter)
 	require.ErrorIs(t, dlq.Filter{Subjects: []string{""}}.Check(), dlq.ErrBadFilter)
 
-	bulk := k.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Impacts: []tree.Impact{tree.ImpactNone}}})
+	bulk := k.MustStartBulk(bulk.Spec{Kind: dlq.BulkDelete, Filter: deadletter.DeadFilter{Impacts: []tree.Impact{tree.ImpactNone}}})
 	k.RunBulk(bulk.ID)
 	left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 	require.NoError(t, err)

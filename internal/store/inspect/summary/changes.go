@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Change is a row of the audit log. For the fields, see dlq.StatusProblem.
+// Change is a row of the audit log. Its twin is dlq.StatusChange.
 type Change struct {
 	ID                           int64
 	At                           time.Time

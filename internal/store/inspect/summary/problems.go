@@ -58,7 +58,7 @@ func ProblemTypes() []string {
 // maxPerType is how many problems of one type a status lists.
 const maxPerType = 10
 
-// Problem is something that keeps jobs from finishing, or is about to remove them. For the fields, see dlq.StatusProblem.
+// Problem is something that keeps jobs from finishing, or is about to remove them. dlq.StatusProblem documents the fields.
 type Problem struct {
 	Type           string
 	NeedsAttention bool

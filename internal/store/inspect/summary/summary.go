@@ -24,16 +24,16 @@ const (
 	MaxBulks  = 10
 )
 
-// Count is a number that is exact, or a lower bound if counting stopped at its limit.
+// Count is a number that is exact, or a lower bound if counting stopped at its limit. dlq.StatusCount documents the fields.
 type Count struct {
 	N       int64
 	AtLeast bool
 }
 
-// Workers counts the registered workers by the state of their leases.
+// Workers counts the registered workers by the state of their leases. dlq.StatusWorkers documents the fields.
 type Workers struct{ Live, Stopping, Expired int }
 
-// Status is what needs an operator's attention. For the fields, see dlq.Status.
+// Status is what needs an operator's attention. dlq.Status documents the fields.
 type Status struct {
 	At time.Time
 

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -74,7 +75,7 @@ func TestStatusCountsWhatNeedsAttention(t *testing.T) { //nolint:tparallel // th
 		}
 		f.Exec(`UPDATE {s}.bulks SET state = (ARRAY['running', 'paused', 'stopped', 'stopped', 'done'])[id],
 			finished_at = (ARRAY[NULL, NULL, now(), now() - interval '25 hours', now()])[id]`)
-		assert.Equal(t, []dlqtype.BulkID{2, 1, 3}, pgdb.Column(read(t, f.Store, summary.MaxRows).Bulks, func(b dlq.Bulk) dlqtype.BulkID { return b.ID }))
+		assert.Equal(t, []dlqtype.BulkID{2, 1, 3}, pgdb.Column(read(t, f.Store, summary.MaxRows).Bulks, func(b bulk.Bulk) dlqtype.BulkID { return b.ID }))
 		assert.Empty(t, read(t, f.Store, summary.MaxRows, "q").Bulks)
 	})
 }

@@ -44,7 +44,7 @@ func TestBulksOnBranches(t *testing.T) { //nolint:tparallel // the subtests shar
 	named := []tree.ID{ids[1], ids[3], ids[8]}
 
 	t.Run("descendants are counted once", func(t *testing.T) {
-		n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), branches(store.BulkCancel, named...))
+		n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec(branches(store.BulkCancel, named...)))
 		require.NoError(t, err)
 		require.Equal(t, []int64{3, 7, 4, 3}, []int64{n.Matched, n.Jobs, n.Ready, n.Waiting})
 	})

@@ -55,45 +55,30 @@ const (
 	DefaultStopAfter    = 100
 )
 
-// Spec describes a bulk operation on dead letters.
+// Spec describes a bulk operation on dead letters. dlq.BulkSpec documents the fields.
 type Spec struct {
-	Kind Kind
-	// Filter selects the dead letters. Alternatively IDs lists them, at most MaxIDs. Exactly one of the
-	// two must be set.
-	Filter deadletter.DeadFilter
-	IDs    []tree.ID
-	// Options apply to a retry.
-	Options deadletter.RestoreOptions
-	// Pace is the average number of dead letters to restore or delete per second, from one per day to MaxPace. Zero
-	// means no limit. A tree is restored all at once, and the next one waits correspondingly longer.
-	Pace float64
-	// Canary, if not nil, makes a retry restore a few trees first and stop if they fail. It cannot be combined with
-	// Delay or Spread.
-	Canary *Canary
-	// Stop ends a retry when too many restored jobs die again; nil: never.
-	Stop *Stop
-	// MaxMatched, if not nil, fails the start with [deadletter.ErrTooManyMatches] if more entries match.
+	Kind       Kind
+	Filter     deadletter.DeadFilter
+	IDs        []tree.ID
+	Options    deadletter.RestoreOptions
+	Pace       float64
+	Canary     *Canary
+	Stop       *Stop
 	MaxMatched *int64
-	// Owner is stored with the operation, for a front end that decides who may control it.
-	Owner string
+	Owner      string
 }
 
-// Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.
+// Canary lets a retry restore its oldest trees first. dlq.Canary documents the fields.
 type Canary struct {
-	Trees int // 1 to MaxCanaryTrees; with Only, dead letters, plus any that a finalizer would otherwise run without
-	// Share is the fraction of the trees that must succeed, above 0 and at most 1; zero means all. A tree succeeds if
-	// every restored job completes, along with the finalizers that it unblocks and all jobs that either adds.
-	Share float64
-	// Within is the time allowed, from the restore of the last tree. It ranges from MinCanaryWithin to MaxCanaryWithin;
-	// zero means DefaultCanaryWithin.
+	Trees  int
+	Share  float64
 	Within time.Duration
 }
 
-// Stop stops a retry when, of the restored jobs that have ended, more than Share died again. The jobs that they
-// and the finalizers above them add are counted too.
+// Stop stops a retry when, of the restored jobs that have ended, more than Share died again. dlq.BulkStop documents the fields.
 type Stop struct {
-	Share float64 // at least 0 and less than 1; 0 tolerates no deaths
-	After int     // jobs that must end before Share applies; 0: DefaultStopAfter
+	Share float64
+	After int
 }
 
 // Check reports what is wrong with the operation, or nil. [Start] makes the same check.
@@ -190,51 +175,45 @@ func (s Stop) check() error {
 	return nil
 }
 
-// Bulk is the stored state of a bulk operation.
+// Bulk is the stored state of a bulk operation. dlq.Bulk documents the fields.
 type Bulk struct {
 	ID    ID
 	Kind  Kind
 	State State
-	By    storetype.By // the actor that started it, and the reason
-	Owner string       // as in Spec
-	Why   string       // why it stopped, which lock it is waiting for, or why its canary has no outcome
+	By    storetype.By
+	Owner string
+	Why   string
 
-	Filter  *deadletter.DeadFilter // nil: the entries were named
+	Filter  *deadletter.DeadFilter
 	Options deadletter.RestoreOptions
-	Pace    float64 // dead letters per second; 0: no limit
+	Pace    float64
 	Canary  *Canary
 	Stop    *Stop
 
-	StartedAt  time.Time // jobs that died at or after this time are excluded
-	FinishedAt time.Time // zero: it has not ended
-	SteppedAt  time.Time // time of the last step that found unlocked entries; zero: none yet
+	StartedAt  time.Time
+	FinishedAt time.Time
+	SteppedAt  time.Time
 	Took       time.Duration
 
-	Matched int64 // entries at the start
-	Done    int64 // entries processed, excluding those restored with an earlier entry or no longer matching
-	Entries int64 // entries whose own retry restored a tree, or that were deleted
-	Trees   int64 // trees in which jobs were restored
-	Jobs    int64 // dead letters restored or deleted
-	Resumed int64 // finalizers unblocked by a delete
-	Refused int64 // entries that could not be restored or deleted
-	Failed  int64 // entries whose trees the database rejected
-	Died    int64 // jobs of a retry that died; may lag by seconds; a read adds at most 100,000
-	Sums    dlqtype.BulkSums
-	// RefusedBy counts refusals by reason. Refusals and Failures list only the first few.
-	RefusedBy map[deadletter.RefusedBecause]int64
-	Refusals  []deadletter.Refusal
-	Failures  []dlqtype.BulkFailure
-	// CanaryTrees are the trees of the canary so far, in the order of their restore.
+	Matched      int64
+	Done         int64
+	Entries      int64
+	Trees        int64
+	Jobs         int64
+	Resumed      int64
+	Refused      int64
+	Failed       int64
+	Died         int64
+	Sums         dlqtype.BulkSums
+	RefusedBy    map[deadletter.RefusedBecause]int64
+	Refusals     []deadletter.Refusal
+	Failures     []dlqtype.BulkFailure
 	CanaryTrees  []tree.ID
 	CanaryPassed bool
 
-	// Live is set for an operation on live jobs or trees. Its entries are those jobs or trees, Entries counts the ones that
-	// it changed, and Jobs the jobs that it updated or, without their descendants, cancelled.
-	Live *dlqtype.JobBulk
-	// Outcomes is the latest count for a retry. It is nil before the first, and if release 0.1.0 started the retry.
+	Live     *dlqtype.JobBulk
 	Outcomes *Outcomes
-	// Rerun is set for a bulk rerun. Its entries are the old trees, and CanaryTrees are new ones.
-	Rerun *dlqtype.RerunBulk
+	Rerun    *dlqtype.RerunBulk
 
 	waited bool // WaitOutcomes has returned it
 }

@@ -25,7 +25,7 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 			return f.MustStartBulk(spec).ID
 		}
 		rerun := func() dlqtype.BulkID {
-			return f.start(store.RerunBulkSpec{Canary: canary, RerunOptions: store.RerunOptions{Again: true}})
+			return f.start(store.RerunBulkSpec{Canary: (*dlq.Canary)(canary), RerunOptions: store.RerunOptions{Again: true}})
 		}
 		try := func(id dlqtype.BulkID, want dlqtype.BulkState) {
 			t.Helper()
@@ -68,7 +68,7 @@ func TestASkippedTreeDoesNotPassACanary(t *testing.T) {
 		f.Kill(f.worker, tree.DefaultQueue, 1)
 		require.Equal(t, dlq.BulkStopped, f.RunBulk(id).State)
 	}
-	skipThenFail(f.start(store.RerunBulkSpec{Canary: &bulk.Canary{Trees: 1}}))
+	skipThenFail(f.start(store.RerunBulkSpec{Canary: &dlq.Canary{Trees: 1}}))
 	skipThenFail(retry(&bulk.Canary{Trees: 1}, false))
 	skipThenFail(retry(&bulk.Canary{Trees: 1}, true))
 	skipThenFail(retry(&bulk.Canary{Trees: 2, Share: 0.5}, false))

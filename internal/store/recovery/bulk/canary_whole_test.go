@@ -49,7 +49,7 @@ func TestACanaryOfTheWholeSelectionWaitsOnlyForJobsThatCanRun(t *testing.T) {
 	}
 
 	f.Exec(noWorker)
-	endsWithoutOutcome(f.start(store.RerunBulkSpec{Canary: &bulk.Canary{Trees: 5}}))
+	endsWithoutOutcome(f.start(store.RerunBulkSpec{Canary: &dlq.Canary{Trees: 5}}))
 
 	f.InsertDead(f.worker, 2)
 	id := retry(2)

@@ -30,22 +30,17 @@ const (
 	KindMove     Kind = control.ActionMove
 )
 
-// JobBulkSpec describes a bulk operation on live jobs or trees.
+// JobBulkSpec describes a bulk operation on live jobs or trees. store.JobBulkSpec documents the fields.
 type JobBulkSpec struct {
-	Kind Kind
-	// Scope says what is selected: jobs (ScopeJob), jobs with their descendants (ScopeBranch) or trees (ScopeTree).
-	Scope storetype.Scope
-	// Filter selects the jobs, or the trees by their roots. Alternatively IDs lists at most MaxIDs jobs.
-	Filter   storetype.JobFilter
-	IDs      []tree.ID
-	Priority int     // for KindPriority
-	Pace     float64 // jobs per second, as in Spec; a cancelled tree counts as one
-	// MaxMatched, if not nil, fails the start with [deadletter.ErrTooManyMatches] if more entries match.
+	Kind       Kind
+	Scope      storetype.Scope
+	Filter     storetype.JobFilter
+	IDs        []tree.ID
+	Priority   int
+	Pace       float64
 	MaxMatched *int64
-	// Owner is stored with the operation, for a front end that decides who may control it.
-	Owner string
-	// To is the target of KindMove.
-	To storetype.MoveTarget
+	Owner      string
+	To         storetype.MoveTarget
 }
 
 // Check reports what is wrong with the operation, or nil.

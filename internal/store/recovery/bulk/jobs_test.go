@@ -97,7 +97,7 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 		live, ended := k.MustInsert(storetest.ParentOf(2, "b")), k.MustInsert(storetest.ParentOf(1, "b"))
 		k.MustCancel(ended[0], store.ScopeTree)
 		spec := store.JobBulkSpec{Kind: store.BulkHold, Scope: store.ScopeTree, IDs: []tree.ID{live[1], live[2], ended[1], math.MaxInt64}}
-		n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), spec)
+		n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec(spec))
 		require.NoError(t, err)
 		require.Equal(t, []int64{1, 3, 2, 1, 0}, []int64{n.Matched, n.Jobs, n.Ready, n.Waiting, n.Held})
 		require.Len(t, n.NotLive, 2)
@@ -244,7 +244,7 @@ func TestFiltersSelectTheSameJobsAndTreesAsLists(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, trees, c.trees, "%+v", f)
 		for scope, want := range map[store.Scope]int{store.ScopeJob: c.jobs, store.ScopeTree: c.trees} {
-			n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), store.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f})
+			n, err := bulk.CountJobBulk(t.Context(), pgdb.Of(k), bulk.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f})
 			require.NoError(t, err)
 			require.EqualValues(t, want, n.Matched, "%s: %+v", scope, f)
 		}

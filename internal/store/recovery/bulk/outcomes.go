@@ -10,18 +10,17 @@ import (
 	"github.com/coppicehq/coppice/internal/store/schedule"
 )
 
-// Outcomes counts what became of the jobs of a bulk retry, which dlq.BulkOutcomes defines. They are the jobs that have its bulk_id,
-// and the stop condition and the canary read the same column.
+// Outcomes counts what became of the jobs of a bulk retry. They are the jobs that have its bulk_id, and the stop condition and the
+// canary read the same column. dlq.BulkOutcomes documents the fields.
 type Outcomes struct {
-	Completed int64  `json:"completed"`
-	Died      int64  `json:"died"` // died again, even if they have been retried or deleted since
-	Cancelled int64  `json:"cancelled"`
-	Live      int64  `json:"live"`
-	Held      int64  `json:"held"`     // live jobs on hold
-	Stalled   int64  `json:"stalled"`  // live finalizers, not on hold, that wait in a stalled tree
-	Awaiting  int64  `json:"awaiting"` // other live jobs that cannot end before a signal, such as an approval, or a need on which nothing works
-	Signals   string `json:"signals"`  // names the first few of these signals and their steps, for people
-	// Final is set if the operation and all these jobs have ended. Otherwise the counts are provisional.
+	Completed int64     `json:"completed"`
+	Died      int64     `json:"died"`
+	Cancelled int64     `json:"cancelled"`
+	Live      int64     `json:"live"`
+	Held      int64     `json:"held"`
+	Stalled   int64     `json:"stalled"`
+	Awaiting  int64     `json:"awaiting"`
+	Signals   string    `json:"signals"`
 	Final     bool      `json:"final"`
 	CountedAt time.Time `json:"counted_at"`
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -116,7 +117,7 @@ func TestBulkRerunFollowsItsCanaryAndPace(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newRerunFixture(t, 6)
-	spec := store.RerunBulkSpec{Canary: &bulk.Canary{Trees: 1}}
+	spec := store.RerunBulkSpec{Canary: &dlq.Canary{Trees: 1}}
 	for name, fail := range map[string]func(tree.ID){
 		"dies":         func(tree.ID) { f.Kill(f.worker, tree.DefaultQueue, 1) },
 		"is cancelled": func(id tree.ID) { f.MustCancel(id, store.ScopeTree) },

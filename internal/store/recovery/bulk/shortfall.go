@@ -69,17 +69,17 @@ func (b *Bulk) Err() error {
 		text += "; for example, " + failing[0].String()
 		refused = &deadletter.RefusedError{Refused: failing}
 	}
-	return &shortfallError{fmt.Sprintf("coppice: bulk operation %d: %s", b.ID, text), refused}
+	return &ShortfallError{fmt.Sprintf("coppice: bulk operation %d: %s", b.ID, text), refused}
 }
 
-// shortfallError wraps the listed refusals without their text, which would give their number instead of the total.
-type shortfallError struct {
+// ShortfallError wraps the listed refusals without their text, which would give their number instead of the total.
+type ShortfallError struct {
 	text    string
-	refused error
+	Refused error // nil: none
 }
 
-func (e *shortfallError) Error() string { return e.text }
-func (e *shortfallError) Unwrap() error { return e.refused }
+func (e *ShortfallError) Error() string { return e.text }
+func (e *ShortfallError) Unwrap() error { return e.Refused }
 
 // tally is that of a retry. Until it is done, it may still restore a named entry.
 func (b *Bulk) tally() deadletter.Tally {

@@ -40,7 +40,7 @@ func problemsByType(k *storetest.Fixture) map[string]dlq.StatusProblem {
 func TestRetentionSparesWhatAnUnfinishedRetryHasSelected(t *testing.T) {
 	t.Parallel()
 	for name, specify := range map[string]func([]tree.ID) bulk.Spec{
-		"paced":  func(ids []tree.ID) bulk.Spec { return bulk.Spec{Filter: dlq.Filter{IDs: ids}, Pace: 0.001} },
+		"paced":  func(ids []tree.ID) bulk.Spec { return bulk.Spec{Filter: deadletter.DeadFilter{IDs: ids}, Pace: 0.001} },
 		"named":  func(ids []tree.ID) bulk.Spec { return bulk.Spec{IDs: ids, Pace: 0.001} },
 		"canary": func(ids []tree.ID) bulk.Spec { return bulk.Spec{IDs: ids, Canary: &bulk.Canary{Trees: 1}} },
 	} {
@@ -72,7 +72,7 @@ func TestRetentionSparesTheRestOfASelectedTree(t *testing.T) {
 	ids := k.InsertDeadTree(k.Worker(), 3)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.AgeDead("2 hours")
-	id := k.MustStartBulk(bulk.Spec{Kind: bulk.KindRetry, Filter: dlq.Filter{IDs: ids[1:2]}}).ID
+	id := k.MustStartBulk(bulk.Spec{Kind: bulk.KindRetry, Filter: deadletter.DeadFilter{IDs: ids[1:2]}}).ID
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	require.EqualValues(t, 4, k.RunBulk(id).Jobs)
 }
@@ -80,7 +80,7 @@ func TestRetentionSparesTheRestOfASelectedTree(t *testing.T) {
 func TestABulkDeleteSparesNothing(t *testing.T) {
 	t.Parallel()
 	k, _ := expiredLetters(t, 2)
-	k.MustStartBulk(bulk.Spec{Kind: bulk.KindDelete, Filter: dlq.Filter{All: true}})
+	k.MustStartBulk(bulk.Spec{Kind: bulk.KindDelete, Filter: deadletter.DeadFilter{All: true}})
 	require.Equal(t, 2, k.MustPurgeDead(tree.DefaultQueue))
 }
 

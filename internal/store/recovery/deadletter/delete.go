@@ -26,14 +26,14 @@ const MaxDeleteEntries = MaxRestoreEntries
 // deleteBatchSize bounds the dead letters of one transaction of a delete.
 const deleteBatchSize = 1_000
 
-// Deleted is the result of a delete, or of a purge of one queue.
+// Deleted is the result of a delete, or of a purge of one queue. dlq.Deleted documents the fields.
 type Deleted struct {
-	Entries int       `json:"entries"` // dead letters removed
-	Resumed int       `json:"resumed"` // finalizers that have nothing left to wait for
-	Refused []Refusal `json:"refused"` // in request order
-	Woken   []string  `json:"-"`       // queues in which a job became ready or scheduled, ascending
+	Entries int       `json:"entries"`
+	Resumed int       `json:"resumed"`
+	Refused []Refusal `json:"refused"`
+	Woken   []string  `json:"-"`
 
-	Cancelled int `json:"cancelled"` // ancestors and dependents that were cancelled, because they require one of the dead letters
+	Cancelled int `json:"cancelled"`
 
 	cancelling []tree.ID // of one transaction: the trees that need a cascade
 }

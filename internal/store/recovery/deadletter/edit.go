@@ -91,26 +91,18 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, o R
 // ErrNotDead is wrapped by the error returned for an id that is not in the dead-letter queue.
 var ErrNotDead = errors.New("not in the dead-letter queue")
 
-// Edit describes changes to a dead letter before it is restored. Nil fields are left unchanged.
+// Edit describes changes to a dead letter before it is restored. dlq.Edit documents the fields.
 type Edit struct {
-	Args json.RawMessage // at most tree.MaxArgsBytes
-	// IfArgs, if not nil, are the args that the author saw. If the job has others, the edit fails with [jobsql.ErrEditConflict].
-	IfArgs json.RawMessage
-	// Patch is a JSON merge patch (RFC 7386) for the args, and Fields change single fields. They apply in this order, after
-	// Args, and leave all other bytes as they are.
+	Args        json.RawMessage
+	IfArgs      json.RawMessage
 	Patch       json.RawMessage
 	Fields      []FieldEdit
 	Tags        *[]string
 	Priority    *int
-	MaxAttempts *int // 1 to tree.MaxAttemptLimit
-	// StepDone, if not empty, marks the named once-only effect, during which the job died, as done. A retry then skips
-	// it.
-	StepDone string
-	// StepResult is the result that the handler receives for that step, as JSON of at most tree.MaxCheckpointBytes. Nil
-	// means the zero value.
-	StepResult json.RawMessage
-	// Move gives the job another queue or kind, before the other changes.
-	Move storetype.MoveTarget
+	MaxAttempts *int
+	StepDone    string
+	StepResult  json.RawMessage
+	Move        storetype.MoveTarget
 
 	resolved bool // it has been checked against the job, and Args includes the patches
 }

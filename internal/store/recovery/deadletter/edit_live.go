@@ -28,7 +28,7 @@ var ErrRunning = errors.New("a worker has claimed the job; hold it, and edit it 
 // ErrEditRefused is wrapped by the error returned for an edit that a job could not follow.
 var ErrEditRefused = errors.New("edit refused")
 
-// LiveEditSpec describes an edit of live jobs. Package store documents it.
+// LiveEditSpec describes an edit of live jobs. store.JobEditSpec documents the fields.
 type LiveEditSpec struct {
 	Edits           map[tree.ID]Edit
 	Filter          storetype.JobFilter
@@ -61,7 +61,7 @@ func (s *LiveEditSpec) Check() error {
 	return control.CheckFilter(s.Filter)
 }
 
-// LiveEdited is the result of [EditLive]. Package store documents it.
+// LiveEdited is the result of [EditLive]. store.JobsEdited documents the fields.
 type LiveEdited struct {
 	Matched, Running, Changed, Written, DedupKeys int
 	Diffs                                         []dlqtype.EditDiff

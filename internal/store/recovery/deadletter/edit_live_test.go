@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -46,7 +47,7 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 	k := storetest.New(t)
 	w, hook := k.Worker(), &beforeStatement{}
 	st := k.Configured(func(c *pgxpool.Config) { c.ConnConfig.Tracer = hook })
-	edit := deadletter.Edit{Args: []byte(`{"v":"new"}`)}
+	edit := dlq.Edit{Args: []byte(`{"v":"new"}`)}
 	const beforeLock, beforeWrite = "FOR UPDATE", "'edit', p.queue"
 	for i, c := range []struct {
 		at                    string
@@ -70,7 +71,7 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 		}
 		id := k.MustInsert(node)[0]
 		k.Exec(`UPDATE coppice.jobs SET kind = 'pipeline:p' WHERE pending > 0`)
-		spec := store.JobEditSpec{Edits: map[tree.ID]deadletter.Edit{id: edit}}
+		spec := store.JobEditSpec{Edits: map[tree.ID]dlq.Edit{id: edit}}
 		if c.filter {
 			spec = store.JobEditSpec{Filter: storetype.JobFilter{Queues: []string{queue}}, Edit: edit}
 		}
@@ -104,7 +105,7 @@ func TestALiveEditLeavesOutAJobThatNoLongerMatches(t *testing.T) {
 	ids := k.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"))
 	hook := &beforeStatement{text: "FOR UPDATE", call: func() { k.Exec(`UPDATE coppice.jobs SET priority = 1 WHERE dedup_key = 'a'`) }}
 	got, err := k.Configured(func(c *pgxpool.Config) { c.ConnConfig.Tracer = hook }).EditJobs(t.Context(), store.JobEditSpec{
-		Filter: storetype.JobFilter{Where: []string{"priority=0"}}, Edit: deadletter.Edit{Patch: []byte(`{"v":"new"}`)},
+		Filter: storetype.JobFilter{Where: []string{"priority=0"}}, Edit: dlq.Edit{Patch: []byte(`{"v":"new"}`)},
 	}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Written, got.DedupKeys})

@@ -28,14 +28,13 @@ const (
 var ErrTooManyToRetry = fmt.Errorf("coppice: at most %d dead letters can be edited and retried at once; edit them, then retry them",
 	MaxRestoreEntries)
 
-// EditSpec describes an edit of any number of dead letters. Either Edits or Filter must be set.
+// EditSpec describes an edit of any number of dead letters. dlq.EditSpec documents the fields.
 type EditSpec struct {
-	Edits  map[tree.ID]Edit // an edit for each dead letter, at most MaxRestoreEntries
-	Filter DeadFilter
-	Edit   Edit            // for all matches of Filter
-	Retry  *RestoreOptions // restores the selected dead letters afterward; nil: they stay dead
-	DryRun bool
-	// MaxMatched, if not nil, fails the edit with [ErrTooManyMatches] if more dead letters match.
+	Edits      map[tree.ID]Edit
+	Filter     DeadFilter
+	Edit       Edit
+	Retry      *RestoreOptions
+	DryRun     bool
 	MaxMatched *int64
 }
 
@@ -65,27 +64,16 @@ func (s *EditSpec) Check() error {
 	return checkEntryCount(len(s.Edits))
 }
 
-// Edited is the result of [EditMany].
+// Edited is the result of [EditMany]. dlq.Edited documents the fields.
 type Edited struct {
-	Matched int                // dead letters selected
-	Changed int                // of these, those that the edit changes; hidden args always count as changed
-	Written int                // dead letters written, including named ones that are unchanged; zero in a dry run
-	Diffs   []dlqtype.EditDiff // of the first 100 changed ones
-	Plan    *RestorePlan       // of the retry, in a dry run
-	Retried *Restored          // the result of the retry, if it was tried
+	Matched int
+	Changed int
+	Written int
+	Diffs   []dlqtype.EditDiff
+	Plan    *RestorePlan
+	Retried *Restored
 
-	FailureJobsLeft *tree.FailurePreview // those that a move leaves in other queues
-}
-
-// Findings returns those of the retry, or of its plan in a dry run.
-func (e *Edited) Findings() []tree.Finding {
-	switch {
-	case e.Plan != nil:
-		return e.Plan.Findings()
-	case e.Retried != nil:
-		return e.Retried.Findings()
-	}
-	return nil
+	FailureJobsLeft *tree.FailurePreview
 }
 
 // EditMany edits dead letters, and optionally restores them. It first tries the edit on all of them without writing, so

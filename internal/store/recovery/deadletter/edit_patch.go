@@ -33,11 +33,11 @@ const (
 // ErrBadPatch is wrapped by the error returned for a patch that does not fit a job's args.
 var ErrBadPatch = errors.New("the patch does not fit the args")
 
-// FieldEdit sets or removes one field of the args.
+// FieldEdit sets or removes one field of the args. dlq.FieldEdit documents the fields.
 type FieldEdit struct {
-	Path       string          // such as user.name or items[0].sku; a backslash escapes the next character
-	Value      json.RawMessage // nil removes the field
-	KeepString bool            // if the field holds a string, a Value that is not one is stored as its text
+	Path       string
+	Value      json.RawMessage
+	KeepString bool
 }
 
 // patchOps validates the edit's patch and fields, and returns their changes in order.

@@ -19,45 +19,27 @@ const (
 	MaxFilterIDs  = 10_000  // ids that a filter names, and values in each of its other lists
 )
 
-// DeadFilter selects the dead letters that match every field that is set. The zero value matches all of them
-// ([DeadFilter.IsZero]).
+// DeadFilter selects the dead letters that match every field that is set. dlq.Filter documents the fields.
 type DeadFilter struct {
-	// IDs lists at most MaxFilterIDs jobs, in any order; duplicates are allowed. Nil matches any job, and an empty
-	// non-nil list matches none.
 	IDs []tree.ID `json:"ids,omitzero"`
 
-	Queue    string      `json:"queue,omitempty"`     // "": any
-	Kind     string      `json:"kind,omitempty"`      // "": any
-	Reason   tree.Reason `json:"reason,omitempty"`    // one of tree.Reasons; "": any
-	RootID   tree.ID     `json:"root_id,omitempty"`   // the root's id, in any state; zero: any
-	ParentID tree.ID     `json:"parent_id,omitempty"` // the parent's id, in any state; zero: any
+	Queue    string      `json:"queue,omitempty"`
+	Kind     string      `json:"kind,omitempty"`
+	Reason   tree.Reason `json:"reason,omitempty"`
+	RootID   tree.ID     `json:"root_id,omitempty"`
+	ParentID tree.ID     `json:"parent_id,omitempty"`
 
-	// Fingerprint is the error's complete tree.Fingerprint; empty matches any. Rows inserted manually may have none.
 	Fingerprint string `json:"fingerprint,omitempty"`
 
-	// Causes lists at most MaxFilterCauses ids from [DeadCauses], of which a dead letter must have one. Nil matches any.
-	// An empty non-nil list matches none, and neither does an id that no dead letter has.
-	Causes []string `json:"causes,omitzero"`
-	// ExcludeCauses lists at most MaxFilterCauses ids of causes that a dead letter must not have. An id that no dead letter
-	// has excludes nothing: see [CheckExclusions].
+	Causes        []string `json:"causes,omitzero"`
 	ExcludeCauses []string `json:"exclude_causes,omitempty"`
 
-	// Orphans selects only dead letters with an ancestor that has completed, was cancelled or no longer exists.
-	Orphans bool `json:"orphans,omitempty"`
-	// RootsOnly leaves out children. A job that never had children is a root too.
-	RootsOnly bool `json:"roots_only,omitempty"`
-	// Text is a literal substring of the error, of at most MaxFilterText characters; empty matches any. Case is
-	// ignored, using Unicode simple folding regardless of the database's locale.
-	Text string `json:"text,omitempty"`
-	// Args is JSON that the args must contain, by the rules of PostgreSQL's jsonb: an object's members, an array's
-	// elements in any order, or the value itself. It is at most MaxFilterArgs bytes; nil matches any. Args with a
-	// number that jsonb cannot represent never match.
-	Args json.RawMessage `json:"args,omitempty"`
-	// Tags must all be present, in any order; the job may have others too. Empty matches any.
-	Tags []string `json:"tags,omitempty"`
+	Orphans   bool            `json:"orphans,omitempty"`
+	RootsOnly bool            `json:"roots_only,omitempty"`
+	Text      string          `json:"text,omitempty"`
+	Args      json.RawMessage `json:"args,omitempty"`
+	Tags      []string        `json:"tags,omitempty"`
 
-	// A dead letter must have one of the values in each of these lists. As with IDs, nil matches any, and an empty
-	// non-nil list matches none. A value must not be empty or zero.
 	Queues       []string      `json:"queues,omitzero"`
 	Kinds        []string      `json:"kinds,omitzero"`
 	Reasons      []tree.Reason `json:"reasons,omitzero"`
@@ -66,29 +48,21 @@ type DeadFilter struct {
 	ParentIDs    []tree.ID     `json:"parent_ids,omitzero"`
 	Subjects     []string      `json:"subjects,omitzero"`
 	Origins      []string      `json:"origins,omitzero"`
-	Impacts      []tree.Impact `json:"impacts,omitzero"` // by the mapping of origins at the time of each read
+	Impacts      []tree.Impact `json:"impacts,omitzero"`
 
-	// AllTexts and AllArgs are further values of Text and Args, all of which must match. Empty matches any.
 	AllTexts []string          `json:"all_texts,omitempty"`
 	AllArgs  []json.RawMessage `json:"all_args,omitempty"`
 
-	// Where lists conditions such as "args.site=7", all of which must hold (docs/reference/selecting.md). Empty matches any.
 	Where []string `json:"where,omitempty"`
 
-	// FailedAfter (inclusive) and FailedBefore (exclusive) bound when the job died. They are absolute times in the
-	// years 1 to 9999; zero means no bound.
 	FailedAfter  time.Time `json:"failed_after,omitzero"`
 	FailedBefore time.Time `json:"failed_before,omitzero"`
 
-	// MinAttempts and MaxAttempts bound the attempts that were started, both included. Zero: no bound.
 	MinAttempts int `json:"min_attempts,omitempty"`
 	MaxAttempts int `json:"max_attempts,omitempty"`
 
-	// Kept selects dead letters that are, or are not, exempt from retention. Nil matches both.
 	Kept *bool `json:"kept,omitempty"`
 
-	// All confirms that every dead letter is intended. Lists accept an empty filter, but operations on all matches
-	// reject one without All as a likely mistake. All does not override the other fields.
 	All bool `json:"all,omitempty"`
 
 	causes, excludedCauses *resolvedCauses // set by Prepare

@@ -37,33 +37,33 @@ type DeadPage struct {
 	Limit       int      // 1 to jobsql.MaxPage; zero: jobsql.DefaultPage
 }
 
-// DeadRow is one dead letter in a list.
+// DeadRow is one dead letter in a list. dlq.Entry documents the fields.
 type DeadRow struct {
-	ID                 tree.ID       `db:"id"`
-	RootID             tree.ID       `db:"root_id"`
-	ParentID           tree.ID       `db:"parent_id"` // zero: a root
-	Kind               string        `db:"kind"`
-	Queue              string        `db:"queue"`
-	Reason             tree.Reason   `db:"reason"`
-	Fingerprint        string        `db:"fingerprint"` // tree.Fingerprint of Error; "": row inserted manually
-	Error              string        `db:"error"`       // at most tree.MaxErrorBytes; "": none was given
-	FailedAt           time.Time     `db:"failed_at"`
-	DeadFor            time.Duration `db:"dead_for"` // since FailedAt
-	Attempt            int           `db:"attempt"`  // attempts started
-	MaxAttempts        int           `db:"max_attempts"`
-	Lost               int           `db:"lost"`        // times a worker died on it
-	WorkerID           tree.WorkerID `db:"worker_id"`   // the last worker to run it; zero: unknown
-	Version            string        `db:"app_version"` // of the application in its last attempt
-	CreatedAt          time.Time     `db:"created_at"`
-	DroppedKey         string        `db:"dropped_key"` // its former dedup key; "": none
-	storetype.Counters               // of its own children
-	Tags               []string      `db:"tags"`
-	Subject            string        `db:"subject"`
-	Origin             string        `db:"origin"`
-	Impact             tree.Impact   `db:"impact"`
-	Kept               bool          `db:"kept"` // exempt from retention
-	Orphan             bool          `db:"-"`    // set by List
-	PurgeAt            *time.Time    `db:"-"`    // likewise
+	ID          tree.ID       `db:"id"`
+	RootID      tree.ID       `db:"root_id"`
+	ParentID    tree.ID       `db:"parent_id"`
+	Kind        string        `db:"kind"`
+	Queue       string        `db:"queue"`
+	Reason      tree.Reason   `db:"reason"`
+	Fingerprint string        `db:"fingerprint"`
+	Error       string        `db:"error"`
+	FailedAt    time.Time     `db:"failed_at"`
+	DeadFor     time.Duration `db:"dead_for"`
+	Attempt     int           `db:"attempt"`
+	MaxAttempts int           `db:"max_attempts"`
+	Lost        int           `db:"lost"`
+	WorkerID    tree.WorkerID `db:"worker_id"`
+	Version     string        `db:"app_version"`
+	CreatedAt   time.Time     `db:"created_at"`
+	DroppedKey  string        `db:"dropped_key"`
+	storetype.Counters
+	Tags    []string    `db:"tags"`
+	Subject string      `db:"subject"`
+	Origin  string      `db:"origin"`
+	Impact  tree.Impact `db:"impact"`
+	Kept    bool        `db:"kept"`
+	Orphan  bool        `db:"-"`
+	PurgeAt *time.Time  `db:"-"`
 }
 
 // DeadLetters lists dead letters by time of death, and returns the After of the next page, or nil if there is none. The

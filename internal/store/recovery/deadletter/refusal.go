@@ -12,57 +12,27 @@ import (
 // RefusedBecause is the reason why a dead letter cannot be restored. Existing values never change their meaning.
 type RefusedBecause string
 
-// Reasons for a refusal.
+// Reasons for a refusal. Package dlq has the same values, and documents them.
 const (
-	// RefusedNotDead means that the job is not a dead letter: it is live, has ended, was deleted or never existed.
-	RefusedNotDead RefusedBecause = "not_dead"
-	// RefusedOrphan means that the parent has completed. The parent can be reopened, or the entry detached.
-	RefusedOrphan RefusedBecause = "orphan"
-	// RefusedCancelled means that the parent was cancelled. The entry can be detached.
-	RefusedCancelled RefusedBecause = "parent_cancelled"
-	// RefusedGone means that the parent was deleted or its history was not kept. The entry can be detached.
-	RefusedGone RefusedBecause = "parent_gone"
-	// RefusedResultsGone means that the completed parent cannot be reopened because the history of some of its children
-	// is gone.
-	RefusedResultsGone RefusedBecause = "results_gone"
-	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only effect in flight.
-	// The entry can be detached.
-	RefusedHalfDone RefusedBecause = "half_done"
-	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
-	// which it has received a signal, such as an approval. The entry can be detached.
-	RefusedResultUsed RefusedBecause = "result_used"
-	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
-	RefusedInputsGone RefusedBecause = "inputs_gone"
-	// RefusedUndone means that the failure job in Ancestor undoes the tree's work. The option AllowUndone accepts that.
-	RefusedUndone RefusedBecause = "undone"
-	// RefusedUndoing means that, despite AllowUndone, this job is still live or dead. Try again after it has ended.
-	RefusedUndoing RefusedBecause = "undoing"
-	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
-	RefusedClosing RefusedBecause = "closing"
-	// RefusedBusy means that the parent is running a once-only effect. Try again after the step.
-	RefusedBusy RefusedBecause = "busy"
-	// RefusedInFlight occurs only in stored bulk operations, where it means the same as RefusedUndecided.
-	RefusedInFlight RefusedBecause = "in_flight"
-	// RefusedUndecided means that the once-only work of the entry may have happened, or that the entry would only wait for such a job.
-	// A retry runs that job only if it names it, or selects it and allows tree.FindingUndecided.
-	RefusedUndecided RefusedBecause = "undecided"
-	// RefusedOften means that the entry died again after each of MaxRestores restores, or was stopped along with a job
-	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
-	// dead letter of its tree.
-	RefusedOften RefusedBecause = "died_often"
-	// RefusedSuperseded means that RestoreOptions.SkipSuperseded cannot cancel a superseded dead letter of the tree,
-	// because it has live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
-	RefusedSuperseded RefusedBecause = "superseded"
-	// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait
-	// for them first.
-	RefusedLiveChildren RefusedBecause = "live_children"
-	// RefusedNotLive means that a bulk operation on live jobs names a job or tree that has ended or never existed.
-	RefusedNotLive RefusedBecause = "not_live"
-	// RefusedHasChildren means that a job got children after a bulk cancellation of single jobs had started.
-	RefusedHasChildren RefusedBecause = "has_children"
-
-	// Package dlq documents these.
-
+	RefusedNotDead        RefusedBecause = "not_dead"
+	RefusedOrphan         RefusedBecause = "orphan"
+	RefusedCancelled      RefusedBecause = "parent_cancelled"
+	RefusedGone           RefusedBecause = "parent_gone"
+	RefusedResultsGone    RefusedBecause = "results_gone"
+	RefusedHalfDone       RefusedBecause = "half_done"
+	RefusedResultUsed     RefusedBecause = "result_used"
+	RefusedInputsGone     RefusedBecause = "inputs_gone"
+	RefusedUndone         RefusedBecause = "undone"
+	RefusedUndoing        RefusedBecause = "undoing"
+	RefusedClosing        RefusedBecause = "closing"
+	RefusedBusy           RefusedBecause = "busy"
+	RefusedInFlight       RefusedBecause = "in_flight"
+	RefusedUndecided      RefusedBecause = "undecided"
+	RefusedOften          RefusedBecause = "died_often"
+	RefusedSuperseded     RefusedBecause = "superseded"
+	RefusedLiveChildren   RefusedBecause = "live_children"
+	RefusedNotLive        RefusedBecause = "not_live"
+	RefusedHasChildren    RefusedBecause = "has_children"
 	RefusedOperatorResult RefusedBecause = "operator_result"
 	RefusedRequired       RefusedBecause = "required"
 	RefusedKept           RefusedBecause = "kept"
@@ -81,15 +51,12 @@ const (
 	RefusedMustRun        RefusedBecause = "must_run"
 	RefusedUnread         RefusedBecause = "result_unread"
 	RefusedEncrypted      RefusedBecause = "encrypted"
-
-	// Package store documents these, which only a bulk rerun gives.
-
-	RefusedRerunBefore   RefusedBecause = "rerun_before"
-	RefusedOnceOnly      RefusedBecause = "once_only"
-	RefusedNotEnded      RefusedBecause = "not_ended"
-	RefusedNoSuchJob     RefusedBecause = "no_such_job"
-	RefusedDismissed     RefusedBecause = "dismissed"
-	RefusedNotRepeatable RefusedBecause = "not_repeatable"
+	RefusedRerunBefore    RefusedBecause = "rerun_before"
+	RefusedOnceOnly       RefusedBecause = "once_only"
+	RefusedNotEnded       RefusedBecause = "not_ended"
+	RefusedNoSuchJob      RefusedBecause = "no_such_job"
+	RefusedDismissed      RefusedBecause = "dismissed"
+	RefusedNotRepeatable  RefusedBecause = "not_repeatable"
 )
 
 // orphaned reports whether the reason is that an ancestor has ended.
@@ -99,18 +66,13 @@ func (b RefusedBecause) orphaned() bool {
 	}, b)
 }
 
-// Refusal describes an entry that was refused.
+// Refusal describes an entry that was refused. dlq.Refusal documents the fields.
 type Refusal struct {
-	ID      tree.ID        `json:"id"`
-	Because RefusedBecause `json:"because"`
-	// Ancestor is the ancestor that caused the refusal or, for RefusedUndecided, RefusedOften and RefusedSuperseded,
-	// the other dead letter. Zero means none.
-	Ancestor tree.ID `json:"ancestor,omitempty"`
-	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
-	State tree.State `json:"state,omitempty"`
-	// Detail is the whole description, for a tree that a bulk rerun refused, a superseded failure job or a period that was
-	// given up. Its wording may change.
-	Detail string `json:"detail,omitempty"`
+	ID       tree.ID        `json:"id"`
+	Because  RefusedBecause `json:"because"`
+	Ancestor tree.ID        `json:"ancestor,omitempty"`
+	State    tree.State     `json:"state,omitempty"`
+	Detail   string         `json:"detail,omitempty"`
 }
 
 // String describes the refusal and possible remedies in one sentence.

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// RefusedError reports the entries that a retry or delete left unchanged.
+// RefusedError reports the entries that a retry or delete left unchanged. dlq.RefusedError documents the fields.
 type RefusedError struct {
-	Refused []Refusal // never empty
+	Refused []Refusal
 }
 
 // quotedRefusals is how many refusals the text of a [RefusedError] explains.
@@ -42,12 +42,4 @@ func (r *Restored) Err() error {
 		return fmt.Errorf("coppice: the retry is incomplete: %s", strings.Join(reasons, "; "))
 	}
 	return nil
-}
-
-// Err returns a [*RefusedError] if any entry was refused, and otherwise nil. d may be nil.
-func (d *Deleted) Err() error {
-	if d == nil || len(d.Refused) == 0 {
-		return nil
-	}
-	return &RefusedError{d.Refused}
 }

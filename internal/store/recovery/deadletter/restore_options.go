@@ -19,42 +19,21 @@ const MaxRestoreEntries = 10_000
 // [RestoreOptions.Again]. An edit, a snooze or a fan-out resets the count. The index dead_jobs_often also contains this number.
 const MaxRestores = 5
 
-// RestoreOptions control how dead letters are restored. The zero value restores their whole trees without delay.
+// RestoreOptions control how dead letters are restored. dlq.Options documents the fields.
 type RestoreOptions struct {
-	// Only narrows the restore to the entries and their dead ancestors and descendants. The tree's other dead letters
-	// remain and continue to block their parents.
-	Only bool `json:"only,omitempty"`
-	// Detach restores an orphan, with its descendants, as the root of a new tree. Otherwise an orphan is refused.
-	Detach bool `json:"detach,omitempty"`
-	// Reopen brings an orphan's completed ancestors back from the history as waiting finalizers, so that they recompute
-	// their results. It needs their history and their children's. If Detach is also set, orphans whose ancestors cannot
-	// be reopened are detached.
-	Reopen bool `json:"reopen,omitempty"`
-	// Again also accepts entries that have died again after each of MaxRestores restores, and jobs that were stopped
-	// along with them. Otherwise these are refused, unless they are restored with another entry of their tree.
-	Again bool `json:"again,omitempty"`
-	// SkipSuperseded cancels, instead of restoring, each dead letter whose dedup key a newer job has taken, along with
-	// its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead letter.
-	SkipSuperseded bool `json:"skip_superseded,omitempty"`
-	// SupersededBy names a field, such as args.sku. Each dead letter is cancelled in the same way if a newer job of its kind has the
-	// same value, and is live, completed or dead. Empty means none.
-	SupersededBy string `json:"superseded_by,omitempty"`
-	// Release lifts the hold of each branch or tree into which jobs are restored. Otherwise these jobs are held too.
-	Release bool `json:"release,omitempty"`
-	// AllowUndone also accepts trees whose undo job (tree.UndoOnFailure) has ended, whether or not it completed.
-	AllowUndone bool `json:"allow_undone,omitempty"`
-	// Allow lists the findings that do not stop the retry. With tree.FindingUndecided, it also runs the matches of a filter whose
-	// once-only work may have happened.
-	Allow tree.Allow `json:"allow,omitempty"`
-	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
-	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
-	Delay time.Duration `json:"delay_ns,omitempty"`
-	// Spread adds a further delay of up to this duration, distributed evenly in id order. At most tree.MaxDuration.
-	Spread time.Duration `json:"spread_ns,omitempty"`
-	// Priority is assigned to every restored job. If nil, jobs keep their priority.
-	Priority *int `json:"priority,omitempty"`
-	// Strict changes nothing if the plan has a finding, and fails if an entry is left out. Errors: tree.ErrStrict.
-	Strict bool `json:"strict,omitempty"`
+	Only           bool          `json:"only,omitempty"`
+	Detach         bool          `json:"detach,omitempty"`
+	Reopen         bool          `json:"reopen,omitempty"`
+	Again          bool          `json:"again,omitempty"`
+	SkipSuperseded bool          `json:"skip_superseded,omitempty"`
+	SupersededBy   string        `json:"superseded_by,omitempty"`
+	Release        bool          `json:"release,omitempty"`
+	AllowUndone    bool          `json:"allow_undone,omitempty"`
+	Allow          tree.Allow    `json:"allow,omitempty"`
+	Delay          time.Duration `json:"delay_ns,omitempty"`
+	Spread         time.Duration `json:"spread_ns,omitempty"`
+	Priority       *int          `json:"priority,omitempty"`
+	Strict         bool          `json:"strict,omitempty"`
 
 	bulk      int64       // the bulk operation that restores; zero: none
 	monitored bool        // the bulk's canary or stop condition counts the restored jobs
@@ -90,40 +69,29 @@ func checkDelay(name string, d time.Duration) error {
 	return nil
 }
 
-// Restored is the result of a restore.
+// Restored is the result of a restore. dlq.Retried documents the fields.
 type Restored struct {
-	Entries  int `json:"entries"`  // entries that caused a tree's restore: the first in each tree
-	Trees    int `json:"trees"`    // trees in which jobs were restored
-	Jobs     int `json:"jobs"`     // dead letters restored
-	Waiting  int `json:"waiting"`  // of these, finalizers that wait for children
-	Again    int `json:"again"`    // live finalizers that had been made ready and now wait again
-	Stopped  int `json:"stopped"`  // of these, running ones: their claims are void and handlers cancelled
-	Reopened int `json:"reopened"` // finalizers reopened from the history
-	Detached int `json:"detached"` // orphans that became roots
-	Keys     int `json:"keys"`     // dedup keys that were dropped
-	Held     int `json:"held"`     // of Jobs, those that are held, because they were restored into a held branch
-	Released int `json:"released"` // live jobs whose holds Release lifted
-	Skipped  int `json:"skipped"`  // superseded dead letters that were cancelled; not included in Jobs
-	// Cancelled counts the jobs that were cancelled, because a child or dependency that they require is missing or was skipped.
-	Cancelled int `json:"cancelled"`
-	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
-	// excluded by Only.
-	Left int `json:"left"`
-	// AlreadyRerun counts the trees that were restored by id although a later run supersedes them, so their work may be done twice.
-	AlreadyRerun int `json:"already_rerun,omitempty"`
-	// GivenUp counts the trees that were restored by id although their periods were given up.
-	GivenUp int `json:"given_up,omitempty"`
-	// BesideFailureJob counts the trees that were restored while a failure job of theirs was in progress for the first time.
-	BesideFailureJob int `json:"beside_failure_job,omitempty"`
-	// Refused lists the entries that were not restored, with reasons, in request order.
-	Refused []Refusal `json:"refused"`
-	// Roots lists the restored trees, in ascending order.
-	Roots []tree.ID `json:"-"`
-	// Woken lists the queues in which a job became ready or got a due time that workers do not know yet, in ascending
-	// order.
-	Woken []string `json:"-"`
-	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
-	Workers []tree.WorkerID `json:"-"`
+	Entries          int             `json:"entries"`
+	Trees            int             `json:"trees"`
+	Jobs             int             `json:"jobs"`
+	Waiting          int             `json:"waiting"`
+	Again            int             `json:"again"`
+	Stopped          int             `json:"stopped"`
+	Reopened         int             `json:"reopened"`
+	Detached         int             `json:"detached"`
+	Keys             int             `json:"keys"`
+	Held             int             `json:"held"`
+	Released         int             `json:"released"`
+	Skipped          int             `json:"skipped"`
+	Cancelled        int             `json:"cancelled"`
+	Left             int             `json:"left"`
+	AlreadyRerun     int             `json:"already_rerun,omitempty"`
+	GivenUp          int             `json:"given_up,omitempty"`
+	BesideFailureJob int             `json:"beside_failure_job,omitempty"`
+	Refused          []Refusal       `json:"refused"`
+	Roots            []tree.ID       `json:"-"`
+	Woken            []string        `json:"-"`
+	Workers          []tree.WorkerID `json:"-"`
 
 	byFilter      bool          // the refused entries were not named
 	cancelling    []tree.ID     // trees that need a cascade

@@ -94,7 +94,7 @@ func TestNoFinalizerIsReopenedBelowASupersededJob(t *testing.T) {
 			VALUES (1, 1, NULL, 'dead', 'fatal', 'k', 'q', '{}', 1, 1, 'key'), (3, 1, 2, 'dead', 'fatal', 'k', 'q', '{}', 0, 0, NULL)`)
 	got, err := deadletter.Restore(t.Context(), pgdb.Of(k), []tree.ID{3}, deadletter.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []dlq.Refusal{{ID: 3, Because: dlq.RefusedSuperseded, Ancestor: 1}}, got.Refused)
+	require.Equal(t, []deadletter.Refusal{{ID: 3, Because: deadletter.RefusedSuperseded, Ancestor: 1}}, got.Refused)
 	got = k.MustRestore(deadletter.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Skipped, got.Jobs})
 }

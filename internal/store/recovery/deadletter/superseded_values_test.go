@@ -39,8 +39,8 @@ const updatesSQL = `DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs; DEL
 func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k, ctx, by, all := storetest.New(t), t.Context(), dlq.By{Actor: "test"}, dlq.Filter{All: true}
-	db, letters, o := pgdb.Of(k.Store), dlq.New(k.Store), dlq.Options{SupersededBy: "args.sku"}
+	k, ctx, by, all := storetest.New(t), t.Context(), dlq.By{Actor: "test"}, deadletter.DeadFilter{All: true}
+	db, letters, o := pgdb.Of(k.Store), dlq.New(k.Store), deadletter.RestoreOptions{SupersededBy: "args.sku"}
 	idsIn := func(rows string) []int64 {
 		ids, err := db.QueryIDs(ctx, `SELECT id FROM {s}.`+rows+` WHERE id < 50 ORDER BY id`)
 		require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 	}
 	for name, retry := range map[string]func(){
 		"matching": func() {
-			_, err := letters.RetryMatching(ctx, by, o, all, nil)
+			_, err := deadletter.RetryMatching(ctx, db, all, o, by, nil)
 			require.NoError(t, err)
 		},
 		"transaction": func() {
@@ -79,7 +79,7 @@ func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 			plan, _, err := deadletter.PlanInBatches(ctx, db, all, o, 8)
 			require.NoError(t, err)
 			require.Equal(t, []int{11, 4, 2, 1, 2},
-				[]int{plan.Jobs, plan.Skipped, plan.ValuesMissing, plan.ValuesUnknown, plan.RefusedBy[dlq.RefusedUnreadable]})
+				[]int{plan.Jobs, plan.Skipped, plan.ValuesMissing, plan.ValuesUnknown, plan.RefusedBy[deadletter.RefusedUnreadable]})
 			require.Equal(t, dlqtype.HeldKey{ID: 2, Key: "args.sku=7", By: 50}, plan.Superseded[1])
 			retry()
 			require.Equal(t, []int64{1, 2, 3, 13}, idsIn("history"), name)
@@ -90,7 +90,7 @@ func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 	k.Exec(updatesSQL)
 	_, err := letters.RetryMatching(ctx, by, dlq.Options{SupersededBy: "args.skuu"}, dlq.Filter{Kind: "k"}, nil)
 	require.ErrorIs(t, err, jobsql.ErrBadFilter)
-	_, err = letters.EditAndRetry(ctx, by, 1, dlq.Edit{Args: []byte(`{}`)}, o)
+	_, err = letters.EditAndRetry(ctx, by, 1, dlq.Edit{Args: []byte(`{}`)}, dlq.Options{SupersededBy: "args.sku"})
 	require.ErrorContains(t, err, "edit first")
 	require.Equal(t, 1, k.MustRestore(o, 3).Skipped, "the newer dead letter need not be selected")
 	inBulk(`UPDATE coppice.dead_jobs SET args = '{"sku": "edited"}' WHERE id = 1`)

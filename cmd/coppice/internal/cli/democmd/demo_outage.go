@@ -11,8 +11,10 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/examples/sourcestats"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/causes"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -68,16 +70,16 @@ func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder stri
 	if err := d.showTree(ctx); err != nil {
 		return err
 	}
-	causes, err := letters.Breakdown(ctx, dlq.Filter{RootID: d.root}, dlq.MaxCauses)
+	found, err := letters.Breakdown(ctx, dlq.Filter{RootID: d.root}, dlq.MaxCauses)
 	if err != nil {
 		return err
 	}
-	for id, detail := range causes.Details { // a variant for each folder would fill the screen
-		causes.Details[id] = dlqtype.CauseDetail{Examined: detail.Examined, Deaths: detail.Deaths}
+	for id, detail := range found.Details { // a variant for each folder would fill the screen
+		found.Details[id] = dlqtype.CauseDetail{Examined: detail.Examined, Deaths: detail.Deaths}
 	}
 	d.narrate("Grouping the dead letters by error shows the cause. The command's further details are left out here.")
 	d.showCommand("dlq", "causes", "--tree", d.root.String())
-	return dlqcmd.WriteCauses(d.app, causes, false)
+	return dlqcmd.WriteCauses(d.app, twin.Of[*causes.Report](found), false)
 }
 
 // finishBulk completes a bulk retry that the demo of version 0.1.0 left unfinished.
@@ -120,7 +122,7 @@ func demoRetries(plan *dlq.Plan) (retries []*demoRetry) {
 		})
 	}
 	for _, refusal := range plan.Refused {
-		if refusal.Because == deadletter.RefusedOrphan {
+		if refusal.Because == dlq.RefusedOrphan {
 			return append(retries, &demoRetry{
 				id: refusal.ID,
 				why: "A special case remains. One small folder was set up not to wait for failed children (tree.Proceed), so it " +
@@ -168,7 +170,7 @@ func (d *demo) showRetries(retries []*demoRetry) error {
 		}
 		d.showCommand(args...)
 		var result view.Retry
-		result.SetResult(r.result)
+		result.SetResult(twin.Of[*deadletter.Restored](r.result))
 		if err := dlqcmd.WriteRetry(d.app, result); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -207,5 +208,5 @@ func dismissedLetter(ctx context.Context, st *store.Store, id tree.ID, notDead e
 	d, letter := list[0], &dlq.Letter{JobRow: *job}
 	letter.Reason, letter.Error, letter.Fingerprint, letter.FailedAt = d.Entry.Reason, d.Entry.Error, d.Entry.Fingerprint, &d.Entry.FailedAt
 	letter.Errors, err = st.Errors(ctx, id, dlq.MaxErrors)
-	return letter, []term.Field{{"dismissed", human.OneLine(d.By.Reason, dlq.MaxReasonBytes)}}, err
+	return letter, []term.Field{{"dismissed", human.OneLine(d.By.Reason, storetype.MaxReasonBytes)}}, err
 }

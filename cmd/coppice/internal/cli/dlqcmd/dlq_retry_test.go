@@ -6,17 +6,17 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
 // refusing returns a plan that refuses dead letter 31, below job 30.
-func refusing(because dlq.RefusedBecause, restored int) *dlq.Plan {
-	plan := &dlq.Plan{RefusedBy: map[dlq.RefusedBecause]int{because: 1}}
+func refusing(because deadletter.RefusedBecause, restored int) *deadletter.RestorePlan {
+	plan := &deadletter.RestorePlan{RefusedBy: map[deadletter.RefusedBecause]int{because: 1}}
 	plan.Jobs = restored
-	plan.Refused = []dlq.Refusal{{ID: 31, Because: because, Ancestor: 30}}
+	plan.Refused = []deadletter.Refusal{{ID: 31, Because: because, Ancestor: 30}}
 	plan.OrphanParents = 1
-	plan.OrphanGroups = []dlq.OrphanGroup{{ParentID: 30, Because: because, Entries: 1}}
+	plan.OrphanGroups = []deadletter.OrphanGroup{{ParentID: 30, Because: because, Entries: 1}}
 	return plan
 }
 
@@ -41,13 +41,13 @@ func TestTheExitCodeOfARetry(t *testing.T) {
 func TestThePlanExplainsEachRefusal(t *testing.T) {
 	t.Parallel()
 	const orphan = "1 orphan of 1 finished parent is refused "
-	for because, want := range map[dlq.RefusedBecause][]string{
-		dlq.RefusedOrphan: {orphan + "(use --reopen or --detach)", "  parent 30 has completed: 1 orphan"},
-		dlq.RefusedGone:   {orphan + "(use --detach)", "  parent 30 no longer exists (--detach only): 1 orphan"},
-		dlq.RefusedResultUsed: {
+	for because, want := range map[deadletter.RefusedBecause][]string{
+		deadletter.RefusedOrphan: {orphan + "(use --reopen or --detach)", "  parent 30 has completed: 1 orphan"},
+		deadletter.RefusedGone:   {orphan + "(use --detach)", "  parent 30 no longer exists (--detach only): 1 orphan"},
+		deadletter.RefusedResultUsed: {
 			orphan + "(use --detach)", "  parent 30 has a later round or a signal that relies on the old result (--detach only): 1 orphan",
 		},
-		dlq.RefusedNotDead: {
+		deadletter.RefusedNotDead: {
 			"1 refused: not in the dead-letter queue", "  job 31 is not in the dead-letter queue, and neither live nor in the history",
 		},
 	} {
