@@ -14,9 +14,9 @@ import (
 type BulkSpec struct {
 	Kind    dlqtype.BulkKind // [BulkRetry] or [BulkDelete]
 	Filter  Filter           // selects the dead letters. Exactly one of Filter and IDs must be set.
-	IDs     []tree.ID        // lists at most [MaxBulkIDs] dead letters
+	IDs     []tree.ID        // lists at most 10,000 dead letters
 	Options Options          // apply to a retry
-	// Pace is the rate limit, in dead letters per second, from one per day to [MaxBulkPace]. Zero means no limit. A tree is restored all at
+	// Pace is the rate limit, in dead letters per second, from one per day to 1,000,000. Zero means no limit. A tree is restored all at
 	// once, and the next one waits correspondingly longer.
 	Pace       float64
 	Canary     *Canary   // if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
@@ -49,8 +49,7 @@ type Canary struct {
 	// Share is the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every restored job completes, along
 	// with the finalizers that it unblocks and all jobs that either adds, in any round.
 	Share float64
-	// Within is the time allowed after the last of them is restored, from [MinCanaryWithin] to [MaxCanaryWithin]. Zero means
-	// [DefaultCanaryWithin].
+	// Within is the time allowed after the last of them is restored, from one second to ten years. Zero means ten minutes.
 	Within time.Duration
 }
 
@@ -58,16 +57,8 @@ type Canary struct {
 // that only waited for restored jobs count only if they die. It can only hold back what is not restored yet, so set a Pace too.
 type BulkStop struct {
 	Share float64 // the fraction of the ended jobs that may have died, at least 0 and less than 1
-	After int     // how many jobs must end before Share applies. Zero means [DefaultStopAfter].
+	After int     // how many jobs must end before Share applies. Zero means 100.
 }
 
-// Limits and defaults of a [BulkSpec].
-const (
-	MaxBulkIDs          = bulk.MaxIDs              // 10,000
-	MaxBulkPace         = bulk.MaxPace             // 1,000,000 dead letters per second
-	MaxCanaryTrees      = bulk.MaxCanaryTrees      // 1,000
-	MinCanaryWithin     = bulk.MinCanaryWithin     // one second
-	MaxCanaryWithin     = bulk.MaxCanaryWithin     // ten years
-	DefaultCanaryWithin = bulk.DefaultCanaryWithin // ten minutes
-	DefaultStopAfter    = bulk.DefaultStopAfter    // 100 jobs
-)
+// MaxCanaryTrees is the size of the largest [Canary]: 1,000 trees.
+const MaxCanaryTrees = bulk.MaxCanaryTrees

@@ -59,9 +59,6 @@ type Bulk struct {
 // that were restored along with another may count until the operation is done, as do those that someone else retried or deleted.
 func (b *Bulk) Left() int64 { return b.internal().Left() }
 
-// Tried returns how many of the canary's trees, or with the option Only its dead letters, have been restored.
-func (b *Bulk) Tried() int { return b.internal().Tried() }
-
 // Err returns an error if the operation has left part of its selection undone: it stopped or was cancelled, or entries were refused or
 // rejected by the database. A retry excuses the same refusals as [Retried.Err], but also fails if entries were purged or deleted before
 // their turn, or if the Outcomes exceed the limit of Stop, although nothing was left to hold back. If refusals are the cause, the error

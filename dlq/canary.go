@@ -27,7 +27,7 @@ type CanaryPlan struct {
 func (p *CanaryPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
 // PlanCanary reports the size of the [Canary] of spec, and what it would leave untried, since it takes the oldest dead letters whatever their
-// causes. It changes nothing, and looks for the canary among the oldest [PlanEntries] entries. It fails if spec is invalid
+// causes. It changes nothing, and looks for the canary among the oldest 10,000 entries. It fails if spec is invalid
 // or has no canary.
 func (l *Letters) PlanCanary(ctx context.Context, spec BulkSpec) (*CanaryPlan, error) {
 	plan, err := bulk.PlanCanary(ctx, l.db, twin.Of[bulk.Spec](spec))

@@ -20,11 +20,8 @@ func (l *Letters) Unevaluated(ctx context.Context, f Filter) (int64, error) {
 	return n, err
 }
 
-// MaxGroups is the maximum number of groups that [Letters.Groups] returns: 1,000.
-const MaxGroups = deadletter.MaxDeadGroups
-
 // Groups returns exact counts of the dead letters that match f by queue, kind, reason and fingerprint, largest
-// group first. more reports whether the list was truncated to [MaxGroups].
+// group first. more reports whether the list was truncated to 1,000 groups.
 //
 // A filter on only those four fields is fast regardless of the number of dead letters. Any other filter reads
 // all matching rows, so use it at most every few seconds, not once per job.

@@ -42,9 +42,6 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 	return twin.Of[*Deleted](out), err
 }
 
-// DeletePlanEntries is the maximum number of matches that a [dlqtype.DeletePlan] examines: 100,000.
-const DeletePlanEntries = deadletter.DeletePlanEntries
-
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
 func (l *Letters) PlanDelete(ctx context.Context, f Filter) (dlqtype.DeletePlan, error) {
 	return deadletter.PlanDelete(ctx, l.db, f.internal())

@@ -20,7 +20,7 @@ type Edit struct {
 	IfArgs json.RawMessage // the args that the edit was made from. If the job has others, it fails with [ErrEditConflict].
 	Patch  json.RawMessage // a JSON merge patch (RFC 7386) for the args, applied after Args. It must be an object.
 	// Fields lists changes to single fields of the args, applied in order after Patch. Both leave all other bytes as they are, and together change at
-	// most [MaxEditFields] fields.
+	// most 1,000 fields.
 	Fields      []FieldEdit
 	Tags        *[]string // the new tags
 	Priority    *int      // the new priority
@@ -42,9 +42,6 @@ func (e *Edit) internal() deadletter.Edit { return twin.Of[deadletter.Edit](*e) 
 // ErrEditConflict is wrapped by the error for an [Edit] that was made from other args than the job has. Without IfArgs, that is
 // assumed if Args would undo an earlier edit and also change something else.
 var ErrEditConflict = jobsql.ErrEditConflict
-
-// MaxEditFields is how many fields of the args one [Edit] may patch: 1,000.
-const MaxEditFields = deadletter.MaxEditFields
 
 // FieldEdit sets or removes one field of the args.
 type FieldEdit struct {

@@ -12,7 +12,7 @@ import (
 
 // Filter selects the dead letters that match every field that is set. The zero value matches all of them.
 type Filter struct {
-	// IDs has at most [MaxFilterIDs] jobs, in any order. Nil matches any job; an empty list matches none.
+	// IDs has at most 10,000 jobs, in any order. Nil matches any job; an empty list matches none.
 	IDs []tree.ID `json:"ids,omitzero"`
 
 	Queue    string      `json:"queue,omitempty"`     // the exact name
@@ -23,10 +23,10 @@ type Filter struct {
 
 	Fingerprint string `json:"fingerprint,omitempty"` // the complete [tree.Fingerprint] of the error
 
-	// Causes has at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches any job. An empty list matches
+	// Causes has at most 100 ids from [Letters.Causes], of which the job must have one. Nil matches any job. An empty list matches
 	// none, and neither does an id that no dead letter has. A [dlqtype.Variant] has such an id too.
 	Causes []string `json:"causes,omitzero"`
-	// ExcludeCauses has at most [MaxFilterCauses] ids of causes that the job must not have. A retry still restores such a job along with an
+	// ExcludeCauses has at most 100 ids of causes that the job must not have. A retry still restores such a job along with an
 	// entry of its tree, unless the option Only is set. A delete, a dismissal, a completion and the end of an exemption fail with [ErrBadFilter]
 	// if no dead letter has one of the ids.
 	ExcludeCauses []string `json:"exclude_causes,omitempty"`
@@ -35,16 +35,16 @@ type Filter struct {
 	Orphans bool `json:"orphans,omitempty"`
 	// RootsOnly excludes children. A job that never had children is a root too.
 	RootsOnly bool `json:"roots_only,omitempty"`
-	// Text is a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored, by Unicode simple folding,
+	// Text is a literal substring of the error, of at most 512 characters. Case is ignored, by Unicode simple folding,
 	// whatever the database's locale.
 	Text string `json:"text,omitempty"`
-	// Args is JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most [MaxFilterArgs] bytes. Args with a number that
+	// Args is JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most 8 KiB. Args with a number that
 	// jsonb cannot represent never match.
 	Args json.RawMessage `json:"args,omitempty"`
 	Tags []string        `json:"tags,omitempty"` // tags that must all be present. The job may have others too.
 
 	// The job must have one of the values in each of these lists. Nil matches any job; an empty list matches none. A list has at most
-	// [MaxFilterIDs] values, and none may be empty or zero.
+	// 10,000 values, and none may be empty or zero.
 	Queues       []string      `json:"queues,omitzero"`
 	Kinds        []string      `json:"kinds,omitzero"`
 	Reasons      []tree.Reason `json:"reasons,omitzero"`
@@ -82,15 +82,6 @@ func (f Filter) IsZero() bool { return f.internal().IsZero() }
 func (f Filter) Check() error { return f.internal().Check() }
 
 func (f Filter) internal() deadletter.DeadFilter { return twin.Of[deadletter.DeadFilter](f) }
-
-// Limits of a [Filter].
-const (
-	MaxFilterIDs  = deadletter.MaxFilterIDs  // 10,000 values in each list
-	MaxFilterText = deadletter.MaxFilterText // 512 characters of Text
-	MaxFilterArgs = deadletter.MaxFilterArgs // 8 KiB of Args
-
-	MaxFilterCauses = deadletter.MaxFilterCauses // 100 values in Causes, and in ExcludeCauses
-)
 
 // ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.
 var ErrBadFilter = jobsql.ErrBadFilter

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -136,11 +137,11 @@ func TestTextMatchesLiterallyAndIgnoresCase(t *testing.T) {
 func TestTextOfMaximumLengthMatches(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	long := strings.Repeat("kſß", dlq.MaxFilterText/5)
+	long := strings.Repeat("kſß", deadletter.MaxFilterText/5)
 	f.put(row{"id": 1, "error": strings.Repeat("k", 1000) + strings.ToUpper(long) + strings.Repeat("x", 7000)})
-	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("K", dlq.MaxFilterText)}))
+	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("K", deadletter.MaxFilterText)}))
 	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("kS", 1) + "ß"}))
-	require.Empty(t, f.matching(dlq.Filter{Text: strings.Repeat("k", dlq.MaxFilterText-1) + "y"}))
+	require.Empty(t, f.matching(dlq.Filter{Text: strings.Repeat("k", deadletter.MaxFilterText-1) + "y"}))
 }
 
 func TestInvalidFilterIsRejected(t *testing.T) {

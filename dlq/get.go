@@ -15,9 +15,6 @@ import (
 // ErrNotFound is wrapped by the error returned for a job that is not in the dead-letter queue.
 var ErrNotFound = deadletter.ErrNotDead
 
-// MaxErrors is the maximum number of failed attempts that [Letters.Get] returns: 1,000. Older ones are omitted.
-const MaxErrors = jobsql.MaxPage
-
 // Letter is a complete dead letter.
 type Letter struct {
 	// JobRow holds the stored job. Args is preserved byte for byte.
@@ -30,14 +27,14 @@ type Letter struct {
 	// PurgeAt is when its queue's retention ends for it, or nil if it is kept or the queue has no retention. A parent is
 	// not purged before its children.
 	PurgeAt *time.Time
-	// Errors lists up to MaxErrors failed attempts, newest first, including those from before earlier restores.
+	// Errors lists the latest 1,000 failed attempts, newest first, including those from before earlier restores.
 	Errors []storetype.AttemptError
 }
 
 // Get returns one dead letter. If id is not in the dead-letter queue, the error wraps [ErrNotFound] and
 // includes the job's current state.
 func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
-	job, attempts, err := jobsql.ReadJobAndErrors(ctx, l.db, id, MaxErrors)
+	job, attempts, err := jobsql.ReadJobAndErrors(ctx, l.db, id, jobsql.MaxPage)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
 		return nil, fmt.Errorf("job %d: %w, and neither live nor in the history", id, ErrNotFound)

@@ -11,11 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Page sizes of [Letters.List].
-const (
-	DefaultPage = deadletter.DefaultPage // 50, used when the limit is zero or less
-	MaxPage     = jobsql.MaxPage         // 1,000; larger limits are reduced to this
-)
+// MaxPage is the size of the largest page of a list: 1,000. Larger limits are reduced to this.
+const MaxPage = jobsql.MaxPage
 
 // ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite
 // sort order.
@@ -45,14 +42,14 @@ type Entry struct {
 	PurgeAt              *time.Time    // likewise
 }
 
-// Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
+// Page selects a page of a list. The zero value selects the newest 50 entries.
 type Page struct {
 	// Cursor is the value that List returned with the previous page, for the same filter and order. Leave it empty
 	// for the first page.
 	Cursor string
 	// OldestFirst reverses the default order, which is newest first.
 	OldestFirst bool
-	// Limit is the page size, capped at MaxPage. Zero or less means DefaultPage.
+	// Limit is the page size, capped at MaxPage. Zero or less means 50.
 	Limit int
 	// Quick bounds the number of dead letters that are examined. The page may then be short or empty although more
 	// match: continue until there is no next cursor.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -99,7 +100,7 @@ func TestPageSizeIsClamped(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.putWideTree(1200)
-	for limit, want := range map[int]int{-1: dlq.DefaultPage, 0: dlq.DefaultPage, 1: 1, 1000: 1000, 1 << 40: dlq.MaxPage} {
+	for limit, want := range map[int]int{-1: deadletter.DefaultPage, 0: deadletter.DefaultPage, 1: 1, 1000: 1000, 1 << 40: dlq.MaxPage} {
 		got, next, err := f.List(t.Context(), dlq.Filter{}, dlq.Page{Limit: limit})
 		require.NoError(t, err)
 		require.Len(t, got, want)

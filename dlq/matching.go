@@ -38,9 +38,6 @@ func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, 
 	return deadletter.KeepMatching(ctx, l.db, f.internal(), keep, by, progress)
 }
 
-// PlanEntries is the maximum number of refusals and roots that a [Plan] lists: 10,000.
-const PlanEntries = MaxEntries
-
 // PlanMatching reports what retrying all matches of f would do, and their number, from one snapshot. It writes nothing,
 // and takes time in proportion to the number of matches. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {

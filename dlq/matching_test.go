@@ -172,11 +172,11 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	f.putRoots(dlq.PlanEntries + 1)
+	f.putRoots(dlq.MaxEntries + 1)
 	plan, matched, err := f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{Queue: "q"})
 	require.NoError(t, err)
-	require.EqualValues(t, dlq.PlanEntries+1, matched)
-	require.Equal(t, dlq.PlanEntries+1, plan.Entries)
+	require.EqualValues(t, dlq.MaxEntries+1, matched)
+	require.Equal(t, dlq.MaxEntries+1, plan.Entries)
 	require.Zero(t, plan.InFlight)
 	f.exec(`UPDATE coppice.dead_jobs SET effect = 'charge card' WHERE id = 1`) // the youngest
 	plan, _, err = f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{Queue: "q"})
@@ -193,7 +193,7 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	got, err = f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Queue: "q"},
 		func(sum dlq.Deleted) { sums += fmt.Sprint(sum.Entries, " ") })
 	require.NoError(t, err)
-	require.Equal(t, dlq.PlanEntries+1, got.Entries)
+	require.Equal(t, dlq.MaxEntries+1, got.Entries)
 	require.Equal(t, "5000 10000 10001 ", sums)
 }
 

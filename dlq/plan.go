@@ -13,7 +13,7 @@ import (
 // Plan describes what a retry would do now. Counts cover the whole selection, and lists are bounded. Planning locks
 // nothing, so the actual counts may differ.
 type Plan struct {
-	Retried           // what the retry would return, with at most [PlanEntries] refusals and roots
+	Retried           // what the retry would return, with at most [MaxEntries] refusals and roots
 	Sample  []tree.ID `json:"sample"` // up to 10 of the dead letters that would be restored, by ascending id
 	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both would run.
 	HeldKeys []dlqtype.HeldKey `json:"held_keys"`
@@ -55,7 +55,7 @@ type Plan struct {
 	RefusedBy  map[RefusedBecause]int      `json:"refused_by"` // all refusals, counted by reason
 	// Unselected counts dead letters that would be restored with their trees, although they are not selected.
 	Unselected int `json:"unselected"`
-	// UnselectedIDs lists those, in no order, or a sample of [MaxFilterIDs]. Pass them to [Letters.Causes] as a filter's IDs.
+	// UnselectedIDs lists those, in no order, or a sample of 10,000. Pass them to [Letters.Causes] as a filter's IDs.
 	UnselectedIDs []tree.ID `json:"unselected_ids"`
 	Kept          int       `json:"kept"`         // those of Unselected that are exempt from retention
 	KeptIDs       []tree.ID `json:"kept_ids"`     // the first 10 of them

@@ -9,14 +9,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// The range of a queue's retention.
-const (
-	MinDeadRetention = deadletter.MinDeadRetention // one second
-	MaxDeadRetention = deadletter.MaxDeadRetention // ten years
-)
-
 // SetRetention sets how long a queue keeps its dead letters, starting with the next reaper pass. It returns
-// false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
+// false if nothing changed. keep must be between one second and ten years.
 // Errors: [*dlqtype.FloorError] if keep is less than the queue's floor.
 //
 // Called at every start of a program, it would undo an operator's change. Use Config.Retention of package engine/service for that.

@@ -30,9 +30,9 @@ type JobBulkSpec struct {
 	Kind     dlqtype.BulkKind    // [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove]
 	Scope    storetype.Scope     // [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees
 	Filter   storetype.JobFilter // the selection. Exactly one of Filter and IDs must be set.
-	IDs      []tree.ID           // at most [dlq.MaxBulkIDs] jobs. A tree may be named by any of its jobs.
+	IDs      []tree.ID           // at most 10,000 jobs. A tree may be named by any of its jobs.
 	Priority int                 // for BulkPriority
-	// Pace is jobs per second, from one per day to [dlq.MaxBulkPace]; zero means no limit. A cancelled tree or branch counts as one.
+	// Pace is jobs per second, from one per day to 1,000,000; zero means no limit. A cancelled tree or branch counts as one.
 	Pace       float64
 	MaxMatched *int64               // if not nil and more entries match, nothing is changed and the error wraps [dlq.ErrTooManyMatches]
 	Owner      string               // stored with the operation, for a front end that decides who may control it

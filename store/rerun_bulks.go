@@ -31,7 +31,7 @@ type RerunBulkSpec struct {
 	// A tree that changes later may still be refused in its turn, which the operation counts.
 	RerunOptions
 
-	Pace       float64     // trees per second, from one per day to [dlq.MaxBulkPace]; zero: no limit
+	Pace       float64     // trees per second, from one per day to 1,000,000; zero: no limit
 	Canary     *dlq.Canary // the oldest trees go first, and the others follow only if these complete; nil: none
 	MaxMatched *int64      // if more trees would be rerun, the start fails with [dlq.ErrTooManyMatches]; nil: no bound
 	Owner      string      // stored with the operation, for a front end that decides who may control it

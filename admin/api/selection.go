@@ -127,8 +127,8 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 	if c.evaluation.LeftOut, err = c.ops.UnevaluatedDead(ctx, sel.Filter, quick); err != nil || !c.limited() {
 		return sel, c.filterProblem(err)
 	}
-	ids, more, err := c.matchesOfNodes(ctx, dlq.MaxFilterIDs, func(node *call) ([]tree.ID, bool, error) {
-		ids, next, err := deadletter.DeadIDs(ctx, node.db, sel.Filter, nil, dlq.MaxFilterIDs)
+	ids, more, err := c.matchesOfNodes(ctx, deadletter.MaxFilterIDs, func(node *call) ([]tree.ID, bool, error) {
+		ids, next, err := deadletter.DeadIDs(ctx, node.db, sel.Filter, nil, deadletter.MaxFilterIDs)
 		return ids, next != nil, err
 	})
 	switch {
@@ -136,7 +136,7 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 		return sel, err
 	case more:
 		return sel, problemScope.errorf("credentials that are limited to queues can act on fewer than %d dead letters at a time",
-			dlq.MaxFilterIDs)
+			deadletter.MaxFilterIDs)
 	}
 	sel.Filter.All = sel.Filter.IDs == nil // the caller has not named the rejections among them
 	sel.Filter.IDs = append([]tree.ID{}, ids...)

@@ -42,7 +42,7 @@ type DeletePlan struct {
 	Cancelled    int64 // live jobs that would be cancelled, because they require a match or one another
 	Kept         int64 // matches that would be deleted although exempt from retention
 	Orphans      int64 // remaining dead letters whose parents would be deleted
-	AtLeast      bool  // only dlq.DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
+	AtLeast      bool  // only 100,000 matches were examined: counts may be higher, and Orphans also lower
 
 	FailureJobs *tree.FailurePreview // the failure jobs of the trees that would be cancelled, or nil
 	Undos       int64                // undo jobs that could no longer complete, because they or jobs below them would be deleted

@@ -64,7 +64,7 @@ type RestoreResult struct {
 	Entries          int     `json:"entries"`  // dead letters restored
 	Seconds          float64 `json:"seconds"`
 	EntriesPerSecond float64 `json:"entries_per_second"`
-	PlanSeconds      float64 `json:"plan_seconds"` // of a plan of the oldest entries, at most dlq.PlanEntries
+	PlanSeconds      float64 `json:"plan_seconds"` // of a plan of the oldest entries, at most dlq.MaxEntries
 	// From the insert of a foreground job to its handler, in milliseconds.
 	Before Latency `json:"foreground_before"`
 	During Latency `json:"foreground_during"`

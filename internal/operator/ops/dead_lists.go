@@ -76,7 +76,7 @@ func deadPage[Row any](
 	}
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return end != nil && order(key(r), *end) > 0 })
 	slices.SortFunc(rows, func(a, b Row) int { return order(key(a), key(b)) })
-	if limit := min(cmp.Or(max(p.Limit, 0), dlq.DefaultPage), dlq.MaxPage); len(rows) > limit {
+	if limit := min(cmp.Or(max(p.Limit, 0), deadletter.DefaultPage), dlq.MaxPage); len(rows) > limit {
 		rows, end = rows[:limit], new(key(rows[limit-1]))
 	}
 	return rows, deadletter.FormatCursor(end, p.OldestFirst), nil
@@ -91,7 +91,7 @@ func (s *Session) CountJobs(ctx context.Context, queues []string) (sum browse.Co
 	return sum, err
 }
 
-// DeadGroups is [dlq.Letters.Groups] for all nodes. A node adds only its dlq.MaxGroups largest groups to the counts.
+// DeadGroups is [dlq.Letters.Groups] for all nodes. A node adds only its deadletter.MaxDeadGroups largest groups to the counts.
 func (s *Session) DeadGroups(ctx context.Context, f deadletter.DeadFilter) (groups []dlqtype.Group, more bool, err error) {
 	type list struct {
 		groups []dlqtype.Group
@@ -115,8 +115,8 @@ func (s *Session) DeadGroups(ctx context.Context, f deadletter.DeadFilter) (grou
 		}
 	})
 	slices.SortStableFunc(groups, func(a, b dlqtype.Group) int { return cmp.Compare(b.Count, a.Count) })
-	more = len(groups) > dlq.MaxGroups || slices.ContainsFunc(lists, func(l list) bool { return l.more })
-	return groups[:min(len(groups), dlq.MaxGroups)], more, nil
+	more = len(groups) > deadletter.MaxDeadGroups || slices.ContainsFunc(lists, func(l list) bool { return l.more })
+	return groups[:min(len(groups), deadletter.MaxDeadGroups)], more, nil
 }
 
 // Export is [archive.Export] for all nodes. It needs all that may match, because a file cannot say that it is incomplete.

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
@@ -207,6 +208,6 @@ func dismissedLetter(ctx context.Context, st *store.Store, id tree.ID, notDead e
 	}
 	d, letter := list[0], &dlq.Letter{JobRow: *job}
 	letter.Reason, letter.Error, letter.Fingerprint, letter.FailedAt = d.Entry.Reason, d.Entry.Error, d.Entry.Fingerprint, &d.Entry.FailedAt
-	letter.Errors, err = st.Errors(ctx, id, dlq.MaxErrors)
+	letter.Errors, err = st.Errors(ctx, id, jobsql.MaxPage)
 	return letter, []term.Field{{"dismissed", human.OneLine(d.By.Reason, storetype.MaxReasonBytes)}}, err
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -53,7 +53,7 @@ func writeGroups(a *app.App, groups []dlqtype.Group, more bool) error {
 		return err
 	}
 	if more {
-		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", human.Count(dlq.MaxGroups))
+		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", human.Count(deadletter.MaxDeadGroups))
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -82,7 +81,7 @@ Columns:
 	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "list the oldest first")
 	cmd.Flags().BoolVar(&flags.dismissed, "dismissed", false, "list dismissed entries instead")
 	fields = jobcmd.AddListFields(a, cmd)
-	app.AddLimitFlag(cmd, &page.Limit, dlq.DefaultPage)
+	app.AddLimitFlag(cmd, &page.Limit, deadletter.DefaultPage)
 	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "continue from the cursor printed with the previous page")
 	a.AddJSONFlag(cmd)
 	app.UsualFlags(cmd, "cause", "queue", "since", "where", "show", "count-by")

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -69,7 +70,7 @@ characters are escaped.`,
 				letter.Errors[:min(failures, len(letter.Errors))], stacks)
 		},
 	}
-	app.BoundedInt(cmd, &failures, "failures", 5, 0, dlq.MaxErrors, "maximum number of failed attempts to show")
+	app.BoundedInt(cmd, &failures, "failures", 5, 0, jobsql.MaxPage, "maximum number of failed attempts to show")
 	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
 	cmd.Flags().BoolVar(&argsOnly, "args", false, "print only the args, exactly as stored")
 	a.AddJSONFlag(cmd)

@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
@@ -218,7 +219,7 @@ func continueBulks(ctx context.Context, site *Site, logger *slog.Logger) {
 	retry := func(f func() error) { _ = backoff.Retry(ctx, time.Second, time.Minute, retryable, f) } // retryable logs the errors
 	var ids []dlqtype.BulkID
 	retry(func() (err error) {
-		ids, err = bulk.ListOpen(ctx, pgdb.Of(site.Store), dlq.DefaultPage)
+		ids, err = bulk.ListOpen(ctx, pgdb.Of(site.Store), deadletter.DefaultPage)
 		return err
 	})
 	var running sync.WaitGroup
