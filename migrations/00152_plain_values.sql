@@ -67,8 +67,17 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 SET LOCAL check_function_bodies = off;
 
 -- Generated from schema/ by make generate: the triggers that change or go.
+DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".bulks;
+DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_bulks;
+DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_errors;
+DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".audit;
+DROP TRIGGER IF EXISTS require_archive ON "${COPPICE_SCHEMA:-coppice}".audit;
+DROP TRIGGER IF EXISTS set_archive_after ON "${COPPICE_SCHEMA:-coppice}".queues;
+DROP TRIGGER IF EXISTS keep_settings ON "${COPPICE_SCHEMA:-coppice}".queues;
+DROP TRIGGER IF EXISTS lock_for_rescue ON "${COPPICE_SCHEMA:-coppice}".jobs;
 DROP TRIGGER IF EXISTS guard_schedule ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS note_outdated_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS refuse_leased_run ON "${COPPICE_SCHEMA:-coppice}".workers;
 DROP TRIGGER IF EXISTS require_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS note_older_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS follow_older_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedule_runs;
@@ -128,6 +137,13 @@ WHERE coalesce(options -> 'guarded', options -> 'skips_rejections') IS NOT NULL;
 -- A count by 0.2.0 left these two as they were.
 UPDATE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes SET awaiting = 0, signals = '' WHERE awaiting_at IS DISTINCT FROM counted_at;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_outcomes DROP created_before, DROP awaiting_at;
+
+-- A queue that requires archiving had a retention of 36,500 days, and its real one in archive_after.
+UPDATE "${COPPICE_SCHEMA:-coppice}".queues SET dead_retention = archive_after WHERE archive_after IS NOT NULL;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues DROP archive_after;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".passes DROP stores_retention, DROP program_version;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP knows_run_leases;
+DROP TABLE "${COPPICE_SCHEMA:-coppice}".archived_jobs;
 
 -- (end of: bulk operations and retention.)
 
@@ -209,8 +225,13 @@ END $$$$;
 -- +goose StatementEnd
 
 -- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_retained;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".set_archive_after;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".lock_for_rescue;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_older_bulk;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_schema;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_values;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_ticks;

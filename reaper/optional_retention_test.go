@@ -26,8 +26,8 @@ func drainWith(t *testing.T, k *storetest.Fixture, c reaper.Config) {
 	require.NoError(t, newReaper(t, k.Store, c).Drain(t.Context(), reaper.DrainOptions{}))
 }
 
-// drainAsReleased runs reapers with every kind of setting that 0.3.0 had.
-func drainAsReleased(t *testing.T, k *storetest.Fixture) {
+// drainWithUsualRetentions runs reapers with the defaults, and with the retentions that have one.
+func drainWithUsualRetentions(t *testing.T, k *storetest.Fixture) {
 	t.Helper()
 	drainWith(t, k, reaper.Config{})
 	drainWith(t, k, reaper.Config{NoDefaultRetention: true, KeepAudit: new(month), KeepErrors: new(month), KeepIdle: new(month)})
@@ -72,14 +72,12 @@ func TestShownRetentionIsWhatTheReapersApply(t *testing.T) {
 
 	drainWith(t, k, reaper.Config{})
 	require.Zero(t, k.QueryInt(countOldRecords))
-	k.Exec(`INSERT INTO coppice.passes (name, host, pid, stores_retention, applies_defaults)
-		SELECT 'history', 'serve', 1, true, false FROM generate_series(1, 1000)`)
+	k.Exec(`INSERT INTO coppice.passes (name, host, pid, applies_defaults)
+		SELECT 'history', 'serve', 1, false FROM generate_series(1, 1000)`)
 	drainWith(t, k, serve)
 	require.Equal(t, reaper.DefaultKeepAudit, shown(), "a nightly reaper counts beside a busy one")
 	k.Exec(`UPDATE coppice.passes SET started_at = now() - interval '8 days' WHERE applies_defaults`)
 	require.Zero(t, shown())
-	k.Exec(`INSERT INTO coppice.passes (name, host, pid, stores_retention) VALUES ('history', '0.3.0', 1, true)`)
-	require.Equal(t, reaper.DefaultKeepAudit, shown(), "a reaper of 0.3.0 may apply the default")
 }
 
 func TestDismissedJobsAndTokensStayUntilARetentionIsSet(t *testing.T) {
@@ -107,7 +105,7 @@ func TestDismissedJobsAndTokensStayUntilARetentionIsSet(t *testing.T) {
 		dismissed = `SELECT string_agg(queue, ' ' ORDER BY id) FROM coppice.dismissed_jobs`
 		tokens    = `SELECT string_agg(name, ' ' ORDER BY id) FROM coppice.api_tokens`
 	)
-	drainAsReleased(t, k)
+	drainWithUsualRetentions(t, k)
 	require.Equal(t, "old recent kept archive floor child", k.QueryText(dismissed))
 	require.Equal(t, "active recent revoked expired", k.QueryText(tokens))
 	require.Equal(t, "1 overdue, 1 export, 1 floor, 1 kept, 1 tree", backlogOf(t, k, retention.Dismissed))
@@ -231,7 +229,7 @@ func TestFailedLocalRunsStayUntilARetentionIsSet(t *testing.T) {
 	queuesOf := func(rows string) string {
 		return k.QueryText(`SELECT string_agg(replace(queue, '` + run + `', ''), ' ' ORDER BY id) FROM coppice.` + rows)
 	}
-	drainAsReleased(t, k)
+	drainWithUsualRetentions(t, k)
 	require.Equal(t, "old continued running kept held archive other", queuesOf("dead_jobs"))
 	require.Equal(t, "2 overdue, 1 kept, 1 on_hold", backlogOf(t, k, retention.LocalRuns))
 

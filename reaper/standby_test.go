@@ -47,7 +47,6 @@ func TestReaperSkipsOnlyPassesThatOthersHaveJustFoundNeedless(t *testing.T) {
 func TestStandbyKeepsPurgingWhatOthersRetain(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	exec(t, db, `ALTER TABLE coppice.passes ALTER stores_retention SET DEFAULT true`) // the others are of this release
 	tick := newReaper(t, s, reaper.Config{}).StandbyHistoryTick()
 	exec(t, db, `INSERT INTO coppice.passes (name, host, pid, ended_at) SELECT 'history', 'other', 0, now() FROM generate_series(1, 10)`)
 	addExpired := func() {

@@ -6,9 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -37,34 +34,4 @@ func TestReaperWithoutASettingAppliesAnothersRetention(t *testing.T) {
 		require.Equal(t, 4, drain(nil))
 	}
 	require.Zero(t, drain(new(time.Hour)))
-}
-
-func TestDefaultRetentionWaitsWhileReapersOfAnOlderReleaseRun(t *testing.T) {
-	t.Parallel()
-	s, db := newStore(t)
-	exec(t, db, addOldRecords+`; INSERT INTO coppice.passes (name, host, pid) VALUES ('history', 'older', 1)`)
-	r := newReaper(t, s, reaper.Config{})
-	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{}))
-	require.Equal(t, 4, queryInt(t, db, countOldRecords))
-	exec(t, db, `UPDATE coppice.passes SET started_at = now() - interval '8 days' WHERE host = 'older'`)
-	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{}))
-	require.Zero(t, queryInt(t, db, countOldRecords))
-}
-
-// The deprecated methods run the statements of older reapers.
-func TestOlderReapersCannotShortenAStoredRetention(t *testing.T) {
-	t.Parallel()
-	s, db := newStore(t)
-	exec(t, db, addOldRecords)
-	forever := new(time.Duration)
-	require.NoError(t, newReaper(t, s, reaper.Config{KeepAudit: forever, KeepErrors: forever, KeepIdle: forever}).Pass(t.Context()))
-	_, err := retention.PurgeAudit(t.Context(), pgdb.Of(s), reaper.DefaultKeepAudit)
-	require.NoError(t, err)
-	_, err = bulk.Purge(t.Context(), pgdb.Of(s), reaper.DefaultKeepAudit)
-	require.NoError(t, err)
-	_, _, err = retention.PurgeErrors(t.Context(), pgdb.Of(s), reaper.DefaultKeepErrors, 0)
-	require.NoError(t, err)
-	require.Equal(t, 4, queryInt(t, db, countOldRecords))
-	exec(t, db, `DELETE FROM coppice.audit; DELETE FROM coppice.job_errors; DELETE FROM coppice.bulks`)
-	require.Equal(t, 1, queryInt(t, db, countOldRecords), "other deletes are not affected")
 }

@@ -66,7 +66,7 @@ SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, c
 	coalesce(dead, 0) AS dead, coalesce(` + pgdb.NanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive,
-	` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention,
+	` + pgdb.Nanos("dead_retention") + ` AS dead_retention,
 	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs,
 	` + queues.IsFair("n.name") + ` AS fair
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n

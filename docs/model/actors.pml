@@ -322,7 +322,7 @@ end:		NEEDS_RESCUE;
 					if
 					:: m & ~ends -> rollback()	/* the rows changed: retry */
 #if defined(CALLER_TX) && !defined(MUTANT_NO_RESCUE_LOCK)
-					:: batch & completing -> rollback()	/* lock_for_rescue */
+					:: batch & completing -> rollback()	/* confirmRescueLocks */
 #endif
 					:: else ->
 						printf("rescues %d, %d of them dead\n", batch, dies);

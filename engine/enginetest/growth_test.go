@@ -45,7 +45,6 @@ func unusedTables() map[string]string {
 		"waiting_runs":    "any scheduler deletes a row when its run stops waiting",
 		"need_checks":     "any scheduler deletes its rows",
 		"need_repeats":    "its rows are deleted when their bulk operation ends",
-		"archived_jobs":   "nothing writes to it",
 		"archive_batches": "a queue is not purged until the archive has accepted its rows",
 	}
 }

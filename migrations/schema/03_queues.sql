@@ -13,8 +13,7 @@ CREATE TABLE coppice.queues (
   max_running        integer, -- across all processes; NULL: no limit
   hidden             boolean NOT NULL DEFAULT false, -- what its jobs carry, and their errors, are not shown
   keep_logs          text COLLATE "C", -- all or none; NULL: the logs of failed attempts. It comes last, because it blocks claims until the commit.
-  archive            boolean, -- True or NULL.
-  archive_after      interval, -- The retention of a queue that requires archiving; otherwise NULL.
+  archive            boolean, -- true: only a reaper with an archive purges its dead letters; otherwise NULL
   fair               boolean NOT NULL DEFAULT false,
   declared_retention jsonb,
   CONSTRAINT queues_pkey PRIMARY KEY (name),

@@ -168,16 +168,3 @@ ALTER TABLE coppice.completions ENABLE ALWAYS TRIGGER write_completion;
 
 CREATE CONSTRAINT TRIGGER write_completion_at_commit AFTER INSERT ON coppice.completions INITIALLY DEFERRED FOR EACH ROW
   WHEN (NEW.deferred) EXECUTE FUNCTION coppice.write_completion();
-
--- Takes the rescue lock for older releases. It cannot wait, because they hold the job's row, which the completion needs.
-CREATE FUNCTION coppice.lock_for_rescue() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-  IF NOT pg_try_advisory_xact_lock(TG_RELID::integer, ((OLD.worker_id << 8) | (OLD.id & 255))::bit(32)::integer) THEN
-    RAISE lock_not_available USING MESSAGE = format('coppice: job %s is locked by a transaction of its worker; try again', OLD.id);
-  END IF;
-  RETURN NULL;
-END $$;
-REVOKE ALL ON FUNCTION coppice.lock_for_rescue FROM PUBLIC;
-
-CREATE TRIGGER lock_for_rescue AFTER UPDATE OF lost ON coppice.jobs FOR EACH ROW
-  WHEN (NEW.lost > OLD.lost AND OLD.parent_id IS NOT NULL) EXECUTE FUNCTION coppice.lock_for_rescue();

@@ -30,8 +30,8 @@ var (
 	// sentinelValue matches what looks like a sentinel: a distant date, a period of many years, or one of the known values.
 	sentinelValue = regexp.MustCompile(`'((?:2[1-9]|[3-9]\d)\d\d-\d\d-\d\d)|'(\d{4,} days|\d+ years)|(\d+ \* 365)|` +
 		`limit_key(?:,| =| <>) (' ')|('dismissed: ')`)
-	// otherValue matches special values of times and durations, and the texts by which triggers recognize a statement.
-	otherValue = regexp.MustCompile(`_ms :?= .*?(-1)\b|_(?:at|by)\W+'(-?infinity)|current_query\(\) \S+ '%?([^%']+)`)
+	// otherValue matches special values of times and durations.
+	otherValue = regexp.MustCompile(`_ms :?= .*?(-1)\b|_(?:at|by)\W+'(-?infinity)`)
 	emptyKey   = regexp.MustCompile(`meta ->> ''[^']|'', 'coppice\.`)
 	metaSearch = regexp.MustCompile(`(?i)\b(?:strpos|position|substring|starts_with|regexp_\w+)\([^,()]*meta::text|meta::text\s+(?:!?~|(?:NOT )?I?LIKE)`)
 )

@@ -69,23 +69,3 @@ func TestStatusSuggestsNoRetryOfAReplacedNight(t *testing.T) {
 	require.Equal(t, 1, strings.Count(f.run("job", "list").ok(), "alert"))
 	f.run("doctor").ok()
 }
-
-func TestDoctorNamesAReaperThatCannotSkipSteps(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	f := newFixture(t)
-	f.run("reaper", "run").ok()
-	f.exec(`INSERT INTO {s}.passes (name, host, pid, ended_at, stores_retention) VALUES ('rescue', 'old', 7, now(), true)`) // as 0.3.0 does
-	require.NotContains(t, f.run("doctor").ok(), "too old")
-	requireNamed := func() {
-		doctor := f.run("doctor").ok()
-		require.Contains(t, doctor, "the reaper in process 7 on old")
-		require.Equal(t, 1, strings.Count(doctor, "too old"))
-	}
-	f.schedule("create s --cron @manual --job",
-		`{"kind": "k", "children": [{"kind": "coppice.signal", "wait_for": {"name": "go", "timeout": "1h", "skip_on_timeout": true}}]}`).ok()
-	requireNamed()
-	f.schedule("trigger s").ok()
-	f.schedule("delete s --yes").ok()
-	requireNamed()
-}

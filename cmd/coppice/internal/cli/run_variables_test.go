@@ -91,7 +91,7 @@ func TestASeparateRunHasTheSettingsOfTheFirstQueue(t *testing.T) {
 	d.run("queue", "hide", queue).ok()
 	d.run("queue", "retention", queue, "--dead", "30d", "--archive", "required", "--yes").ok()
 	d.start("--env", "DAY=tue").fails(exitFailed, "add --reveal")
-	assert.Equal(t, "2", d.text(`SELECT count(*)::text FROM {s}.queues WHERE archive AND archive_after = '30 days'`))
+	assert.Equal(t, "2", d.text(`SELECT count(*)::text FROM {s}.queues WHERE archive AND dead_retention = '30 days'`))
 }
 
 func TestRunEachKeepsRunsWithOtherValuesApart(t *testing.T) {

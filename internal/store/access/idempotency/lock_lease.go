@@ -18,7 +18,6 @@ import (
 
 // Behind a pooler, an advisory lock would need an open transaction, and so occupy a server connection. There, a lock is a lease
 // instead: a row for each name, which its holder renews. Each form is taken only while the other is free.
-// Older releases know only the advisory lock, so the trigger refuse_leased_run reads these rows for them.
 
 const (
 	leaseTime     = 30 * time.Second

@@ -52,9 +52,7 @@ func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by s
 // Durations are in seconds.
 func auditedSetting(action string) string {
 	switch action {
-	case "dead_retention":
-		return "extract(epoch FROM coalesce(archive_after, dead_retention))::double precision"
-	case "dead_floor", "history_retention":
+	case "dead_retention", "dead_floor", "history_retention":
 		return "extract(epoch FROM " + action + ")::double precision"
 	case "queue_limit":
 		return "max_running"

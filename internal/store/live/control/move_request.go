@@ -73,9 +73,9 @@ const moveObstacleSQL = `CASE
 	WHEN $4::boolean THEN NULL
 	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue requires archiving and the new one does not; require it there, or force the move'
 	WHEN b.dead_retention IS NOT NULL AND CASE WHEN p.state = 'dead'
-		THEN a.dead_retention IS NULL OR greatest(coalesce(b.archive_after, b.dead_retention), b.dead_floor)
-			< greatest(coalesce(a.archive_after, a.dead_retention), a.dead_floor)
-		ELSE greatest(coalesce(b.archive_after, b.dead_retention), b.dead_floor) < a.dead_floor END
+		THEN a.dead_retention IS NULL OR greatest(b.dead_retention, b.dead_floor)
+			< greatest(a.dead_retention, a.dead_floor)
+		ELSE greatest(b.dead_retention, b.dead_floor) < a.dead_floor END
 		THEN 'the new queue purges dead letters sooner; extend its retention, or force the move'
 	END`
 

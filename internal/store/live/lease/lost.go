@@ -97,7 +97,7 @@ func (j *lostJob) doubt() string {
 
 // lockLost locks the rows that provisional outcomes need, then decides the outcome of each job that the worker still
 // holds (jobs_pkey). It decides under the locks because a worker that was only frozen may start a
-// job until then. It returns pgdb.ErrTreeChanged if a job must now end but its parent is not locked.
+// job until then. It returns pgdb.ErrTreeChanged if a job must now end but its parent is not locked, or if its completion has begun.
 func lockLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, l *loss, provisional []*settle.Outcome) ([]*settle.Outcome, error) {
 	if len(provisional) == 0 {
 		return nil, nil
@@ -119,6 +119,9 @@ func lockLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, l *loss, provisional 
 	_, locked := settle.LockOrder(provisional)
 	if _, needed := settle.LockOrder(outcomes); err == nil && len(pgdb.Union(locked, needed)) > len(locked) {
 		err = pgdb.ErrTreeChanged
+	}
+	if err == nil {
+		err = confirmRescueLocks(ctx, db, tx, outcomes)
 	}
 	return outcomes, err
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // rescueLock is the key of the advisory lock that keeps a rescue from a running child whose completion awaits its commit.
-// The triggers write_completion and lock_for_rescue use it too. A worker has only 256 keys, so that a large rescue cannot
+// The trigger write_completion uses it too. A worker has only 256 keys, so that a large rescue cannot
 // fill the server's lock table.
 const rescueLock = `tableoid::integer, ((worker_id << 8) | (id & 255))::bit(32)::integer`
 
@@ -22,6 +22,16 @@ func awaitRescueLock(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id int64) erro
 	}
 	const lock = `SELECT pg_advisory_xact_lock(` + rescueLock + `) FROM {s}.jobs WHERE id = $1::bigint AND parent_id + 0 IS NOT NULL`
 	_, err := tx.Exec(ctx, db.SQL(lock), id)
+	return err
+}
+
+// confirmRescueLocks follows the locking of the jobs' rows. Until then a job may be claimed anew, and so get another key than the rescue
+// has taken. It cannot wait, because the completion needs those rows, and returns [pgdb.ErrTreeChanged] if a lock is not free.
+func confirmRescueLocks(ctx context.Context, db *pgdb.DB, tx pgx.Tx, outcomes []*settle.Outcome) error {
+	free, err := tryRescueLocks(ctx, db, tx, slices.Clone(outcomes))
+	if err == nil && len(free) < len(outcomes) {
+		return pgdb.ErrTreeChanged
+	}
 	return err
 }
 

@@ -54,9 +54,9 @@ func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id
 		return 0, 0, err
 	}
 	err = tx.QueryRow(ctx, db.SQL(`
-		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes, knows_run_leases, app_version)
+		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes, app_version)
 		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
-			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'), true, nullif($8::text, ''))
+			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'), nullif($8::text, ''))
 		RETURNING id, `+CreatedAtSQL),
 		pgdb.Millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes, w.Version).Scan(&id, &createdAt)
 	return id, createdAt, err

@@ -20,7 +20,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Require sets whether a queue's dead letters must be archived when they are purged. It returns false if nothing changed. Locks: its row.
+// Require sets whether a queue's dead letters must be archived when they are purged. It returns false if nothing changed.
+// Locks: its row, so it waits for the purges that are under way.
 func Require(ctx context.Context, db *pgdb.DB, queue string, required bool, by storetype.By) (bool, error) {
 	return queues.Update(ctx, db, queue, by, "dead_archive", `
 		INSERT INTO {s}.queues AS q (name, archive) VALUES ($1::text, nullif($2::boolean, false))
@@ -63,9 +64,7 @@ const (
 	// turnSQL keeps other reapers from writing the same records. Nothing else depends on the lock, so losing it is harmless.
 	turnSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended('coppice archive ' || {name} || ' ' || $1::text, 7305)),
 		set_config('idle_in_transaction_session_timeout', '10min', true)`
-	// storeBatchSQL also tells the trigger require_archive that queue $1 may be purged.
-	storeBatchSQL = `INSERT INTO {s}.archive_batches (queue, id, job_ids, records) VALUES ($1::text, ($2::bigint[])[1], $2::bigint[], $3::bytea)
-		RETURNING set_config('coppice.may_purge', queue, true)`
+	storeBatchSQL    = `INSERT INTO {s}.archive_batches (queue, id, job_ids, records) VALUES ($1::text, ($2::bigint[])[1], $2::bigint[], $3::bytea)`
 	waitingQueuesSQL = `SELECT DISTINCT queue FROM {s}.archive_batches WHERE queue > '' ORDER BY queue`
 	nextBatchSQL     = `SELECT queue, purged_at, job_ids, records FROM {s}.archive_batches WHERE queue = $1::text ORDER BY id DESC LIMIT 1`
 	deleteBatchSQL   = `DELETE FROM {s}.archive_batches WHERE queue = $1::text AND id = $2::bigint`

@@ -22,7 +22,7 @@ type Removal struct {
 	PurgeQueue string
 
 	filter  *DeadFilter                             // remove only rows that still match once locked; nil: no restriction
-	approve func(pgdb.Tx, []int64) ([]int64, error) // see Remover
+	archive func(pgdb.Tx, []int64) ([]int64, error) // see Remover
 }
 
 func (r *Removal) isPurge() bool { return r.PurgeQueue != "" }
@@ -77,11 +77,11 @@ func lockParentsSQL(lock string) string {
 }
 
 // lockRemovedSQL locks dead letters in array order and returns their end states and whether each has expired in queue $2, or
-// true if that is NULL. It uses dead_jobs_pkey and queues_pkey.
+// true if that is NULL. In a queue that requires archiving, none has expired unless $3 is true. It uses dead_jobs_pkey and queues_pkey.
 func lockRemovedSQL(lock string) string {
 	return `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, ` + endstate.OfDeadRow + `,
 		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + ` AND d.failed_at < now() - (
-			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
+			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text AND (q.archive IS NOT TRUE OR $3::boolean)))
 	FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`
 }
@@ -99,8 +99,8 @@ type removalSet struct {
 // caller must roll back, and may try again. Locks: as [DeleteDead]; a purge skips locked rows.
 func RemoveTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, removal *Removal) (*Deleted, error) {
 	if removal.isPurge() {
-		if free, err := mayPurge(ctx, db, tx); err != nil || !free {
-			return nil, cmp.Or(err, errRetryStarting)
+		if free, err := mayPurge(ctx, db, tx, removal.PurgeQueue); err != nil || !free {
+			return nil, cmp.Or(err, errPurgeLater)
 		}
 	}
 	r := &removalSet{ids: slices.Sorted(slices.Values(ids)), locked: make(map[int64]lockedDead, len(ids)), live: map[int64]bool{}}
@@ -165,7 +165,8 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 			d.eligible = expired != nil && *expired && endstate.Decide(state, operation).Allows()
 			r.locked[d.id] = d
 		})
-		return pgdb.QueryTx(ctx, tx, db.SQL(lockRemovedSQL(forUpdate+skip)), []any{ids, pgdb.OrNull(removal.PurgeQueue)}, read)
+		args := []any{ids, pgdb.OrNull(removal.PurgeQueue), removal.archive != nil}
+		return pgdb.QueryTx(ctx, tx, db.SQL(lockRemovedSQL(forUpdate+skip)), args, read)
 	}
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(lockParentsSQL(forUpdate+skip)), []any{r.parents}, scanMap(r.live)); err != nil {
 		return err
@@ -274,12 +275,12 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 		action = "purge"
 		removed = r.childrenFirst(removed)
 	}
-	if removal.approve != nil {
-		approved, err := removal.approve(tx, removed)
+	if removal.archive != nil {
+		archived, err := removal.archive(tx, removed)
 		if err != nil {
 			return nil, err
 		}
-		removed = r.childrenFirst(approved)
+		removed = r.childrenFirst(archived)
 	}
 	refused, err := refuseMissing(ctx, db, tx, missing)
 	if err != nil {

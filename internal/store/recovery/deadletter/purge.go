@@ -26,20 +26,21 @@ const PurgeLimit = 1_000
 
 // PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention, oldest first.
 // It spares those that are kept or undecided, and the trees of an unfinished retry ([AwaitsRetry]).
-// A queue without a retention keeps them forever. To avoid orphans, a parent is removed no earlier than
-// its last child, so it stays while a child is kept, live, or in a queue with a longer retention. Finalizers with
+// It removes nothing from a queue that has no retention, or that requires archiving. To avoid orphans, a parent is removed no earlier
+// than its last child, so it stays while a child is kept, live, or in a queue with a longer retention. Finalizers with
 // nothing left to wait for proceed, as in DeleteDead.
 //
 // It skips locked rows. It also skips rows that the database rejects, and reports them in the error. If a retry and a
 // purge race for a dead letter, exactly one wins. Any number of processes may call it concurrently.
 //
-// Locks: the advisory lock of [AwaitPurges], without waiting; then as DeleteDead, SKIP LOCKED.
+// Locks: the advisory lock of [AwaitPurges] and a share of the queue's row, without waiting; then as DeleteDead, SKIP LOCKED.
 func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Deleted, error) {
 	return PurgeWith(ctx, db, queue, limit, func(ids []int64, remove Remover) error { return remove(ids, nil) })
 }
 
-// Remover purges dead letters. approve, if not nil, narrows the ascending list of those that are locked and may be removed.
-type Remover func(ids []int64, approve func(pgdb.Tx, []int64) ([]int64, error)) error
+// Remover purges dead letters. archive, if not nil, gets the ascending list of those that are locked and may be removed, and returns
+// those whose records it has stored. Without it, nothing is removed from a queue that requires archiving.
+type Remover func(ids []int64, archive func(pgdb.Tx, []int64) ([]int64, error)) error
 
 // PurgeWith is [PurgeDead] for a caller that has work to do before the removal, such as archiving. It lists a page of expired dead
 // letters without locks, and passes it to purge with a Remover, which locks them, checks them again and deletes them ([RemoveTx]).
@@ -69,8 +70,8 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 			},
 		})
 		if err == nil && len(ids) > 0 {
-			err = purge(ids, func(ids []int64, approve func(pgdb.Tx, []int64) ([]int64, error)) error {
-				removal.approve = approve
+			err = purge(ids, func(ids []int64, archive func(pgdb.Tx, []int64) ([]int64, error)) error {
+				removal.archive = archive
 				return removeAll(ctx, db, ids, removal, &skipped, out)
 			})
 		}
@@ -78,7 +79,7 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 			break
 		}
 	}
-	if errors.Is(err, errRetryStarting) {
+	if errors.Is(err, errPurgeLater) {
 		err = nil
 	}
 	out.Refused = nil // nobody asked for these dead letters, and a later pass tries them again
@@ -89,8 +90,20 @@ func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge 
 	return out, errors.Join(err, skipped.Err(doing))
 }
 
-// errRetryStarting ends a purge until the next pass.
-var errRetryStarting = errors.New("a retry is selecting its dead letters")
+// errPurgeLater ends a purge until the next pass.
+var errPurgeLater = errors.New("a retry is selecting its dead letters, or the queue's settings are changing")
+
+// purgeLocksSQL takes the selection lock, and a share of the queue's row (queues_pkey), without waiting. A change of the retention or
+// of the need for an archive locks that row for update. It therefore either waits until this transaction has ended, or has committed
+// before lockRemovedSQL reads the settings. A pause of the queue does not wait.
+const purgeLocksSQL = `SELECT pg_try_advisory_xact_lock_shared(` + selectionLock + `)
+	AND EXISTS (SELECT FROM {s}.queues WHERE name = $1::text FOR KEY SHARE SKIP LOCKED)`
+
+// mayPurge takes the first locks of a purge, and reports whether they were free.
+func mayPurge(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, queue string) (locked bool, err error) {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(purgeLocksSQL), []any{queue}, pgdb.ScanTxRow(&locked))
+	return locked, err
+}
 
 // purgePages bounds the pages that a purge reads to get past dead letters that are locked or must stay because of
 // deeper descendants. It then starts over with only those that have no dead children. Only a lock can block these, so

@@ -15,9 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DeadRetention is how long queue q keeps its dead letters; NULL means forever. If it requires archiving, a trigger moves
-// the setting to archive_after.
-const DeadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(coalesce(q.archive_after, q.dead_retention), q.dead_floor) END`
+// DeadRetention is how long queue q keeps its dead letters; NULL means forever.
+const DeadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END`
 
 // PastRetention is true if job d died longer ago than its queue keeps dead letters. It uses queues_pkey.
 const PastRetention = `d.failed_at < now() - (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue)`
@@ -39,7 +38,7 @@ func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time
 	changed, err := queues.Update(ctx, db, queue, by, "dead_retention", `
 		INSERT INTO {s}.queues AS q (name, dead_retention) VALUES ($1::text, $2::bigint * interval '1 microsecond')
 		ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention
-		WHERE coalesce(q.archive_after, q.dead_retention) IS DISTINCT FROM excluded.dead_retention
+		WHERE q.dead_retention IS DISTINCT FROM excluded.dead_retention
 			AND (excluded.dead_retention IS NULL OR excluded.dead_retention >= coalesce(q.dead_floor, interval '0'))
 		RETURNING true`, queue, pgdb.OrNullMicros(keep))
 	if err != nil || changed || keep == nil {

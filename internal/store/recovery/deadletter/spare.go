@@ -28,7 +28,6 @@ import (
 const (
 	selectionLock = `hashtextextended('coppice select ' || {name}, 7305)`
 	startLockSQL  = `SELECT pg_advisory_xact_lock(` + selectionLock + `)`
-	purgeLockSQL  = `SELECT pg_try_advisory_xact_lock_shared(` + selectionLock + `)`
 )
 
 // These expressions use selected_trees_pkey and the primary keys of the operations. They cost nothing for a row while no tree is listed.
@@ -79,12 +78,6 @@ const (
 func AwaitPurges(ctx context.Context, db *pgdb.DB, tx pgx.Tx) error {
 	_, err := tx.Exec(ctx, db.SQL(startLockSQL))
 	return err
-}
-
-// mayPurge reports whether no retry is starting, and then keeps any from starting until tx ends.
-func mayPurge(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (locked bool, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(purgeLockSQL), nil, pgdb.ScanTxRow(&locked))
-	return locked, err
 }
 
 // SpareNamed has retention spare the trees of some dead letters for a bulk retry.

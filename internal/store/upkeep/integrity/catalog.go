@@ -159,7 +159,7 @@ func (d *diagnoser) checkTriggers(ctx context.Context) error {
 	for _, want := range d.want.triggers {
 		table := d.db.QuotedSchema() + "." + want.table
 		effect := triggerEffect
-		if want.table == "completions" || want.name == "lock_for_rescue" {
+		if want.table == "completions" {
 			effect = "so CompleteTx fails or is slow"
 		}
 		report := func(state, remedy, sql string) {

@@ -8,10 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,13 +28,13 @@ const (
 			DELETE FROM {s}.passes p USING (
 				SELECT o.id FROM {s}.passes o WHERE o.name = $1::text AND o.id <= (
 					SELECT n.id FROM {s}.passes n WHERE n.name = $1::text ORDER BY n.id DESC OFFSET $4::integer - 1 LIMIT 1)
-					AND ($1::text <> 'history' OR $6::boolean
+					AND ($1::text <> 'history' OR $5::boolean
 						OR o.id IS DISTINCT FROM (SELECT max(a.id) FROM {s}.passes a WHERE a.name = $1::text AND a.applies_defaults))
 				ORDER BY o.id LIMIT 100 FOR UPDATE SKIP LOCKED) o
 			WHERE p.id = o.id
 		)
-		INSERT INTO {s}.passes (name, host, pid, stores_retention, program_version, applies_defaults)
-		VALUES ($1::text, $2::text, $3::integer, true, $5::integer, $6::boolean) RETURNING id`
+		INSERT INTO {s}.passes (name, host, pid, applies_defaults)
+		VALUES ($1::text, $2::text, $3::integer, $5::boolean) RETURNING id`
 	// EndPassSQL is one UPDATE by passes_pkey.
 	EndPassSQL = `UPDATE {s}.passes SET ended_at = clock_timestamp(), rows = $2::bigint, queues = $3::text[], error = $4::text
 		WHERE id = $1::bigint RETURNING ` + passColumns
@@ -49,7 +47,7 @@ func BeginPass(ctx context.Context, db *pgdb.DB, name, host string, pid int, def
 	// This is the first statement of a pass, and a reaper's connections are mostly idle. They may have been dropped
 	// silently, or may now lead to a standby.
 	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, db.SQL(BeginPassSQL), name, host, int32(pid), int32(MaxPasses), int32(migrations.Latest()), defaults).Scan(&id)
+		return tx.QueryRow(ctx, db.SQL(BeginPassSQL), name, host, int32(pid), int32(MaxPasses), defaults).Scan(&id)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("record a reaper pass: %w", err)
@@ -107,24 +105,6 @@ func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]sto
 	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Pass], query, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
-	}
-	return out, nil
-}
-
-// outdatedReapersSQL uses passes_name. Only if that shows an old reaper does it read schedules and jobs_unsealed. It takes no locks.
-const outdatedReapersSQL = `SELECT DISTINCT ON (host, pid) ` + passColumns + ` FROM {s}.passes
-	WHERE name = 'rescue' AND CASE WHEN program_version IS NULL AND started_at > $1::timestamptz THEN
-		EXISTS (SELECT FROM {s}.schedules WHERE removed_at IS NULL AND (strpos(job::text, '"skip_on_timeout"') > 0
-			OR (continue_on_failure OR starts_with(kind, '` + params.RootKindPrefix + `')) AND strpos(job::text, '"deadline"') > 0))
-		OR EXISTS (SELECT FROM {s}.jobs WHERE NOT sealed AND closing IS NULL AND skip_on_timeout) END
-	ORDER BY host, pid, id DESC`
-
-// ListOutdatedReapers returns the last rescue pass of each reaper of release 0.3.0 or older that has run since a time. It returns none
-// unless a live job or a schedule uses something that such a reaper gets wrong: skip_on_timeout, or the deadline of a failed run.
-func ListOutdatedReapers(ctx context.Context, db *pgdb.DB, since time.Time) ([]storetype.Pass, error) {
-	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[storetype.Pass], outdatedReapersSQL, since)
-	if err != nil {
-		return nil, fmt.Errorf("list outdated reapers: %w", err)
 	}
 	return out, nil
 }

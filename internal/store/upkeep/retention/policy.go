@@ -57,7 +57,7 @@ func RescanHistory(ctx context.Context, db *pgdb.DB) error {
 }
 
 // policySQL uses queues_pkey, without locks.
-var policySQL = `SELECT ` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention, ` + pgdb.Nanos("dead_floor") + ` AS dead_floor,
+var policySQL = `SELECT ` + pgdb.Nanos("dead_retention") + ` AS dead_retention, ` + pgdb.Nanos("dead_floor") + ` AS dead_floor,
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`
 
 // ReadPolicy reads the retention settings of a queue. A queue without a row has the defaults.

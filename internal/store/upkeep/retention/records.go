@@ -89,18 +89,17 @@ func (p Period) Effective() time.Duration {
 	return p.Keep
 }
 
-// periodsSQL returns the stored retentions in nanoseconds, and whether the last week had a history pass of 0.2.0 or older, one that
-// applied the defaults, and only passes that did not. It scans retentions and uses passes_name, without locks.
+// periodsSQL returns the stored retentions in nanoseconds, and whether the last week had a history pass that applied the
+// defaults, and whether it had only passes that did not. It scans retentions and uses passes_name, without locks.
 var periodsSQL = `SELECT (SELECT coalesce(json_object_agg(name, ` + pgdb.Nanos("keep") + `), '{}') FROM {s}.retentions),
-		bool_or(NOT stores_retention) IS TRUE, bool_or(applies_defaults) IS TRUE, bool_and(applies_defaults IS FALSE) IS TRUE
+		bool_or(applies_defaults) IS TRUE, bool_and(applies_defaults IS FALSE) IS TRUE
 	FROM {s}.passes WHERE name = 'history' AND started_at > now() - interval '7 days'`
 
-// ReadPeriods returns all retentions. While the log of passes shows a reaper of 0.2.0 or older, the defaults are forever, because
-// that reaper may have a longer retention and does not store it.
+// ReadPeriods returns all retentions.
 func ReadPeriods(ctx context.Context, db *pgdb.DB) (map[Records]Period, error) {
 	type row struct {
-		Stored                    Periods
-		Older, Applied, Unapplied bool
+		Stored             Periods
+		Applied, Unapplied bool
 	}
 	found, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[row], periodsSQL)
 	if err != nil {
@@ -113,8 +112,6 @@ func ReadPeriods(ctx context.Context, db *pgdb.DB) (map[Records]Period, error) {
 		case stored:
 			p = Period{Keep: keep, Stored: true}
 		case r.Default == 0:
-		case found.Older:
-			p = Period{Note: "reapers of an older release apply their own"}
 		case found.Unapplied:
 			p.Unapplied, p.Note = true, "no reaper of the last week applies the default"
 		case !found.Applied:

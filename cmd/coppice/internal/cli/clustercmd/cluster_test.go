@@ -37,7 +37,7 @@ func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 	assert.NotContains(t, s.run("cluster status", 1), "superuser", "who would own the new node's tables")
 	s.run("cluster drain 1 -y", 1, "is not set up")
 	s.run("cluster init", 0, "added", split)
-	assert.Equal(t, "3 days", value(t, second, `SELECT archive_after FROM coppice.queues WHERE name = 'q'`))
+	assert.Equal(t, "3 days", value(t, second, `SELECT dead_retention FROM coppice.queues WHERE name = 'q'`))
 	assert.Len(t, parse[view.ClusterDiagnosis](t, s.run("doctor --json", 0)).Nodes, 2)
 
 	second.Exec(`SET citus.enable_ddl_propagation = off; DELETE FROM coppice.origins; ALTER SEQUENCE coppice.job_ids NO MAXVALUE`)

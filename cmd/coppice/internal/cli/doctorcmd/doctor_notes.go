@@ -23,7 +23,7 @@ const reaperTimeout = 10 * time.Minute
 func workNotes(ctx context.Context, st *store.Store, now time.Time) ([]string, error) {
 	var out []string
 	checks := []func(context.Context, *store.Store, time.Time) ([]string, error){
-		workerNotes, reaperNotes, queueNotes, treeNotes, scheduleNotes,
+		workerNotes, queueNotes, treeNotes, scheduleNotes,
 	}
 	for _, check := range checks {
 		found, err := check(ctx, st, now)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -95,15 +94,4 @@ func failingProcess(passes []storetype.Pass, now time.Time) (storetype.Pass, boo
 		}
 	}
 	return storetype.Pass{}, false
-}
-
-// reaperNotes names the reapers that are too old for a feature in use.
-func reaperNotes(ctx context.Context, st *store.Store, now time.Time) (notes []string, err error) {
-	passes, err := retention.ListOutdatedReapers(ctx, pgdb.Of(st), now.Add(-reaperTimeout))
-	for _, p := range passes {
-		notes = append(notes, fmt.Sprintf("the reaper in process %d on %s, which last ran %s ago, is too old: it dead-letters steps that have "+
-			"skip_on_timeout, and cancels failed runs at their deadline. Upgrade it to a release after 0.3.0",
-			p.PID, human.OneLine(p.Host, 60), human.Duration(max(now.Sub(p.StartedAt), 0))))
-	}
-	return notes, err
 }

@@ -101,6 +101,29 @@ func TestRescueOfAJobWaitsForItsOpenCompletion(t *testing.T) {
 	require.ErrorContains(t, <-rescued, "completed")
 }
 
+// The job has no worker, and so no rescue lock, when the rescue first asks for that.
+func TestRescueOfAJobWaitsForACompletionThatBeginsMeanwhile(t *testing.T) {
+	t.Parallel()
+	k := newTxFixture(t)
+	child := k.MustInsert(storetest.ParentOf(1, "parents"))[1]
+	asked, completing := make(chan struct{}), make(chan struct{})
+	rescuer := k.WithHooks(storetest.Hook{Before: "SELECT worker_id, root_id FROM", Do: func() {
+		close(asked)
+		<-completing
+	}})
+	rescued := make(chan error, 1)
+	go func() {
+		rescued <- storetest.ErrorOf(lease.RescueJob(t.Context(), pgdb.Of(rescuer), child, storetest.Actor()))
+	}()
+	<-asked
+	tx := k.begin("")
+	k.mustComplete(tx, &k.MustClaim(k.w, tree.DefaultQueue, 1)[0])
+	close(completing)
+	k.WaitBlocked(1)
+	require.NoError(t, tx.Commit(t.Context()))
+	require.ErrorContains(t, <-rescued, "completed")
+}
+
 func TestRescueOfAWorkerSkipsOpenCompletions(t *testing.T) {
 	t.Parallel()
 	k := newTxFixture(t)
@@ -125,7 +148,8 @@ func TestCompletionFailsInTheCallIfItsClaimIsBeingEnded(t *testing.T) {
 	completion := k.begin("")
 	k.mustComplete(completion, &claims[0])
 	rescue := k.begin("")
-	_, err := rescue.Exec(t.Context(), `UPDATE coppice.jobs SET lost = lost + 1 WHERE id = $1`, claims[1].ID)
+	_, err := rescue.Exec(t.Context(), `SELECT pg_advisory_xact_lock(tableoid::integer, ((worker_id << 8) | (id & 255))::bit(32)::integer)
+		FROM coppice.jobs WHERE id = $1`, claims[1].ID) // the rescue lock
 	require.NoError(t, err)
 	released := storetest.Completed(&claims[1])
 	released.End = settle.Released

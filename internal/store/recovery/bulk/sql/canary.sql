@@ -14,7 +14,7 @@ WITH died_again AS MATERIALIZED (SELECT DISTINCT root_id FROM "coppice".dead_job
 		OR u.root IN (SELECT root_id FROM watched WHERE failed) OR EXISTS (
 			SELECT FROM "coppice".audit a WHERE a.root_id = u.root AND a.at >= $3::timestamptz AND (
 				a.action IN ('delete', 'dismiss', 'complete', 'cancel', 'discard', 'deadline')
-				OR a.action = 'purge' AND (SELECT CASE WHEN q.dead_retention IS NOT NULL THEN greatest(coalesce(q.archive_after, q.dead_retention), q.dead_floor) END FROM "coppice".queues q WHERE q.name = a.queue) < a.at - $3::timestamptz
+				OR a.action = 'purge' AND (SELECT CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END FROM "coppice".queues q WHERE q.name = a.queue) < a.at - $3::timestamptz
 				OR a.action = 'restore' AND (a.detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text))
 		OR NOT is_live AND u.root <> ALL (coalesce($4::bigint[], '{}')) AND (
 			EXISTS (SELECT FROM "coppice".history h WHERE h.id = ANY (ARRAY[u.root]) AND h.bulk_id = $1::bigint AND h.state = 'cancelled')

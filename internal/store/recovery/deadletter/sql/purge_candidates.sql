@@ -1,5 +1,5 @@
 SELECT d.failed_at, d.id
-	FROM (SELECT now() - (CASE WHEN q.dead_retention IS NOT NULL THEN greatest(coalesce(q.archive_after, q.dead_retention), q.dead_floor) END) AS before FROM "coppice".queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
+	FROM (SELECT now() - (CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END) AS before FROM "coppice".queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at FROM "coppice".dead_jobs d
 		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > ($1::text, $2::timestamptz, $3::bigint)
