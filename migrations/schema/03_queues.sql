@@ -1,23 +1,24 @@
 -- Queues, limits and their statistics.
 
--- One row a queue, made by its first worker. A queue without one has the defaults.
+-- The settings of queues. A row is made by the queue's first worker, or by its first setting. Jobs need none: a queue without a row has the defaults.
 CREATE TABLE coppice.queues (
-  name               text COLLATE "C" NOT NULL,
-  created_at         timestamptz NOT NULL DEFAULT now(),
-  paused_at          timestamptz,
-  paused_by          text,
-  history_retention  interval, -- NULL: the default of tree.DefaultHistoryRetention; zero keeps nothing
-  dead_retention     interval, -- NULL: for ever
-  dead_floor         interval,
-  idle_since         timestamptz, -- since when a reaper has seen no worker, dead letter or setting of it; NULL: not so
-  max_running        integer, -- across all processes; NULL: no limit
-  hidden             boolean NOT NULL DEFAULT false, -- what its jobs carry, and their errors, are not shown
-  keep_logs          text COLLATE "C", -- all or none; NULL: the logs of failed attempts. It comes last, because it blocks claims until the commit.
-  archive            boolean, -- true: only a reaper with an archive purges its dead letters; otherwise NULL
-  fair               boolean NOT NULL DEFAULT false,
-  declared_retention jsonb,
+  name               text COLLATE "C" NOT NULL, -- as in jobs.queue
+  created_at         timestamptz NOT NULL DEFAULT now(), -- when this row was made
+  paused_at          timestamptz, -- since when no worker claims its jobs; NULL: it is not paused
+  paused_by          text, -- who paused it
+  history_retention  interval, -- how long its completed and cancelled jobs stay in history; zero: not at all; NULL: tree.DefaultHistoryRetention
+  dead_retention     interval, -- how long its dead letters stay after their death, until a reaper purges them; NULL: forever
+  dead_floor         interval, -- the least dead_retention that may be set, which also overrides a shorter one; NULL: none
+  idle_since         timestamptz, -- since when it has had no worker, dead letter or setting, after which a reaper may remove this row; NULL: it is in use
+  max_running        integer, -- how many of its jobs may run at once, across all processes; NULL: no limit
+  hidden             boolean NOT NULL DEFAULT false, -- the command, the API and the console do not show its jobs' data and errors
+  keep_logs          text COLLATE "C", -- which attempts keep their logs: 'all' or 'none'; NULL: the failed ones
+  archive            boolean, -- true: only a reaper that has an archive purges its dead letters; NULL: any reaper does
+  fair               boolean NOT NULL DEFAULT false, -- claims divide its slots among shares, instead of taking the oldest job (docs/internals/fair.md)
+  declared_retention jsonb, -- the values that services have configured for each retention setting, so that a restart undoes no later change; NULL: none
   CONSTRAINT queues_pkey PRIMARY KEY (name),
-  CONSTRAINT queues_retention CHECK (dead_retention > interval '0' AND dead_floor > interval '0' AND history_retention >= interval '0') -- By hand, too, nobody purges everything with a zero or a sign.
+  -- A zero or negative retention would purge every dead letter at once.
+  CONSTRAINT queues_retention CHECK (dead_retention > interval '0' AND dead_floor > interval '0' AND history_retention >= interval '0')
 );
 
 -- Limits of keys. A key without a row is not limited.

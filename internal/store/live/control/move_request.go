@@ -73,8 +73,7 @@ const moveObstacleSQL = `CASE
 	WHEN $4::boolean THEN NULL
 	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue requires archiving and the new one does not; require it there, or force the move'
 	WHEN b.dead_retention IS NOT NULL AND CASE WHEN p.state = 'dead'
-		THEN a.dead_retention IS NULL OR greatest(b.dead_retention, b.dead_floor)
-			< greatest(a.dead_retention, a.dead_floor)
+		THEN a.dead_retention IS NULL OR greatest(b.dead_retention, b.dead_floor) < greatest(a.dead_retention, a.dead_floor)
 		ELSE greatest(b.dead_retention, b.dead_floor) < a.dead_floor END
 		THEN 'the new queue purges dead letters sooner; extend its retention, or force the move'
 	END`
