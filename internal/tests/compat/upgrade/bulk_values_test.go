@@ -2,7 +2,9 @@ package upgrade_test
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -56,4 +59,35 @@ func TestBulkOperationsKeepTheirPacesFiltersAndOptions(t *testing.T) {
 	_, err := letters.Run(t.Context(), idOf("delete-kinds"), nil)
 	require.ErrorContains(t, err, `unknown field "sorts"`)
 	assert.Equal(t, dead, count(t, s.db.Pool, `dead_jobs`))
+}
+
+// An operation from before 0.6.0 has no list of its matches, so only its converted filter keeps it from the other dead letters.
+func TestAPausedDeleteWithoutAListTakesOnlyItsMatches(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	s := site{t: t, db: testdb.NewWith(t, testdb.Empty{})}
+	restore(t, s.db, filepath.Join("testdata", "bulks", "0.6.0.sql"))
+	var k storedBulks
+	text, err := os.ReadFile(filepath.Join("testdata", "bulks", "0.6.0.json"))
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &k))
+	// Only its list keeps the remaining one from a dead letter that an edit has made match.
+	s.exec(`DELETE FROM coppice.job_bulk_entries WHERE bulk_id IN (SELECT id FROM coppice.bulks WHERE filter ->> 'queue' <> 'delete-edited')`)
+	st := migrateWithoutLoss(t, s.db).Store()
+
+	want := s.states()
+	s.exec(`UPDATE coppice.bulks SET state = 'running', pace = NULL WHERE kind = 'delete'`)
+	for _, id := range list[dlqtype.BulkID](t, s.db.Pool, `SELECT id FROM coppice.bulks WHERE kind = 'delete'`) {
+		_, err := dlq.New(st).Run(t.Context(), id, nil)
+		require.NoError(t, err)
+	}
+	for _, op := range operations() {
+		for name := range op.changes {
+			if strings.HasPrefix(op.command, "dlq delete") {
+				delete(want, k.Letters[op.queue][name])
+			}
+		}
+	}
+	assert.Equal(t, want, s.states())
+	testcheck.AssertInvariants(t, st)
 }

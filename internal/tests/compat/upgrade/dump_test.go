@@ -74,7 +74,7 @@ func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	return client
 }
 
-// restore loads a dump into an empty database.
+// restore loads a dump into an empty database. Its workers are gone, so it ends the leases that are still live.
 func restore(t *testing.T, db *testdb.DB, dump string) {
 	t.Helper()
 	sql, err := os.ReadFile(dump)
@@ -83,6 +83,8 @@ func restore(t *testing.T, db *testdb.DB, dump string) {
 	require.NoError(t, err)
 	_, err = conn.Exec(t.Context(), string(sql))
 	require.NoError(t, conn.Close(t.Context()))
+	require.NoError(t, err)
+	_, err = db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now() - interval '1 second', expires_at = now() WHERE expires_at > now()`)
 	require.NoError(t, err)
 }
 
@@ -153,9 +155,15 @@ func rowsOf(t *testing.T, pool *pgxpool.Pool, columns map[string]string) map[str
 	return rows
 }
 
-// requireReadable reads every job through the API, and compares it with its row.
+// requireReadable reads every bulk operation and every job through the API, and compares the job with its row.
 func requireReadable(t *testing.T, st *store.Store) {
 	t.Helper()
+	for _, table := range []string{"bulks", "job_bulks", "rerun_bulks"} {
+		for _, id := range list[dlqtype.BulkID](t, st.Pool(), `SELECT id FROM coppice.`+table) {
+			_, err := dlq.New(st).Bulk(t.Context(), id)
+			require.NoError(t, err)
+		}
+	}
 	for _, table := range []string{"jobs", "dead_jobs", "history"} {
 		for _, id := range list[int64](t, st.Pool(), `SELECT id FROM coppice.`+table) {
 			job, err := st.Job(t.Context(), tree.ID(id))

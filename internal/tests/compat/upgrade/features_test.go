@@ -24,6 +24,7 @@ type seeded struct {
 const (
 	reportResult = "134"
 	remoteJob    = `{"kind": "resize", "queue": "remote"}`
+	remoteWorker = `{"queues": ["remote"], "kinds": ["resize"], "lease": "1h"}`
 	approval     = `{"kind": "sum", "children": [{"kind": "coppice.signal", "wait_for": {"name": "approve"}}]}`
 )
 
@@ -124,7 +125,7 @@ func seedAPI(s site, k *seeded) {
 	k.Cookie = api.call(http.StatusOK, "POST /session", "", admin).cookie
 	k.RemoteJob = api.call(http.StatusOK, "POST /jobs", remoteJob, admin, "Idempotency-Key: k").ID.String()
 	k.Results[k.RemoteJob] = "512"
-	k.Worker = api.call(http.StatusOK, "POST /workers", `{"queues": ["remote"], "kinds": ["resize"], "lease": "1h"}`, admin).Worker
+	k.Worker = api.call(http.StatusOK, "POST /workers", remoteWorker, admin).Worker
 	k.Claim = api.claim(k.Worker, k.Admin)
 	const retry = `{"filter": {"queue": ["mail"], "subject": ["user:8"]}, "canary": {"trees": 1, "within": "3650d"}}`
 	k.RetryBulk = api.call(http.StatusOK, "POST /dead-letters/retry", retry, bearer(k.Operator)).Bulk.ID.String()
@@ -165,16 +166,19 @@ func finishFeatures(s site, k seeded) {
 		api.call(http.StatusOK, "GET /"+path, "", "Cookie: "+k.Cookie)
 	}
 	assert.Equal(t, k.RemoteJob, api.call(http.StatusOK, "POST /jobs", remoteJob, admin, "Idempotency-Key: k").ID.String())
-	assert.Equal(t, k.Claim, api.claim(k.Worker, k.Admin), "an unacknowledged claim is sent again")
-	api.call(http.StatusOK, "POST /workers/"+k.Worker+"/settle",
-		fmt.Sprintf(`{"outcomes": [{"id": %s, "claim": %s, "outcome": "complete", "result": 512}]}`, k.RemoteJob, k.Claim), admin)
+	api.call(http.StatusGone, "POST /workers/"+k.Worker+"/claim", `{"limit": 1}`, admin) // the migration has shut it out
+	s.coppice("reaper run")
+	worker := api.call(http.StatusOK, "POST /workers", remoteWorker, admin).Worker
+	claim := api.claim(worker, k.Admin)
+	assert.NotEqual(t, k.Claim, claim)
+	api.call(http.StatusOK, "POST /workers/"+worker+"/settle",
+		fmt.Sprintf(`{"outcomes": [{"id": %s, "claim": %s, "outcome": "complete", "result": 512}]}`, k.RemoteJob, claim), admin)
 	api.stop()
 	assert.Contains(t, s.coppice("impact show user:7 --json"), `"blocking"`)
 	for queue, id := range k.Imports {
 		require.Equal(t, id, s.in(queue).importRows(), "a repeated import finds its tree")
 	}
 
-	s.exec(`UPDATE coppice.workers SET beat_at = now() - interval '1 second', expires_at = now()`)
 	keyed := s.in(encrypted)
 	running := []*process{s.service("work"), keyed.service("work"), start(t, keyed.command(s.bin.coppice, "work", "--kind", "mail", "--", "cat"))}
 	for _, id := range []string{k.RetryBulk, k.ReleaseBulk} {
