@@ -154,6 +154,16 @@ DROP TABLE "${COPPICE_SCHEMA:-coppice}".archived_jobs;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP reads_inputs, DROP checks_once;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP needs_schema, DROP outdated_program, DROP outdated_at;
 
+-- Release 0.5.0 may have left a step waiting for a period that never existed, because its schedule's expression has changed since.
+-- A check resolves the needs of such steps again.
+INSERT INTO "${COPPICE_SCHEMA:-coppice}".need_checks (upstream)
+SELECT DISTINCT e.upstream FROM "${COPPICE_SCHEMA:-coppice}".need_steps s
+JOIN "${COPPICE_SCHEMA:-coppice}".need_edges e ON e.job_id = s.job_id
+JOIN "${COPPICE_SCHEMA:-coppice}".schedules c ON c.name = e.upstream
+WHERE s.waiting_since IS NOT NULL AND e.tick <= nullif(c.updated_at, c.created_at) + c.clock_offset_us * interval '1 microsecond'
+  AND NOT EXISTS (SELECT FROM "${COPPICE_SCHEMA:-coppice}".periods p
+    WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind));
+
 -- (end of: workers and schedules.)
 
 

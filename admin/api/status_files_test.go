@@ -23,7 +23,7 @@ func TestStatusOfFilesCountsOnlyLiveWorkersAndKeepsToTheCallersQueues(t *testing
 		_, err := schedule.ForStore(k.Store, nil).Create(t.Context(), schedule.Definition{Name: name, Cron: schedule.Manual, Document: job}, storetest.Actor())
 		require.NoError(t, err)
 	}
-	// Worker 1 has restarted with the old files. 3 drains, 4 is dead, and 5 is of an older release.
+	// Worker 1 has restarted with the old files. 3 drains, 4 is dead, and 5 has no files.
 	k.Exec(`UPDATE coppice.schedules SET owner = CASE name WHEN 'go' THEN 'shop' ELSE 'coppice work' END, file_digests = '{old,new}',
 			seen_at = now() - interval '1 hour', lost_pause_of = CASE name WHEN 'a' THEN 'payroll' END, paused_at = CASE name WHEN 'payroll' THEN now() END;
 		INSERT INTO coppice.workers (id, expires_at, stopping, pid, name, host, queues, kinds, pipelines, file_digests, files_loaded_at, reload_errors)

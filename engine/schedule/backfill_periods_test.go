@@ -123,11 +123,11 @@ func TestBackfillReadsTheRecord(t *testing.T) {
 			require.Equal(b.t, "2099-03-02", b.begin(ticksOfDays(2, 3)).Periods)
 			b.requireWork("load 02", "mail 02")
 		},
-		"one that an older release began finishes": func(b *backfills) {
+		"one that is stored with only a cursor finishes": func(b *backfills) {
 			b.runNight(2)
 			b.runNight(4)
 			b.begin(ticksOfDays(1, 4))
-			b.exec(`UPDATE coppice.schedules SET backfill = (backfill::jsonb - 'plan' - 'periods')::json`)
+			b.exec(`UPDATE coppice.schedules SET backfill = (backfill::jsonb - 'plan' - 'periods' || '{"cursor": "2099-02-28T00:00:00Z"}')::json`)
 			b.requireWork("load 01", "mail 01", "load 03", "mail 03")
 			require.NotZero(b.t, b.get().Backfill.FinishedAt)
 		},

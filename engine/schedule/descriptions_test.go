@@ -30,17 +30,12 @@ func TestDescriptions(t *testing.T) { //nolint:tparallel // the scenarios share 
 		"a deployment that edits them keeps the due tick, and no job has them": func(f *fixture) {
 			old := f.process("shop", f.daily(described("")))
 			f.runDue(old)
-			plain := column[string](f, `SELECT version FROM coppice.schedules`)[0]
 			f.travel(f.on(1))
 			require.Equal(f.t, 1, f.runDue(f.process("shop", f.daily(described("Sales\r\nby day\n")))))
 			f.runDue(old)
 			requireText(f, "Sales\nby day")
 			require.Empty(f.t, column[int](f, `SELECT 1 FROM coppice.jobs j WHERE j::text LIKE '%Sales%'
 				UNION SELECT 1 FROM coppice.schedules WHERE job::text || params::text LIKE '%Sales%'`))
-
-			f.exec(`UPDATE coppice.schedules SET version = $1`, plain) // as after a rollback to 0.4.0
-			f.runDue(old)
-			requireText(f, "")
 		},
 		"they outlast other edits, but not their steps": func(f *fixture) {
 			f.create(described("Sales"))

@@ -47,14 +47,14 @@ func TestNeedsFindPastPeriodsInTheRecords(t *testing.T) {
 			f.requireUnblocked("sum")
 			f.complete("sum sum")
 		},
-		"an older release has left a step waiting": func(f *feeds) {
+		"a check frees a step that waits for a tick that never existed": func(f *feeds) {
 			twoNights(f)
 			f.moveCron("down", "0 5 * * *")
 			f.at(march(3, 5))
 			f.exec(`UPDATE coppice.need_edges SET starts_at = $1, tick = $1 WHERE job_id = $2`, march(2, 5), int64(f.newest("sum")))
 			f.complete("sum pipeline:down")
 			f.requireUnblocked()
-			f.Scheduler = f.process("")
+			f.exec(`INSERT INTO coppice.need_checks (upstream) VALUES ('down')`) // as the migration from 0.5.0 does
 			f.at(march(4, 5))
 			f.complete("sum sum")
 		},

@@ -181,7 +181,7 @@ func TestLaterRepairsWaitForPendingWork(t *testing.T) {
 			r.work()
 			r.requireDone("sum2")
 		},
-		"also by an older release, which wakes nobody": func(r *repairs) {
+		"also if it ends in a way that wakes nobody": func(r *repairs) {
 			r.repeatSlowly(ofLoad)
 			r.triggerMarch("report", 2, "")
 			r.work()

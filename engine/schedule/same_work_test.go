@@ -96,7 +96,7 @@ func TestARunThatOnlyMayBeTheSameWorkSupersedesNothing(t *testing.T) {
 			f.jobs.RequireState(tree.Ready, uploads...)
 			f.jobs.RequireState(tree.Dead, triggered)
 		},
-		"uploads that an older release has recorded": func(f *feeds) {
+		"uploads whose records lack maybe_same": func(f *feeds) {
 			f.moveCron("s", schedule.Manual)
 			uploads := []tree.ID{f.failUpload(), f.failUpload()}
 			f.exec(`UPDATE coppice.period_runs SET maybe_same = NULL`)

@@ -17,12 +17,12 @@ import (
 type backfillState struct {
 	scheduletype.Backfill
 	PacedAt time.Time     `json:"paced_at"`       // the next run does not start before
-	Plan    *backfillPlan `json:"plan,omitempty"` // nil once it has finished, or if a release up to 0.4.0 wrote the row
+	Plan    *backfillPlan `json:"plan,omitempty"` // nil once it has finished, and see Cursor
 	Runs    startedRuns   `json:"runs,omitzero"`
 
-	// Releases up to 0.4.0 go by these instead of the plan.
-	Cursor  time.Time           `json:"cursor"`            // every tick of the range up to this time has been handled
-	Earlier map[int64][]tree.ID `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks, by Unix microseconds
+	// Cursor counts only in an unfinished backfill without a plan, as releases up to 0.4.0 stored it: every tick of the range up to this
+	// time has been handled. SQL cannot list the remaining ticks, so [step.planRestOfRange] converts it, and not a migration.
+	Cursor time.Time `json:"cursor,omitzero"`
 }
 
 // backfillPlan is what a backfill may run. It keeps the settings that its periods follow from, because the schedule's may change.
@@ -51,11 +51,6 @@ func (b *backfillState) open() bool { return b != nil && b.FinishedAt.IsZero() }
 
 func (b *backfillState) active() bool { return b.open() && !b.Paused }
 
-// needsPlan reports whether the backfill is more than a range of ticks, so that releases up to 0.4.0 cannot run it.
-func (b *backfillState) needsPlan() bool {
-	return b.open() && b.Plan != nil && (b.Plan.ByPeriod || b.Skip != "")
-}
-
 func (b *backfillState) setPaused(paused bool) {
 	if b.open() {
 		b.Paused = paused
@@ -66,7 +61,6 @@ func (b *backfillState) finish(now time.Time) {
 	b.FinishedAt = now
 	b.Paused = false
 	b.Plan = nil
-	b.Earlier = nil
 }
 
 // StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
@@ -114,11 +108,6 @@ func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by storety
 		return pgdb.ErrRollback
 	}
 	b.PacedAt = s.now
-	b.Cursor = b.From.Add(-time.Nanosecond)
-	if b.needsPlan() { // if the plan were lost, the range must not run in its place
-		b.Cursor = b.To
-		b.Earlier = nil
-	}
 	s.backfill = b
 	detail := []any{"from", b.From, "to", b.To, "ticks", b.Ticks, "pace", b.Pace, "rerun", b.Rerun, "periods", b.Periods}
 	if b.Missing {

@@ -43,7 +43,7 @@ func planBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptio
 
 func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	t := s.timeline()
-	b := &backfillState{Plan: s.newPlan(), Earlier: map[int64][]tree.ID{}, Backfill: scheduletype.Backfill{
+	b := &backfillState{Plan: s.newPlan(), Backfill: scheduletype.Backfill{
 		From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun, Zone: t.cron.Location().String(),
 		Param: t.Param(), Missing: o.Missing, Skip: o.Skip, Repeat: o.Repeat,
 	}}
@@ -207,9 +207,6 @@ func (s *Selection) count() (running []*BackfillPeriod) {
 	b := s.state
 	t := s.timeline()
 	for _, c := range s.Periods {
-		if b.Rerun && len(c.Trees) > 0 {
-			b.Earlier[c.Tick.UnixMicro()] = c.Trees
-		}
 		if c.Runs() || (b.Rerun && c.verdict == leaveWithheld) {
 			b.Plan.Remaining = t.extend(b.Plan.Remaining, c.stretch())
 		}

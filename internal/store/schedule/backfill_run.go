@@ -40,8 +40,6 @@ func (b *backfillState) namePeriods(t timeline) {
 // advance removes the first of the remaining periods.
 func (b *backfillState) advance(t timeline) {
 	next := &b.Plan.Remaining[0]
-	b.Cursor = latest(b.Cursor, next.First.Tick)
-	delete(b.Earlier, next.First.Tick.UnixMicro())
 	if next.First.Tick.Before(next.Last.Tick) {
 		next.First = t.after(next.First)
 	} else {
@@ -49,7 +47,7 @@ func (b *backfillState) advance(t timeline) {
 	}
 }
 
-// planRestOfRange returns the plan of a backfill that a release up to 0.4.0 has begun or continued.
+// planRestOfRange returns the plan of a backfill that is stored with only a cursor.
 func (s *step) planRestOfRange() *backfillPlan {
 	plan := s.newPlan()
 	plan.Unchecked = true

@@ -68,15 +68,14 @@ func (d *Declarations) setAccepted(name string, accepted bool) {
 func (r *row) isDeclared() bool { return r.Owner != "" && r.clock.Sub(r.seenAt) < declarationLease }
 
 const (
-	// renewSQL renews the declarations that are in effect and returns their names, by schedules_pkey. It skips locked rows, and those in
-	// which an older program has left the descriptions of another version.
+	// renewSQL renews the declarations that are in effect and returns their names, by schedules_pkey. It skips locked rows.
 	//
-	// Twenty workers with the same files would rewrite each row twenty times. A row that another process has renewed since $5, the caller's
+	// Twenty workers with the same files would rewrite each row twenty times. A row that another process has renewed since $4, the caller's
 	// last time, is therefore left as it is. If that process dies, the caller's next renewal but one is still well within the lease.
 	renewSQL = `WITH declared AS MATERIALIZED (
-			SELECT u.*, s.by_other FROM unnest($1::text[], $2::text[], $4::boolean[]) AS u(name, version, described) CROSS JOIN LATERAL (
-				SELECT (version_seen_at > $5::timestamptz
-					AND version_seen_at BETWEEN now() - $6::bigint * interval '1 microsecond' AND now()) IS TRUE AS by_other
+			SELECT u.*, s.by_other FROM unnest($1::text[], $2::text[]) AS u(name, version) CROSS JOIN LATERAL (
+				SELECT (version_seen_at > $4::timestamptz
+					AND version_seen_at BETWEEN now() - $5::bigint * interval '1 microsecond' AND now()) IS TRUE AS by_other
 				FROM {s}.schedules s WHERE ` + inEffect + ` OFFSET 0) s
 		), renewed AS (
 			UPDATE {s}.schedules SET version_seen_at = now(), seen_at = now() WHERE name = ANY (ARRAY(
@@ -86,8 +85,7 @@ const (
 		)
 		SELECT now(), ARRAY(SELECT name FROM renewed UNION ALL SELECT name FROM declared WHERE by_other)`
 	// inEffect is true if schedule s has declaration u of the owner $3.
-	inEffect = `s.name = u.name AND s.version = u.version AND s.owner = $3::text
-					AND s.removed_at IS NULL AND (s.descriptions IS NOT NULL) = u.described`
+	inEffect = `s.name = u.name AND s.version = u.version AND s.owner = $3::text AND s.removed_at IS NULL`
 	// undeclaredSQL reads all of schedules_pkey, without locks.
 	undeclaredSQL = `SELECT name FROM {s}.schedules WHERE name > '' AND owner = $1::text AND removed_at IS NULL
 		AND seen_at < now() - $2::bigint * interval '1 microsecond'`
@@ -107,12 +105,11 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	defer d.declaring.Unlock()
 	names := pgdb.Column(d.Schedules, (*Prepared).Name)
 	versions := pgdb.Column(d.Schedules, func(p *Prepared) string { return p.version })
-	described := pgdb.Column(d.Schedules, func(p *Prepared) bool { return p.descriptions != "" })
 	var renewed, undeclared []string
 	var now time.Time
 	err = db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: stepTimeout},
 		pgdb.Step{
-			SQL: db.SQL(renewSQL), Args: []any{names, versions, d.Owner, described, orNull(d.renewedAt), DeclareEvery.Microseconds()},
+			SQL: db.SQL(renewSQL), Args: []any{names, versions, d.Owner, orNull(d.renewedAt), DeclareEvery.Microseconds()},
 			Rows: pgdb.ScanRow(&now, &renewed),
 		},
 		pgdb.Step{

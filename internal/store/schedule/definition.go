@@ -98,7 +98,7 @@ func Prepare(def scheduletype.Definition, cipher payload.Cipher, declared bool) 
 		}
 	}
 	parts := []any{settingsOf(def), document, keyID}
-	if len(def.Params) > 0 { // all releases must give any other definition the same version
+	if len(def.Params) > 0 { // so that the stored versions of other definitions stay valid
 		parts = append(parts, hashedParams, paramsKeyID)
 	}
 	descriptions := described.encode()

@@ -24,7 +24,7 @@ const (
 )
 
 // descriptions is the value of schedules.descriptions. They are stored apart from the job and the params, so that no tick reads or
-// copies them, and an older program neither refuses nor drops them.
+// copies them.
 type descriptions struct {
 	Schedule string            `json:"schedule,omitempty"`
 	Params   map[string]string `json:"params,omitempty"`

@@ -157,13 +157,12 @@ func (s *locked) update(ctx context.Context, edit func(*scheduletype.Definition)
 // redefine replaces the definition if it differs. The new one has no ticks in the past, except for those that are
 // pending under the same expression and zone.
 func (s *locked) redefine(ctx context.Context, p *Prepared, by storetype.By) error {
+	if p.version == s.version {
+		return nil
+	}
 	described, err := s.descriptions(ctx)
 	if err != nil {
 		return err
-	}
-	sameDescriptions := described.encode() == p.descriptions // the version that an older program stores does not cover them
-	if p.version == s.version && sameDescriptions {
-		return nil
 	}
 	before, err := s.document(ctx)
 	if err != nil {
@@ -199,7 +198,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by storetype.By) err
 	s.keepQueuedPeriods(oldTiming)
 	s.notePassedOver(oldTiming)
 	detail := []any{"kind", p.kind, "before", old, "after", settingsOf(p.def), "job_changed", string(before) != string(p.def.Document)}
-	if !sameDescriptions {
+	if described.encode() != p.descriptions {
 		detail = append(detail, "descriptions_changed", true)
 	}
 	return s.audit(ctx, by, "schedule_update", detail...)

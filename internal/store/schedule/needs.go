@@ -38,9 +38,6 @@ func (r *Runner) ReleaseNeeds(ctx context.Context) error {
 // TryReleaseNeeds starts the steps whose needs are met and ends those that have timed out, in all schedules, until no work is left.
 // After a failure it takes smaller batches, until it has found the run to postpone. Errors: [needs.ErrBusy].
 func (r *Runner) TryReleaseNeeds(ctx context.Context) error {
-	if !r.reviewed.Load() {
-		r.reviewed.Store(needs.ReviewWaiting(ctx, r.DB) == nil) // after a failure, the next pass tries again
-	}
 	var failure error
 	for limit := releaseRuns; ; {
 		roots, err := r.releaseBatch(ctx, limit)

@@ -16,7 +16,7 @@ import (
 type PausedPipeline struct {
 	Name, Cron string
 	Document   []byte
-	Path       string   // as in [File]; empty if only older releases have served it
+	Path       string   // as in [File]; empty if no worker has recorded it
 	Digests    []string // of its files
 
 	SchedulePaused, QueuePaused bool

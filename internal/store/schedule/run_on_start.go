@@ -105,8 +105,7 @@ func (s *step) takeStart(d *Declarations, start *pendingStart, age time.Duration
 	}
 }
 
-// runOnStart triggers the schedule if the process has just started. The run is recorded as a trigger, because older releases
-// would take any other cause for a tick.
+// runOnStart triggers the schedule if the process has just started. The run is recorded as a trigger.
 func (s *step) runOnStart(ctx context.Context) error {
 	if s.processStart.IsZero() || !s.isInBounds(s.now) {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -35,8 +34,6 @@ type Runner struct {
 	Client   Client
 	Declared *Declarations
 	Due      chan struct{} // gets a value, if it has room, when a release has made a schedule due
-
-	reviewed atomic.Bool // it has called needs.ReviewWaiting
 }
 
 // Pending is a schedule that has work, or soon will.

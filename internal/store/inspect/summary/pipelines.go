@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -28,8 +27,7 @@ type servedPipeline struct {
 	LostPause string // what is paused in that one: "schedule" or "queue"
 }
 
-// pipelinesSQL reads the first entries of schedules_pkey. For a renamed pipeline, it probes that and queues_pkey, and scans workers for
-// one of an older release that still serves the old name.
+// pipelinesSQL reads the first entries of schedules_pkey. For a renamed pipeline, it probes that and queues_pkey.
 func pipelinesSQL() string {
 	return `SELECT s.name, s.queues[1], s.file_digests, ` + age("CASE WHEN s.owner IS NOT NULL THEN s.seen_at END") + `,
 		s.served_until_idle IS TRUE, coalesce(old.name, ''), coalesce(old.lost, '')
@@ -40,9 +38,7 @@ func pipelinesSQL() string {
 		SELECT o.name, CASE WHEN o.paused_at IS NOT NULL THEN 'schedule'
 			WHEN (SELECT paused_at FROM {s}.queues WHERE name = o.name) IS NOT NULL
 				AND (SELECT paused_at FROM {s}.queues WHERE name = s.name) IS NULL THEN 'queue' END AS lost
-		FROM {s}.schedules o WHERE o.name = s.lost_pause_of AND s.paused_at IS NULL AND ($1::text[] IS NULL OR o.queues <@ $1::text[])
-			AND NOT EXISTS (SELECT FROM {s}.workers w WHERE w.pipelines IS NULL AND w.expires_at > now() AND NOT w.stopping
-				AND '` + params.RootKindPrefix + `' || o.name = ANY (w.kinds || w.finalizes)) OFFSET 0) old ON true`
+		FROM {s}.schedules o WHERE o.name = s.lost_pause_of AND s.paused_at IS NULL AND ($1::text[] IS NULL OR o.queues <@ $1::text[]) OFFSET 0) old ON true`
 }
 
 // pipelineFindings holds what is known of pipelines and their files.

@@ -177,15 +177,3 @@ func (all timetables) readPast(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, nam
 	all[name] = t
 	return err
 }
-
-// reviewSQL has the waiting steps resolved again that need a period from before its schedule's last change, if that has no record. It
-// uses need_steps_waiting and the primary keys.
-const reviewSQL = `INSERT INTO {s}.need_checks (upstream) SELECT DISTINCT e.upstream FROM {s}.need_steps s
-	CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e
-	WHERE s.root_id > 0 AND s.waiting_since IS NOT NULL AND e.tick <= (SELECT ` + redefinedAt + ` FROM {s}.schedules WHERE name = e.upstream)
-		AND (SELECT true FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind)) IS NULL`
-
-// ReviewWaiting is for a releaser's first pass. Release 0.5.0 ignores the records, and may have left steps waiting for periods that never existed.
-func ReviewWaiting(ctx context.Context, db *pgdb.DB) error {
-	return db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgdb.Step{SQL: db.SQL(reviewSQL)})
-}

@@ -5,9 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/migrations"
 )
 
 // earlierNights gives the stored schedule "sales" a past in which it ran daily, and makes it forget its stalled run. January 3 was
@@ -42,5 +44,30 @@ func TestTheMigrationRecordsOnlyKnownOutcomes(t *testing.T) {
 		list[string](t, db.Pool, `SELECT name || ' ' || state FROM coppice.period_steps WHERE root_id = 1 ORDER BY job_id`))
 	require.Equal(t, 7, count(t, db.Pool, `period_runs WHERE kind IS NULL`), "the triggers for other regions, and a rerun of one")
 	require.Equal(t, []string{"sales"}, list[string](t, db.Pool, `SELECT name FROM coppice.schedules WHERE covered_before = covered`))
+	testcheck.AssertInvariants(t, client.Store())
+}
+
+// Package schedule tests that such a check frees the step.
+func TestTheMigrationChecksStepsThatWaitForAPeriodThatNeverExisted(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	db := testdb.NewWith(t, testdb.Empty{})
+	restore(t, db, "testdata/periods/0.5.0.sql")
+	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.need_edges SET starts_at = '2024-02-20Z', tick = '2024-02-21 03:00Z'
+		WHERE upstream = 'orders' AND job_id IN (SELECT job_id FROM coppice.need_steps WHERE waiting_since IS NOT NULL);
+		UPDATE coppice.schedules SET updated_at = created_at + interval '1 second' WHERE name = 'orders';
+		DELETE FROM coppice.need_checks`)
+	require.NoError(t, err)
+	m, err := migrations.ForPool(db.Pool, db.Schema)
+	require.NoError(t, err)
+	_, err = m.UpTo(t.Context(), 151)
+	require.NoError(t, err)
+	const checksOfOrders = `need_checks WHERE upstream = 'orders' AND starts_at IS NULL`
+	before := count(t, db.Pool, checksOfOrders)
+	_, err = m.Up(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, before+1, count(t, db.Pool, checksOfOrders))
+	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
 	testcheck.AssertInvariants(t, client.Store())
 }

@@ -40,9 +40,6 @@ func (d *demo) recoverOutage(ctx context.Context, root tree.ID, folder string) e
 	if err := d.showOutage(ctx, letters, folder, dead); err != nil {
 		return err
 	}
-	if err := d.finishBulk(ctx, letters); err != nil {
-		return err
-	}
 	plan, _, err := letters.PlanMatching(ctx, dlq.Options{Only: true}, filter)
 	if err != nil {
 		return err
@@ -80,28 +77,6 @@ func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder stri
 	d.narrate("Grouping the dead letters by error shows the cause. The command's further details are left out here.")
 	d.showCommand("dlq", "causes", "--tree", d.root.String())
 	return dlqcmd.WriteCauses(d.app, twin.Of[*causes.Report](found), false)
-}
-
-// finishBulk completes a bulk retry that the demo of version 0.1.0 left unfinished.
-func (d *demo) finishBulk(ctx context.Context, letters *dlq.Letters) error {
-	if d.resume == 0 {
-		return nil
-	}
-	bulks, err := letters.Bulks(ctx, 0, dlq.MaxPage)
-	if err != nil {
-		return err
-	}
-	for _, b := range bulks {
-		if b.By.Actor == demoActor().Actor && b.Filter != nil && b.Filter.RootID == d.root && !b.State.Ended() {
-			d.narrate("Finishing bulk retry %d, which the interrupted run started.", b.ID)
-			ended, err := letters.Run(ctx, b.ID, nil)
-			if err != nil {
-				return err
-			}
-			d.result.Restored += ended.Jobs
-		}
-	}
-	return nil
 }
 
 // demoRetry is one retry that the demo performs and explains.
