@@ -443,6 +443,23 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_undone(root bigint) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  job bigint := (SELECT CASE WHEN undoes AND NOT retried THEN job_id END FROM failures WHERE root_id = root FOR UPDATE);
+BEGIN
+  IF job IS NOT NULL AND (current_setting('coppice.allow_undone', true) IS DISTINCT FROM 'true'
+    OR EXISTS (SELECT FROM jobs WHERE id = job) OR EXISTS (SELECT FROM dead_jobs WHERE id = job))
+  THEN
+    RAISE object_not_in_prerequisite_state USING MESSAGE = format('failure job %s undoes the work of tree %s; '
+      'when it has ended, the tree can be retried with --allow-undone', job, root);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
   SET standard_conforming_strings = on SET lock_timeout = '800ms' AS
@@ -553,6 +570,53 @@ $$ BEGIN
       RAISE object_not_in_prerequisite_state USING MESSAGE = format('tree %s has steps with needs, and its schedule has been deleted', old_root);
     END IF;
   END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".standing_steps(schema_name text, roots bigint[], only_step text)
+RETURNS TABLE (step "${COPPICE_SCHEMA:-coppice}".period_steps, done "${COPPICE_SCHEMA:-coppice}".period_steps, standing text, changed_at timestamptz, changed_in bigint)
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN QUERY SELECT w.own, w.done, x.standing,
+    CASE x.standing WHEN 'pending' THEN 'infinity' WHEN 'undone' THEN 'infinity'
+      -- The damage dates from the start of the repeat. Its end moves when an operator dismisses it.
+      WHEN 'doubtful' THEN greatest(coalesce((w.failed).started_at, (w.failed).ended_at), (w.done).ended_at + interval '1 microsecond')
+      ELSE (w.done).ended_at END,
+    CASE x.standing WHEN 'completed' THEN (w.done).ran_in WHEN 'doubtful' THEN (w.failed).ran_in ELSE u.root END
+  FROM unnest(roots) AS u(root) CROSS JOIN LATERAL (
+    SELECT r.undone, o.* FROM period_runs r CROSS JOIN LATERAL (
+      SELECT array_agg(o.root_id) AS runs, array_agg(o.root_id) FILTER (WHERE o.undone) AS undone_runs,
+        coalesce(max(o.root_id) FILTER (WHERE o.cause = 'tick' AND o.rerun_of IS NULL AND o.root_id <= r.root_id), 0) AS tick_run
+      FROM period_runs o WHERE (o.schedule, o.starts_at, o.position, o.kind) = (r.schedule, r.starts_at, r.position, r.kind)
+        AND CASE WHEN o.root_id = r.root_id THEN true
+          WHEN coalesce(o.maybe_same OR r.maybe_same, 'insert' IN (o.cause, r.cause) AND (SELECT cron = '@manual' FROM schedules WHERE name = r.schedule))
+            THEN (SELECT original_id FROM reruns WHERE root_id = o.root_id) = (SELECT original_id FROM reruns WHERE root_id = r.root_id)
+          ELSE true END) o
+    WHERE r.root_id = u.root OFFSET 0) p
+  CROSS JOIN LATERAL (
+    SELECT s AS own, CASE WHEN s.state = 'completed' THEN s END AS done, NULL::period_steps AS failed FROM period_steps s
+    WHERE coalesce(cardinality(p.runs), 1) = 1 AND s.root_id = u.root AND s.name = coalesce(only_step, s.name) -- the usual case, without sorting
+    UNION ALL SELECT (array_agg(s) FILTER (WHERE root_id = u.root))[1],
+      (array_agg(s ORDER BY ended_at DESC NULLS LAST, root_id = u.root DESC, root_id DESC) FILTER (WHERE state = 'completed'))[1],
+      (array_agg(s ORDER BY coalesce(started_at, ended_at) DESC)
+        FILTER (WHERE state IN ('dead', 'cancelled', 'dismissed') AND NOT reused AND num_nonnulls(ran_in, started_at) > 0))[1]
+    FROM (SELECT s, s.*, row_number() OVER (PARTITION BY name, root_id ORDER BY job_id) AS nth FROM period_steps s
+      WHERE cardinality(p.runs) > 1 AND s.root_id = ANY (p.runs) AND s.root_id + 0 >= p.tick_run AND s.name = coalesce(only_step, s.name)) all_runs
+    GROUP BY name, nth HAVING bool_or(root_id = u.root)) w
+  CROSS JOIN LATERAL (SELECT CASE
+    WHEN (w.own).state IN ('pending', 'stalled') THEN 'pending'
+    WHEN (w.done).job_id IS NULL THEN 'absent'
+    WHEN p.undone OR (w.done).root_id = ANY (p.undone_runs) THEN 'undone'
+    WHEN (w.own).state = 'completed' AND (w.failed).ran_in IS NULL THEN 'completed' -- a record of 0.5.0 lacks ran_in
+    WHEN coalesce((w.failed).started_at, (w.failed).ended_at) > coalesce((w.done).started_at, (w.done).ended_at)
+      AND (w.failed).ended_at > (w.done).ended_at THEN 'doubtful'
+    ELSE 'completed' END AS standing OFFSET 0) x;
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd

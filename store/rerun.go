@@ -19,7 +19,7 @@ type RerunOptions struct {
 	// FromKey names that job by its key. The one nearest to the root counts. If From is set too, they must not match different jobs.
 	FromKey string
 	// FansOut says by kind whether jobs fanned out (true) or were inserted as parents (false). It applies only where that is not
-	// recorded, which a refusal reports: for parents without children, and some that releases up to 0.2.0 handled.
+	// recorded, which a refusal reports: for parents without children, and some that 0.2.0 or earlier stored.
 	FansOut map[string]bool
 	// AllowUndone accepts a tree whose undo job (tree.UndoOnFailure) did not complete, so that any part of its work may be left.
 	AllowUndone bool

@@ -28,8 +28,8 @@ type version struct {
 	linked *version
 }
 
-// linkedMark ends the layout of a run whose stages depend on each other. Older releases, which would give such a stage no
-// input, thus take the run for one with other stages. It is stored in jobs, and must not change.
+// linkedMark ends the layout of a run whose stages depend on each other. It gives such a run another version ID. It is
+// stored in jobs, and must not change.
 const linkedMark = "(as dependencies)"
 
 // versions are the registered versions of a pipeline, the current one first.

@@ -43,8 +43,8 @@ func (t Tick) Local() time.Time {
 // ErrNotScheduled is returned by [TickOf] for a job whose tree no schedule inserted.
 var ErrNotScheduled = errors.New("coppice: the job was not inserted by a schedule")
 
-// TickOf returns the tick that inserted a job's tree. A child that an older release added lacks the tick, so for a child
-// without one it reads the root's metadata from the database. Errors: [ErrNotScheduled], or a database error.
+// TickOf returns the tick that inserted a job's tree. For a child whose own metadata lacks the tick,
+// it reads the root's metadata from the database. Errors: [ErrNotScheduled], or a database error.
 func TickOf(ctx context.Context, job *engine.JobInfo) (tick Tick, err error) {
 	if job == nil {
 		return tick, ErrNotScheduled

@@ -21,7 +21,7 @@ func (f *fixture) undoOf(run tree.ID) tree.ID {
 	return column[tree.ID](f, `SELECT job_id FROM coppice.failures WHERE root_id = $1`, int64(run))[0]
 }
 
-// requireWaits checks that a tree has a wait under its own id, by which older releases find it.
+// requireWaits checks that a tree has a wait under its own id.
 func (f *fixture) requireWaits(root tree.ID) {
 	require.Contains(f.t, column[tree.ID](f, `SELECT root_id FROM coppice.schedule_waits`), root)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// tryLock locks path with flock(2), as every release does, or fails with errLocked.
+// tryLock locks path with flock(2), or fails with errLocked.
 func tryLock(path string, mode lockMode) (unlock func(), err error) {
 	lock := flock.New(path, flock.SetFlag(mode.openFlags()))
 	try := lock.TryLock

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Release 0.1.0 calls flock(2) directly, and shares clusters with later releases.
+// Programs that share a cluster must all use flock(2).
 func TestLocksConflictWithPlainFlock(t *testing.T) {
 	t.Parallel()
 	file, err := os.Create(filepath.Join(t.TempDir(), "lock"))

@@ -11,8 +11,8 @@ import (
 // lockedByte lies far beyond a lock file's content, because other programs cannot read a locked range.
 func lockedByte() *windows.Overlapped { return &windows.Overlapped{Offset: 1 << 30} }
 
-// tryLock locks path, or fails with errLocked. It does not use gofrs/flock, which locks the first byte: that would not
-// exclude release 0.1.0, and would make the program's name in a user file unreadable.
+// tryLock locks path, or fails with errLocked. It does not use gofrs/flock, which locks the first byte: that would
+// make the program's name in a user file unreadable.
 func tryLock(path string, mode lockMode) (unlock func(), err error) {
 	file, err := os.OpenFile(path, mode.openFlags(), 0o600)
 	if err != nil {

@@ -53,8 +53,8 @@ const (
 	OnFailureWhen = "coppice.on_failure_when"
 	// OnFailureUndoes is "true" if that job undoes the tree's work.
 	OnFailureUndoes = "coppice.on_failure_undoes"
-	// OnFailureChecked shows that an insert has checked the failure job. Older releases accept the three keys above from any caller,
-	// but refuse this one.
+	// OnFailureChecked shows that an insert has checked the failure job. A tree that was stored before failure jobs existed may have
+	// the three keys above from any caller, but not this one.
 	OnFailureChecked = ""
 	// FailedTree is, in a failure job, the id of the tree that failed.
 	FailedTree = "coppice.failed_tree"

@@ -121,7 +121,7 @@ CREATE TRIGGER missing_step AFTER UPDATE OF closing_by ON coppice.jobs FOR EACH 
   WHEN (NEW.kind = 'coppice.signal' AND NEW.closing = 'cancelled' AND NEW.parent_id IS NOT NULL)
   EXECUTE FUNCTION coppice.cancel_without_child('step');
 
--- A parent's cancelled rises. The statement names the child in closing_why. After an older release's statement, the trigger finds the
+-- A parent's cancelled rises. The statement names the child in closing_why. If it does not, the trigger finds the
 -- child in the history.
 CREATE TRIGGER missing_child AFTER UPDATE OF cancelled ON coppice.jobs FOR EACH ROW
   WHEN (NEW.cancelled > OLD.cancelled) EXECUTE FUNCTION coppice.cancel_without_child('counted');

@@ -223,7 +223,7 @@ BEGIN
     OR EXISTS (SELECT FROM jobs WHERE id = job) OR EXISTS (SELECT FROM dead_jobs WHERE id = job))
   THEN
     RAISE object_not_in_prerequisite_state USING MESSAGE = format('failure job %s undoes the work of tree %s; '
-      'when it has ended, the tree can be retried with --allow-undone, by a release after 0.2.0', job, root);
+      'when it has ended, the tree can be retried with --allow-undone', job, root);
   END IF;
 END $$;
 REVOKE ALL ON FUNCTION coppice._refuse_undone FROM PUBLIC;

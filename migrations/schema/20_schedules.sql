@@ -125,7 +125,7 @@ END $$;
 CREATE TRIGGER undo_job_waits AFTER UPDATE OF job_id ON coppice.failures FOR EACH ROW
   WHEN (NEW.undoes AND NEW.job_id IS NOT NULL) EXECUTE FUNCTION coppice.hold_undo_job();
 
--- Sets the deadlines of a run aside while it waits for its turn, so that no reaper of any release cancels it. The transaction has
+-- Sets the deadlines of a run aside while it waits for its turn, so that no reaper cancels it. The transaction has
 -- inserted or locked the jobs. It uses the primary keys and jobs_tree.
 CREATE FUNCTION coppice.suspend_deadlines() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ BEGIN

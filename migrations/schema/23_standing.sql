@@ -44,7 +44,7 @@ BEGIN
     WHEN (w.own).state IN ('pending', 'stalled') THEN 'pending'
     WHEN (w.done).job_id IS NULL THEN 'absent'
     WHEN p.undone OR (w.done).root_id = ANY (p.undone_runs) THEN 'undone'
-    WHEN (w.own).state = 'completed' AND (w.failed).ran_in IS NULL THEN 'completed' -- release 0.5.0 had no doubts about it
+    WHEN (w.own).state = 'completed' AND (w.failed).ran_in IS NULL THEN 'completed' -- a record of 0.5.0 lacks ran_in
     WHEN coalesce((w.failed).started_at, (w.failed).ended_at) > coalesce((w.done).started_at, (w.done).ended_at)
       AND (w.failed).ended_at > (w.done).ended_at THEN 'doubtful'
     ELSE 'completed' END AS standing OFFSET 0) x;

@@ -1,7 +1,7 @@
 -- Rule 2 of docs/reference/standing.md: finds the steps whose inputs have changed, and says whether outdated work meets a need.
 --
 -- Suppose that orders:load is rerun, and that report:sum had needed it. From the commit of that rerun on, the sum is outdated, and no
--- other step may start on the old load. Any release may make that commit, so this half of the rule is in SQL. The other half, which
+-- other step may start on the old load. Many statements can make that commit, so this half of the rule is in SQL. The other half, which
 -- steps inherit from the sum, is stored nowhere: internal/store/periods/standing/outdated.go computes it from what is noted here.
 --
 --  1. An input in the step's own run has changed: _changed_inputs decides, and _note_changed_inputs stores the answer.

@@ -48,7 +48,7 @@ func (s *Session) localRunCommands(ctx context.Context, plan *deadletter.Restore
 // localRunCommand returns the command that started a local run.
 func localRunCommand(root *store.JobRow) string {
 	var meta map[string]string
-	_ = json.Unmarshal(root.Meta, &meta) // it may be hidden, and release 0.3.0 stored none
+	_ = json.Unmarshal(root.Meta, &meta) // it may be hidden, and a run of 0.3.0 has none
 	command := cmp.Or(meta[backlog.LocalRunCommand], `the "coppice run" that started tree `+root.ID.String())
 	for name, value := range params.FromArgs(root.Args) { // unless they are hidden or encrypted
 		command = strings.Replace(command, " --param "+name+"=...", " --param "+name+"="+shell.Quote(value), 1)

@@ -35,7 +35,7 @@ func TestALogThatWasNotKeptNeverSelectsItsJob(t *testing.T) {
 	moved, old, silent, oldWithLog := order("quiet", "accepted"), order("q", "silent"), order("q", "silent"), order("q", "sending")
 	order("quiet", "accepted")
 	f.workUntilIdle(`grep -v silent >&2; exit 1`, "--kind", "k", "--queue", "q", "--queue", "quiet")
-	f.exec(`UPDATE {s}.job_errors SET logs_kept = NULL WHERE job_id IN (` + old + `, ` + oldWithLog + `)`) // as older workers leave it
+	f.exec(`UPDATE {s}.job_errors SET logs_kept = NULL WHERE job_id IN (` + old + `, ` + oldWithLog + `)`) // as in rows from before logs were kept
 	f.do("dlq move %s --to-queue q --yes", moved)
 
 	started := f.run("dlq", "retry", "--where", "log!~accepted", "--yes", "--no-wait")

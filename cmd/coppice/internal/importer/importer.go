@@ -107,7 +107,7 @@ type record struct {
 	Tree     tree.ID `json:"tree"`
 	Inserted bool    `json:"inserted,omitempty"`  // all of its rows are
 	OnceOnly bool    `json:"once_only,omitempty"` // it was not replaced, because of its once-only effects
-	// ExactCells is set in the records by which other imports find that of a workbook. Release 0.3.0, which rounded cells, omits it.
+	// ExactCells is set in the records by which other imports find that of a workbook. A record of 0.3.0, which rounded cells, lacks it.
 	ExactCells bool `json:"exact_cells,omitempty"`
 }
 
@@ -226,7 +226,7 @@ func (im *Import) begin(ctx context.Context) error {
 }
 
 // wasReadDifferently reports whether the last import of the file, which had other rows, was release 0.3.0's reading of the same
-// workbook.
+// workbook. Only the file can tell, so no migration converts such a record.
 func (im *Import) wasReadDifferently(last found) bool {
 	if im.Table.Format != tabular.XLSX || last.ExactCells || last.job == nil || last.stage == absent {
 		return false

@@ -2,7 +2,7 @@ package jobsql
 
 import "github.com/coppicehq/coppice/tree"
 
-// A job's subject and origin are keys of its meta, which every release copies when it moves a job. The functions take
+// A job's subject and origin are keys of its meta, which moves with the job. The functions take
 // an expression for the column.
 
 // HasSubject is the predicate of the indexes jobs_subject and dead_jobs_subject, whose columns are [Subject] and [Origin].

@@ -1,7 +1,7 @@
 package jobsql
 
 // An attempt that logs nothing stores no log. To tell that from a log that was not kept, each failure records whether its queue kept
-// logs. The queue's current setting would not do, because settings change, jobs move, and workers of old releases store no logs.
+// logs. The queue's current setting would not do, because settings change and jobs move.
 
 // LogsKept returns that record, job_errors.logs_kept, for a row with the columns queue and logged. It is false if the worker says that
 // the attempt has logged something, because then only a stored log proves that nothing was lost. It uses queues_pkey.

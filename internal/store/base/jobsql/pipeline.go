@@ -1,6 +1,6 @@
 package jobsql
 
-// A pipeline's run is recognized by its shape, which is the same whether it was inserted from Go or as JSON, by any release,
+// A pipeline's run is recognized by its shape, which is the same whether it was inserted from Go or as JSON,
 // and with or without encryption.
 
 // mayBeRun is true if job p had a checkpoint when it last fanned out, and has no more children than a pipeline has stages.

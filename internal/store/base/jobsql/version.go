@@ -1,7 +1,7 @@
 package jobsql
 
-// The application's version is stored in a worker's row, and copied from there when an attempt ends. Live jobs have no copy. Claims
-// would have to write it, and a worker of an older release would leave that of the attempt before its own.
+// The application's version is stored in a worker's row, and copied from there when an attempt ends. Live jobs have no copy, because
+// every claim would have to write it.
 
 // WorkerVersion is the version of the worker with the given id, or NULL. It uses workers_pkey. If the id is a parameter, the server
 // looks it up once for the whole statement.

@@ -75,8 +75,8 @@ func unambiguous(value string) string {
 	return escapedPath().ReplaceAllStringFunc(value, strings.NewReplacer(":", `\u003a`).Replace)
 }
 
-// FromStored returns the conditions of a stored operation as [Parse] accepts them. Release 0.4.0 took the values that checkMeaning
-// refuses literally, and an operation that it has started must go on selecting the jobs that were confirmed.
+// FromStored returns the conditions of a stored operation as [Parse] accepts them. An operation of 0.4.0 may have values that
+// checkMeaning refuses, and must go on selecting the jobs that were confirmed. Finding them takes the parser, so no migration does this.
 func FromStored(texts []string) []string {
 	texts = slices.Clone(texts)
 	for i, text := range texts {

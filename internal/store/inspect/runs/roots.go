@@ -133,7 +133,7 @@ func Labels(ctx context.Context, db *pgdb.DB, roots []tree.ID, queues []string) 
 		return nil, fmt.Errorf("read the names of runs: %w", err)
 	}
 	for _, r := range rows {
-		label := cmp.Or(r.File, "local run") // release 0.3.0 did not store the file's name
+		label := cmp.Or(r.File, "local run") // a run of 0.3.0 lacks the file's name
 		if r.Kind != tree.GroupKind {
 			label = params.Label(r.Kind, []byte(r.Args))
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // AdmissionTime is how long a prefetched job may start under the limit that its claim saw: twice the work that a worker
-// prefetches. Unlike a notification, it also holds for workers that only poll, and for limits that an older release sets.
+// prefetches. Unlike a notification, it also holds for workers that only poll.
 const AdmissionTime = 100 * time.Millisecond
 
 // MarkWaiting records that the jobs may have to wait for a slot.

@@ -24,8 +24,8 @@ const (
 )
 
 // ExcludeProducer makes an open job tolerate a ratio of its items, which are all its children but the one that added them. That child
-// calls it before the seal. It stores the ratio of all children that allows as many deaths, so that the workers of every release reach
-// the same decision. It is safe to repeat.
+// calls it before the seal. It stores the ratio of all children that allows as many deaths, so that a settle needs no rule for
+// the producer. It is safe to repeat.
 func ExcludeProducer(ctx context.Context, db *pgdb.DB, parent tree.ID, ratio float64) error {
 	err := db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts},
 		pgdb.Step{SQL: db.SQL(excludeProducerSQL), Args: []any{int64(parent), float32(ratio)}})

@@ -56,7 +56,7 @@ func TestEvictedJobsDoNotRunOneByOne(t *testing.T) {
 	}
 }
 
-// The workers start whatever they claim, as those of 0.2.0 do.
+// The workers start whatever they claim.
 func TestJobsLostTogetherAreSparedAFiniteNumberOfTimes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

@@ -20,7 +20,7 @@ const terminationErrorSQL = `coalesce(` + failFastErrorSQL + `, term_reason,
 // failFastErrorSQL adds the queue and error of job 17 to the cause "job 17 died" of a row in removed, using dead_jobs_pkey and
 // queues_pkey. It is NULL for other causes, and if that job is no longer a dead letter. The error is kept out of
 // closing_why, which is never redacted, and is not copied from a hidden queue to another queue. Redaction recognizes
-// this text, in case the queue is hidden later. Version 0.1.0 names the nearest child instead, whose own error is then
+// this text, in case the queue is hidden later. A cause that 0.1.0 stored names the nearest child instead, whose own error is then
 // taken as it is.
 const failFastErrorSQL = `CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
 		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// keep stores a signal in the metadata of the locked job that expects it. Every release moves that column with the row,
+// keep stores a signal in the metadata of the locked job that expects it. That column moves with the row,
 // so the signal survives a death and a restore, and ends with the job.
 func (s session) keep(ctx context.Context, j job, m message, at *time.Time) error {
 	stored, err := json.Marshal(m)

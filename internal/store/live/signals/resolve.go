@@ -27,7 +27,7 @@ type job struct {
 	step             bool
 	state            tree.State
 	reason           tree.Reason // of a dead letter
-	blocked          bool        // it or its parent is terminating, or it is a step that an older release gave children
+	blocked          bool        // it or its parent is terminating, or it is a signal step that has children
 	meta             map[string]string
 }
 

@@ -60,7 +60,7 @@ const (
 	periodOfRun = `(p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)`
 )
 
-// MaybeSame is [Run.MaybeSame] for row r of period_runs. Releases up to 0.5.0 do not store it, so for their runs it follows from the
+// MaybeSame is [Run.MaybeSame] for row r of period_runs. Where the column is NULL, it follows from the
 // current definition (schedules_pkey).
 const MaybeSame = `coalesce(r.maybe_same, r.kind IS NULL OR (r.cause = 'insert' AND (SELECT cron = '@manual' FROM {s}.schedules WHERE name = r.schedule)), false)`
 

@@ -24,8 +24,8 @@ type MaybeRun struct {
 }
 
 // maybeSameSQL lists the newest such runs of the schedules $1 that may name the values $2, whose dates and times start at $3 and $4.
-// Releases up to 0.4.0 do not record the value, so for their runs it adds the root's args and the name of the param. It uses
-// period_runs_period, the primary keys and history_id, without locks.
+// A run from 0.4.0 or earlier may have no recorded value, so it adds the root's args and the name of the param. Those may be encrypted,
+// so no migration can record it. It uses period_runs_period, the primary keys and history_id, without locks.
 const maybeSameSQL = `SELECT r.schedule, coalesce(r.value, r.named_value, ''), r.root_id, r.state, r.kind IS NOT NULL,
 		ARRAY(SELECT name FROM {s}.period_steps WHERE root_id = r.root_id AND state = 'completed' AND NOT reused ORDER BY job_id),
 		coalesce(old.kind, ''), old.args::text, coalesce(old.param, '')

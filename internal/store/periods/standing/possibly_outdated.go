@@ -19,7 +19,7 @@ import (
 // outdated instead.
 
 // FromPossiblyOutdated selects such edges e, with their steps s, their current runs r, and the run m that may have repeated what they used.
-// It examines each needed schedule's newest 1,000 runs without a period, and none that an older release has recorded. It uses
+// It examines each needed schedule's newest 1,000 runs without a period, if they have a named_value. It uses
 // period_runs_period, need_edges_upstream and the primary keys.
 const FromPossiblyOutdated = `FROM (SELECT name FROM {s}.schedules c WHERE name > '' AND params IS NOT NULL
 		AND (SELECT true FROM {s}.need_edges WHERE upstream = c.name ORDER BY starts_at LIMIT 1) OFFSET 0) needed

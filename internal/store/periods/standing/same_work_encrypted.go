@@ -9,7 +9,7 @@ import (
 )
 
 // With encryption, whoever records a run may be unable to compare its params with the schedule's: a program that inserts a pipeline
-// file without the keys, or the SQL that follows releases up to 0.4.0. The run then has no period until a scheduler compares them.
+// file without the keys, or the migration of the runs of 0.4.0. The run then has no period until a scheduler compares them.
 
 // uncomparedRunsSQL lists such runs that have completed, if the schedule $1 has a missing period. A run with needs has not met those
 // of its period. It uses periods_attention, period_runs_period and history_id, without locks.

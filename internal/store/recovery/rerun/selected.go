@@ -151,7 +151,7 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 		remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
 	}
 	switch givenUp := state.Find(endstate.GivenUp); {
-	case state.FailureJobOf != 0: // only the plans of older releases select one
+	case state.FailureJobOf != 0: // only an operation that was stored before plans left them out has one
 		return refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
 	case isRerun && outcomes[last].outcome == cutShort && givenUp == nil:
 		return refuseCutShort(last, remedy)

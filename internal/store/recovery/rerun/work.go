@@ -15,7 +15,7 @@ import (
 )
 
 // Work is what a step, which is a child of the root, has done in a tree and in those that it has replaced. The caller stores it from one
-// tree to the next. Release 0.3.0 reads the same JSON.
+// tree to the next.
 type Work struct {
 	Done       tree.ID   `json:"done,omitempty"`        // a completed job with its result
 	Parents    []tree.ID `json:"parents,omitempty"`     // its jobs that fanned out, oldest first
@@ -149,7 +149,7 @@ func (s *Steps) Add(ctx context.Context, w Work, key, rowKind string) (_ Work, e
 	case len(w.Parents) == 0 || slices.Contains(w.Parents, w.Done):
 	case j.state.IsDecision(): // the result is not that of any rows
 		w.Parents = nil
-	case rowKind != "": // release 0.3.0 reused a step without its rows, so the job that has them is the better one to copy
+	case rowKind != "": // a tree of 0.3.0 has reused steps without their rows, so the job that has them is the better one to copy
 		if j.state, err = endstate.OfJob(ctx, s.db, s.db.Autocommit(), w.lastParent()); err == nil && isReusable(j.state) {
 			w.Done = w.lastParent()
 		}

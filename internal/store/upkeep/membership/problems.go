@@ -73,7 +73,7 @@ func (s *Survey) Notes(ctx context.Context) (notes []string) {
 	}
 	// A superuser would own whatever else init has to create.
 	if !s.protected && !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Problem() != nil }) {
-		notes = append(notes, "SQL scripts and older releases can still create the nodes' schema on the coordinator. "+
+		notes = append(notes, "SQL scripts can still create the nodes' schema on the coordinator. "+
 			`To prevent that, run "coppice cluster init" once more, as a superuser.`)
 	}
 	return append(notes, s.leftBehind(ctx)...)

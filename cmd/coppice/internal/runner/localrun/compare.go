@@ -77,8 +77,8 @@ func advise(s *workconfig.Step, step stepRecord, err error) error {
 	return err
 }
 
-// needsOlderTree reports whether the run's tree may lack copies of a step's results. Release 0.3.0, which records no commands, inserted
-// jobs that were to fetch them later. This release would run those, so it replaces the tree.
+// needsOlderTree reports whether the run's tree may lack copies of a step's results. A tree of 0.3.0, whose record has no commands, has
+// jobs that were to fetch them later. Those would now run, so the tree is replaced.
 func (rec *record) needsOlderTree(step stepRecord) bool {
 	if step.Done != 0 {
 		return step.Done < rec.Tree
@@ -135,7 +135,7 @@ func (r *Run) shape() string {
 	if len(r.params) > 0 || r.Deadline > 0 {
 		return digest(shape, r.params, r.Deadline)
 	}
-	return digest(shape) // as release 0.3.0 computes it
+	return digest(shape) // stored digests must stay valid
 }
 
 // commands returns a digest of the command of each kind, without its finalizer.

@@ -164,7 +164,7 @@ func (r *Run) otherHosts(ctx context.Context) (hosts []string, err error) {
 	return hosts, nil
 }
 
-// originOf returns the host on which a run began, or "" if that is unknown. Release 0.4.0 stores it only as the last word of
+// originOf returns the host on which a run began, or "" if that is unknown. A run of 0.4.0 has it only as the last word of
 // [Run.Repeat].
 func (r *Run) originOf(ctx context.Context, rec *record) (string, error) {
 	if rec.Origin != "" {

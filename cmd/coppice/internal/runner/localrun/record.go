@@ -33,7 +33,7 @@ type record struct {
 	// FailurePending is set while the last invocation has an on_failure that has not ended.
 	FailurePending bool `json:"failure_pending,omitempty"`
 
-	// Release 0.3.0 does not store the following.
+	// A record of 0.3.0 lacks the following. They come from the pipeline's file and the host, so no migration can add them.
 	Pipeline   string            `json:"pipeline,omitempty"`   // the name in the file
 	Params     variables         `json:"params,omitempty"`     // of any invocation
 	Env        variables         `json:"env"`                  // of --env, in any invocation
@@ -42,7 +42,7 @@ type record struct {
 	Encrypted  bool              `json:"encrypted,omitempty"`  // an invocation had keys
 	Restricted []tree.ID         `json:"restricted,omitempty"` // replaced trees with jobs that must not run again
 
-	// Release 0.4.0 does not store the following.
+	// A record of 0.4.0 lacks these too.
 	Identity string `json:"identity,omitempty"`  // a digest of [Run.Identity]
 	Origin   string `json:"origin,omitempty"`    // the host on which the run began
 	LastHost string `json:"last_host,omitempty"` // the host of the last invocation

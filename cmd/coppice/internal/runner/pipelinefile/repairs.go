@@ -26,7 +26,7 @@ import (
 
 // An operator may repair a failed night by starting a new run with the same params. The old run's cleanup would then remove the new
 // work. A run therefore records what it has repaired when it ends, which outlasts its history. The failure job also looks for such a
-// run, which may still be live, or may have ended on an older worker.
+// run, which may still be live, or may have ended without that record.
 
 // comparedParams returns the values that the steps of a run would now get, or nil if its args cannot be read.
 func (f *File) comparedParams(db *pgdb.DB, run onfailure.Run) map[string]string {

@@ -51,7 +51,7 @@ func parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node
 // maxExpandedSize limits the work of reading a file. A file of [MaxFileBytes] reaches it only through aliases.
 const maxExpandedSize = 10_000_000
 
-// smallFileBytes is the largest file of release 0.3.0. Such files may have any number of steps, and merges that repeat each other.
+// smallFileBytes is the size up to which a file may have any number of steps, and merges that repeat each other.
 const smallFileBytes = 1 << 20
 
 // checkExpansion refuses steps or kinds whose fields have too many values in all, before any is read. Unlike [expandedSize], it does
