@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // FileStats holds the measurements of one file.
@@ -34,23 +37,26 @@ func Measure(path string) (FileStats, error) {
 	return stats, nil
 }
 
+// byteCount counts what is written to it.
+type byteCount int64
+
+func (c *byteCount) Write(p []byte) (int, error) {
+	*c += byteCount(len(p))
+	return len(p), nil
+}
+
 func measure(r io.Reader, s style) (FileStats, error) {
 	hash := sha256.New()
 	counter := lineCounter{style: s}
 	buffer := make([]byte, bufferBytes)
-	var size int64
+	var size byteCount
+	r = transform.NewReader(io.TeeReader(r, io.MultiWriter(hash, &size)), unicode.BOMOverride(transform.Nop))
 	binary := false
 	for {
 		n, err := r.Read(buffer)
 		text := buffer[:n]
-		hash.Write(text) // never fails
 		binary = binary || bytes.IndexByte(text, 0) >= 0
-		if size == 0 {
-			// A byte order mark is not text. Read gives at least its three bytes of a regular file.
-			text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
-		}
 		counter.write(text)
-		size += int64(n)
 		if err == io.EOF {
 			break
 		}
@@ -59,7 +65,7 @@ func measure(r io.Reader, s style) (FileStats, error) {
 		}
 	}
 	counter.close()
-	stats := FileStats{Bytes: size, Lines: counter.lines, CommentLines: counter.comments, Sum: Sum(hash.Sum(nil))}
+	stats := FileStats{Bytes: int64(size), Lines: counter.lines, CommentLines: counter.comments, Sum: Sum(hash.Sum(nil))}
 	if binary {
 		stats.CommentLines = 0
 	}

@@ -30,6 +30,17 @@ func DecodeBytes(raw []byte, chosen encoding.Encoding) ([]byte, error) {
 	return io.ReadAll(Decode(bytes.NewReader(raw), chosen))
 }
 
+// MarkedEncoding names the encoding of the byte order mark with which head begins, or returns "" if it has none. It is for messages,
+// as about a file that the kernel or systemd reads. To read text, use [Decode].
+func MarkedEncoding(head []byte) string {
+	for mark, name := range map[string]string{"\xff\xfe": "UTF-16LE", "\xfe\xff": "UTF-16BE", "\ufeff": "UTF-8"} {
+		if bytes.HasPrefix(head, []byte(mark)) {
+			return name
+		}
+	}
+	return ""
+}
+
 // refuseReplaced fails at U+FFFD, which a decoder writes in place of an invalid character.
 type refuseReplaced struct{ transform.NopResetter }
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"unicode/utf8"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -14,12 +14,12 @@ import (
 const MaxOutputBytes = 4 * tree.MaxResultBytes
 
 // Result converts output to a result. One JSON value is that value, with its digits. White space alone is no result.
-// Other text is a string, without its last line ending. A byte order mark is dropped.
+// Other text is a string, without its last line ending. Output is UTF-8, unless its byte order mark says otherwise.
 // An error dead-letters the job with tree.ReasonBadResult.
 func Result(output []byte) (json.RawMessage, error) {
-	output = bytes.TrimPrefix(output, []byte("\ufeff"))
+	output, err := input.DecodeBytes(output, nil)
 	switch {
-	case !utf8.Valid(output):
+	case err != nil:
 		return nil, BadResult(errors.New("the output is not valid UTF-8; convert text to UTF-8, and encode binary data as base64"))
 	case bytes.IndexByte(output, 0) >= 0:
 		return nil, BadResult(errors.New("the output has a NUL byte, which PostgreSQL cannot store; encode binary data as base64"))

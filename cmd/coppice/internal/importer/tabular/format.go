@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/input/charset"
 )
 
@@ -42,7 +43,7 @@ func (t *Table) findFormat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.charset, t.Encoding, t.Format = table, cmp.Or(markedEncoding(head), name), t.options.Format
+	t.charset, t.Encoding, t.Format = table, cmp.Or(input.MarkedEncoding(head), name), t.options.Format
 	if t.Format == Lines || t.Format == Null {
 		return nil
 	}
@@ -62,16 +63,6 @@ func (t *Table) findFormat(ctx context.Context) error {
 		t.Format = JSONL
 	}
 	return nil
-}
-
-// markedEncoding names the encoding of a byte order mark, for the description of a file.
-func markedEncoding(head []byte) string {
-	for mark, name := range map[string]string{"\xff\xfe": "UTF-16LE", "\xfe\xff": "UTF-16BE", "\ufeff": "UTF-8"} {
-		if bytes.HasPrefix(head, []byte(mark)) {
-			return name
-		}
-	}
-	return ""
 }
 
 const nulCause = "a NUL byte, so the input is not text; if it is UTF-16, use --encoding utf-16le or utf-16be, " +

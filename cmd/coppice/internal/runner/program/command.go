@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/clip"
+	"github.com/coppicehq/coppice/internal/input"
 )
 
 // Command says how the jobs of a kind are run.
@@ -112,7 +113,7 @@ func checkInterpreter(path string) error {
 	interpreter, isScript := strings.CutPrefix(line, "#!")
 	words := strings.Fields(interpreter)
 	switch {
-	case strings.HasPrefix(line, "\ufeff"):
+	case input.MarkedEncoding(start[:n]) != "":
 		return fmt.Errorf("%s begins with a byte order mark; save it as UTF-8 without one", path)
 	case !isScript && slices.Contains(start[:n], 0): // a binary
 		return nil
