@@ -13,7 +13,7 @@ import (
 
 // unrecorded says which periods may have run although they have no record.
 type unrecorded struct {
-	coveredBefore               coverage  // the ticks that ran before the upgrade, or while the periods were of another kind
+	coveredBefore               coverage  // the ticks that ran before periods had records, or while the periods were of another kind
 	expiredFrom, expiredThrough time.Time // the first and the last start among the expired records
 }
 
