@@ -79,7 +79,7 @@ type StatusProblem struct {
 	Finalizers []tree.ID       // the first ten that the purge resumes
 	Change     *StatusChange   // the last related row of the audit log, or nil
 	OtherHolds []StatusChange  // up to ten such rows for recent holds in the queue by other people, or for other reasons
-	Workers    []tree.WorkerID // those whose reload failed, or that have an older file or release
+	Workers    []tree.WorkerID // those whose reload failed, or that have an older file
 	Errors     []string        // why the reload failed
 }
 
