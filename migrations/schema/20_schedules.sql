@@ -44,7 +44,7 @@ CREATE TABLE coppice.schedules (
   params              json, -- the definitions of the params that its runs take; NULL: none
   continue_on_failure boolean NOT NULL DEFAULT false, -- a stalled run that has nothing left to do is no longer in progress
   -- These three say which periods may have run although the table periods has no record of them.
-  covered_before      bigint[], -- covered, as it was when records began, or when its date or time param was last added or replaced
+  covered_before      bigint[], -- covered, as it was when records began, or when its date or time param was last added, removed or replaced
   expired_from        timestamptz, -- the earliest start among the periods whose records have expired; NULL: none has
   expired_through     timestamptz, -- the latest such start
   descriptions        jsonb, -- {"schedule": TEXT, "params": {NAME: TEXT}, "steps": {NAME: TEXT}}, without what is empty; NULL: none

@@ -67,9 +67,9 @@ func (m *model) start(j *modelJob, w tree.WorkerID) {
 	}
 }
 
-// predictClaim returns the jobs that a claim of at most limit jobs would take from order. Jobs with a limit key take only free
-// slots. It changes nothing.
-func (m *model) predictClaim(order []tree.ID, limit, free int) []tree.ID {
+// predictClaim returns the jobs that a claim of at most limit jobs would take from order. A job takes only a free slot if its limit
+// has a rate, or is one of wanted. It changes nothing.
+func (m *model) predictClaim(order []tree.ID, limit, free int, wanted ...string) []tree.ID {
 	var took []*modelJob
 	before := make(map[string]modelLimit, len(m.limits))
 	for key, l := range m.limits {
@@ -77,7 +77,10 @@ func (m *model) predictClaim(order []tree.ID, limit, free int) []tree.ID {
 	}
 	var ids []tree.ID
 	for _, id := range order {
-		if j := m.jobs[id]; len(ids) < limit && (j.Limit == "" || len(ids) < free) && m.mayStart(j) {
+		j := m.jobs[id]
+		l, isLimited := m.limits[j.Limit]
+		needsSlot := isLimited && (l.rate || slices.Contains(wanted, j.Limit))
+		if len(ids) < limit && (!needsSlot || len(ids) < free) && m.mayStart(j) {
 			m.start(j, 0)
 			took, ids = append(took, j), append(ids, id)
 		}
@@ -110,6 +113,16 @@ func (m *machine) queueOrder(t *rapid.T, queue string) (order []tree.ID, parked 
 		parked[id] = true
 	}
 	return order, parked
+}
+
+// limitsWantedOutside returns the limits for which jobs of another queue are parked.
+func (m *machine) limitsWantedOutside(t *rapid.T, queue string) (keys []string) {
+	ids, err := m.QueryIDs(`SELECT id FROM coppice.jobs j WHERE queue <> $1 AND `+jobsql.ParkedForLimit, queue)
+	require.NoError(t, err)
+	for _, id := range ids {
+		keys = append(keys, m.jobs[id].Limit)
+	}
+	return keys
 }
 
 // narrow restricts a claim to the jobs after a random one, and to some of the others, including all that are or were
@@ -157,6 +170,7 @@ func (m *machine) claimFrom(t *rapid.T, queue string) {
 	if rapid.IntRange(0, 2).Draw(t, "with a cursor") == 0 {
 		order = m.narrow(t, &r)
 	}
+	wanted := m.limitsWantedOutside(t, queue)
 	got, err := storetest.Claim(m.T.Context(), m, r)
 	require.NoError(t, err)
 	require.Zero(t, got.Promoted, "what is due was made ready before")
@@ -169,8 +183,9 @@ func (m *machine) claimFrom(t *rapid.T, queue string) {
 		limit = free
 	}
 	require.Contains(t, []int{limit, free}, got.Asked)
-	require.True(t, got.Contended || got.Asked == r.Limit && (len(got.Jobs) == r.Limit || !got.Keyed), "others may have slots free")
-	want := m.predictClaim(order, limit, free)
+	surplus := got.Asked == free && len(got.Jobs) > free // the queue has no other worker, so it may prefetch all that there is
+	require.True(t, got.Contended || surplus || got.Asked == r.Limit && (len(got.Jobs) == r.Limit || !got.Keyed), "others may have slots free")
+	want := m.predictClaim(order, limit, free, wanted...)
 	if !slices.ContainsFunc(want, func(id tree.ID) bool { return parked[id] }) {
 		require.Equal(t, want, storetest.IDsOf(got.Jobs), "queue order %v", order)
 	}

@@ -68,7 +68,7 @@ type Claimed struct {
 
 // Claim makes one claim, without the statement that times it.
 func Claim(ctx context.Context, s pgdb.Store, r Request) (*Claimed, error) {
-	r.Untimed, r.LimitsNeedSlots = true, true
+	r.Untimed = true
 	got, progress, err := claim.Jobs(ctx, pgdb.Of(s), r.Request, r.Hints)
 	if err != nil {
 		return nil, err

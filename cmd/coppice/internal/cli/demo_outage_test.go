@@ -151,7 +151,7 @@ func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 	require.EqualValues(t, 271, got.Completed)
 }
 
-func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
+func TestADemoIsResumedBesideAnUnfinishedBulkRetry(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)

@@ -27,8 +27,6 @@ type Request struct {
 	// FreeSlots is how many jobs can start immediately. Jobs with a rate and those of a limited queue are claimed only for
 	// free slots, and others with a limit sparingly beyond them. Zero means Limit; negative means none.
 	FreeSlots int
-	// LimitsNeedSlots prefetches no job with a limit, as the deprecated Store.Claim promises.
-	LimitsNeedSlots bool
 	// MaxRows is the approximate maximum number of rows that each statement may change. Set it after the server has
 	// cancelled a statement. Zero keeps the default batch sizes.
 	MaxRows int

@@ -132,9 +132,9 @@ func (c *keyedClaim) limited() bool { return c.QueueLimited || c.leftHasLimit }
 // finish completes the result after the last round.
 func (c *keyedClaim) finish() {
 	// A short claim that filled the slots is no reason to stop prefetching if it left jobs to other workers, or there are none.
-	surplus := !c.LimitsNeedSlots && len(c.Jobs) < c.Limit && len(c.Jobs) > c.free && (c.leftHasLimit || c.alone)
+	surplus := len(c.Jobs) < c.Limit && len(c.Jobs) > c.free && (c.leftHasLimit || c.alone)
 	full := len(c.Jobs) >= c.Limit || c.InWindow && c.More
-	c.Contended = c.QueueLimited || c.leftNeedsSlot || c.leftHasLimit && c.LimitsNeedSlots || !full && !surplus
+	c.Contended = c.QueueLimited || c.leftNeedsSlot || !full && !surplus
 	if c.Quotas == nil && c.Ranges == nil { // it has searched the whole queue
 		c.NoneWaiting = !c.hasJobs || c.leftHasLimit && len(c.Jobs) < c.free
 	}
@@ -176,7 +176,7 @@ func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []
 		examine := c.capRows(c.examine)
 		c.Examined += int(examine)
 		steps = append(steps,
-			c.searchStep(admitSearchSQL(), scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches(), c.LimitsNeedSlots),
+			c.searchStep(admitSearchSQL(), scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches()),
 			c.leftStep(&nextToken))
 		if c.hints.SkipBlocked {
 			steps = append(steps, c.searchStep(unblockedSearchSQL(), c.scanUnblocked, c.capRows(maxExamine)))

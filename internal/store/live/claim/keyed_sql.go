@@ -57,8 +57,8 @@ const (
 // if it may have capacity for more than were listed. If the worker has just begun to stop or has dropped a kind, a tree may have
 // neither next jobs nor running ones. Its jobs are then not parked, because nothing would request to unpark them.
 //
-// $5 is the number of jobs wanted and $7 the number of free slots. Jobs that need a slot (with $9, all that have a limit) and
-// all jobs in a limited queue must be among the first $7.
+// $5 is the number of jobs wanted and $7 the number of free slots. Jobs that need a slot, and all jobs in a limited queue,
+// must be among the first $7.
 //
 // CTEs are matched by hashed IN or through a jsonb object, because a join would be a nested loop.
 func admitSQL(ranges int) string {
@@ -104,7 +104,7 @@ func admitSQL(ranges int) string {
 		SELECT place, id, group_key, limit_key, needs_slot, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
 			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS needs_slot, false AS has_waiters FROM plain
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
-	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (` + limitedPrefetch + `)
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT needs_slot AND n <= (` + limitedPrefetch + `)
 	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), unserved_trees AS (
 	SELECT root_id FROM (SELECT root_id FROM keyed WHERE tree_limit IS NOT NULL EXCEPT SELECT root_id FROM tree_next) t

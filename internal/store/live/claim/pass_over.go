@@ -62,8 +62,7 @@ RETURNING ` + claimedColumns + `, '', j.limit_key`
 // passesOver reports whether the claim starts with passOverSQL. Only a large claim that prefetches does, since its jobs are short and
 // their limits soon have capacity again. A job that has been passed over for too long sets SkipBlocked, and is then parked.
 func (c *keyedClaim) passesOver() bool {
-	return c.hints.BusyLimits && !c.hints.SkipBlocked && c.Ranges == nil && c.Quotas == nil &&
-		c.prefetches() && !c.LimitsNeedSlots && c.Limit >= minExamine
+	return c.hints.BusyLimits && !c.hints.SkipBlocked && c.Ranges == nil && c.Quotas == nil && c.prefetches() && c.Limit >= minExamine
 }
 
 // foundBusyLimits returns Progress.BusyLimits for a finished claim. If the first jobs of the queue all had capacity, there is

@@ -181,10 +181,11 @@ func TestClaimDoesNotSpinOnLockedJobs(t *testing.T) {
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 2)
 }
 
-func TestGroupedJobsArePrefetchedButLimitedJobsAreNot(t *testing.T) {
+func TestGroupedJobsArePrefetchedButThoseWithARateAreNot(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{Rate: 1, Burst: 10}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"),
 		storetest.Tree(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
 	claim := func(limit, free int) *storetest.Claimed {

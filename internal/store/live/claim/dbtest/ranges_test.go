@@ -121,12 +121,13 @@ func TestUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
 func TestKeyedClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
+	require.NoError(t, claim.SetLimit(t.Context(), pgdb.Of(k), "l", claim.Limit{Rate: 1, Burst: 10}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"))
 	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 10)
 	r.FreeSlots = 1
 	got, err := storetest.Claim(t.Context(), k, r)
 	require.NoError(t, err)
-	require.Equal(t, []tree.ID{ids[0], ids[2]}, storetest.IDsOf(got.Jobs), "a job with a limit is not prefetched")
+	require.Equal(t, []tree.ID{ids[0], ids[2]}, storetest.IDsOf(got.Jobs), "a job with a rate is not prefetched")
 	require.Equal(t, k.Positions(`state = 'ready'`)[0], got.Left)
 }
 
