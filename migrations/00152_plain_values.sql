@@ -71,6 +71,7 @@ DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".bulks;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_bulks;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_errors;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".audit;
+DROP TRIGGER IF EXISTS dependent_sealed ON "${COPPICE_SCHEMA:-coppice}".jobs;
 DROP TRIGGER IF EXISTS require_archive ON "${COPPICE_SCHEMA:-coppice}".audit;
 DROP TRIGGER IF EXISTS set_archive_after ON "${COPPICE_SCHEMA:-coppice}".queues;
 DROP TRIGGER IF EXISTS keep_settings ON "${COPPICE_SCHEMA:-coppice}".queues;
@@ -168,6 +169,47 @@ WHERE s.waiting_since IS NOT NULL AND e.tick <= nullif(c.updated_at, c.created_a
 
 
 -- Blocked jobs.
+
+DROP INDEX "${COPPICE_SCHEMA:-coppice}".jobs_unsealed;
+DROP INDEX "${COPPICE_SCHEMA:-coppice}".jobs_blocked;
+DROP INDEX "${COPPICE_SCHEMA:-coppice}".jobs_group_blocked;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD blocked_on text COLLATE "C";
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD blocked_on text COLLATE "C";
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD blocked_on text COLLATE "C";
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD blocked_on text COLLATE "C";
+
+-- A seal deadline after 2200 meant blocked. Up to 2210, a live job waited only for the decryption of its condition, or else for older workers to
+-- stop. The end of this migration starts the latter. Reruns read from the history whether a job was blocked.
+UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET seal_by = NULL, blocked_on = CASE WHEN sealed THEN NULL
+  WHEN seal_by > '2210-01-01Z' OR closing IS NOT NULL THEN 'dependencies' WHEN waits_for IS NULL THEN 'upgrade' ELSE 'decryption' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
+UPDATE "${COPPICE_SCHEMA:-coppice}".history SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
+
+-- A signal step without a timeout had one of 3,650 days.
+UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET seal_by = NULL
+WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET seal_by = NULL
+WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs SET seal_by = NULL
+WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+UPDATE "${COPPICE_SCHEMA:-coppice}".history SET seal_by = NULL
+WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs
+  ADD CONSTRAINT jobs_blocked_on CHECK (blocked_on IS NULL OR NOT sealed AND seal_by IS NULL),
+  ADD CONSTRAINT jobs_program_too_old_for_dependencies CHECK (seal_by NOT BETWEEN '2200-01-01Z' AND '9999-01-01Z');
+CREATE INDEX jobs_unsealed ON "${COPPICE_SCHEMA:-coppice}".jobs (blocked_on, seal_by)
+  WHERE NOT sealed AND closing IS NULL;
+CREATE INDEX jobs_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs
+  ((coalesce(parent_id, 0)), (coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C"))
+  WHERE blocked_on IS NOT NULL AND num_nulls(closing) = 1;
+CREATE INDEX jobs_group_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key, root_id, id)
+  WHERE group_key IS NOT NULL AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0;
 
 -- (end of: blocked jobs.)
 
@@ -267,6 +309,151 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".write_completion() RETURNS trigger LANGUAGE plpgsql
+  SET plan_cache_mode = force_generic_plan SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on
+  SET enable_nestloop = on SET enable_hashjoin = off SET enable_mergejoin = off SET enable_sort = off
+  SET max_parallel_workers_per_gather = 0 SET array_nulls = on SET timezone = 'UTC' SET datestyle = 'ISO, MDY' AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  callers_path text := current_setting('search_path');
+  own_path text := set_config('search_path', concat_ws(', ', 'pg_catalog', quote_ident(TG_TABLE_SCHEMA), 'pg_temp', nullif(callers_path, '')), true);
+  path text;
+  callers_role text := current_setting('role');
+  -- A write finds its tables when it is opened, and runs when it is read, so the user's triggers see the caller's path.
+  change refcursor;
+  job record;
+  parent record;
+  finalizer record;
+  woken text[];
+  wakes jsonb := '{}';
+BEGIN
+  IF NEW.role <> callers_role THEN
+    PERFORM set_config('role', NEW.role, true);
+  END IF;
+  IF TG_WHEN = 'BEFORE' AND NEW.parent_id IS NOT NULL THEN
+    PERFORM pg_advisory_xact_lock(TG_RELID::integer, NEW.job_id::bit(32)::integer); -- waits for another completion of the job
+  END IF;
+  -- At other isolation levels, the caller expects a serialization failure now. It may also reuse a dedup key before the commit.
+  -- If the deferred trigger did not fire, the caller's writes would commit without the job. The rescue lock keeps the fence valid.
+  IF TG_WHEN = 'BEFORE' AND NEW.parent_id IS NOT NULL AND current_setting('transaction_isolation') LIKE 'read %'
+    AND current_setting('session_replication_role') <> 'replica'
+    AND pg_try_advisory_xact_lock_shared('jobs'::regclass::integer, ((NEW.worker_id << 8) | (NEW.job_id & 255))::bit(32)::integer) THEN
+    SELECT claim_seq = NEW.claim_seq AND worker_id = NEW.worker_id AND dedup_key IS NULL
+      AND round = 0 -- a restore below a finalizer would end its claim
+      AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = TG_RELID AND tgname = 'write_completion_at_commit' AND tgenabled IN ('O', 'A'))
+    INTO NEW.deferred FROM jobs WHERE id = NEW.job_id;
+    IF NEW.deferred THEN
+      NEW.role := callers_role;
+      path := set_config('search_path', callers_path, true);
+      RETURN NEW;
+    END IF;
+  ELSIF TG_WHEN = 'AFTER' THEN
+    OPEN change FOR DELETE FROM completions WHERE job_id = NEW.job_id AND claim_seq = NEW.claim_seq RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+  END IF;
+
+  IF NEW.parent_id IS NOT NULL THEN
+    -- Each commit would wake all who wait for the row, so they queue for an advisory lock. Whoever has the row must not.
+    PERFORM FROM jobs WHERE id = NEW.parent_id FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
+      PERFORM pg_advisory_xact_lock(TG_RELID::integer, id::bit(32)::integer) FROM jobs WHERE id = NEW.parent_id;
+      PERFORM FROM jobs WHERE id = NEW.parent_id FOR UPDATE;
+    END IF;
+    IF NOT FOUND THEN
+      PERFORM FROM jobs WHERE id = NEW.job_id FOR UPDATE;
+      PERFORM FROM dead_jobs WHERE id = NEW.parent_id FOR UPDATE;
+    END IF;
+  END IF;
+
+  OPEN change FOR WITH removed AS (
+    DELETE FROM jobs WHERE id = NEW.job_id AND claim_seq = NEW.claim_seq AND worker_id + 0 = NEW.worker_id RETURNING *
+  ), archived AS (
+    INSERT INTO history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+      deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+      pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+      tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+      hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+      once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, app_version,
+      tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, dedup_key, state, result, finished_at)
+    SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+      deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+      pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+      tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+      hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, nullif(effect, 'coppice.once'), tags,
+      CASE WHEN strpos(meta::text, '"coppice.early.') > 0
+        THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END,
+      once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, NEW.app_version,
+      tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, dedup_key, 'completed', NEW.result, statement_timestamp()
+    FROM removed WHERE NEW.keep
+  ) SELECT id, root_id, parent_id, round, parent_round, queue, kind, child_key, group_key, limit_key, tree_limit, followed, awaited FROM removed;
+  path := set_config('search_path', callers_path, true); FETCH change INTO job; CLOSE change; path := set_config('search_path', own_path, true);
+  IF NOT FOUND THEN
+    RAISE object_not_in_prerequisite_state USING MESSAGE = format('coppice: the claim was lost, so job %s is not completed', NEW.job_id);
+  END IF;
+  IF job.round > 0 THEN
+    OPEN change FOR DELETE FROM results WHERE parent_id = job.id RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+  END IF;
+  IF job.followed OR job.limit_key IS NOT NULL THEN
+    OPEN change FOR INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
+    VALUES (job.queue, ARRAY[job.group_key], ARRAY[job.limit_key], CASE WHEN job.tree_limit IS NOT NULL THEN ARRAY[job.root_id] END) RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+  END IF;
+  IF job.awaited THEN
+    wakes := jsonb_build_object('awaited', ARRAY[job.id]);
+  END IF;
+
+  IF job.parent_id IS NOT NULL THEN
+    IF job.child_key IS NOT NULL THEN
+      SELECT array_agg(DISTINCT queue) INTO woken FROM (
+        SELECT queue FROM jobs WHERE coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = job.child_key
+          AND blocked_on IS NOT NULL AND num_nulls(closing) = 1
+          AND coalesce(parent_id, 0) = job.parent_id OFFSET 0) d;
+    END IF;
+    OPEN change FOR UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id RETURNING pending, closing;
+    path := set_config('search_path', callers_path, true); FETCH change INTO parent; CLOSE change; path := set_config('search_path', own_path, true);
+    IF NOT FOUND THEN
+      OPEN change FOR UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id RETURNING 1;
+      path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+    ELSIF parent.pending = 0 AND parent.closing IS NOT NULL THEN
+      wakes := wakes || jsonb_build_object('terminating', ARRAY[job.root_id]);
+    ELSIF parent.pending = 0 THEN
+      OPEN change FOR UPDATE jobs SET state = CASE WHEN run_at > statement_timestamp() THEN 'scheduled' ELSE 'ready' END
+      WHERE id = job.parent_id AND state || '' = 'waiting' AND sealed AND (dead = 0 OR on_dead = 'proceed' OR dead <= tolerate_count
+        OR (dead::float8 / greatest(completed + cancelled + removed + dead, 1))::real <= tolerate_ratio)
+      RETURNING id, state, queue, priority, run_at;
+      path := set_config('search_path', callers_path, true); FETCH change INTO finalizer; CLOSE change; path := set_config('search_path', own_path, true);
+      IF FOUND THEN
+        woken := woken || finalizer.queue;
+      END IF;
+      IF finalizer.state = 'ready' THEN
+        wakes := wakes || jsonb_build_object('ready', ARRAY[finalizer.id], 'queues', ARRAY[finalizer.queue],
+          'priorities', ARRAY[finalizer.priority], 'times', ARRAY[finalizer.run_at]);
+      END IF;
+    END IF;
+    IF NEW.result IS NOT NULL OR job.child_key IS NOT NULL THEN
+      OPEN change FOR INSERT INTO results (parent_id, child_id, round, kind, child_key, value, outcome)
+      VALUES (job.parent_id, job.id, coalesce(job.parent_round, 1), job.kind, job.child_key, NEW.result,
+        CASE WHEN job.child_key IS NOT NULL THEN 'completed' END) RETURNING 1;
+      path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+    END IF;
+  END IF;
+
+  IF wakes <> '{}' OR woken IS NOT NULL THEN
+    OPEN change FOR INSERT INTO completions (job_id, claim_seq, worker_id, deferred, wake_ups)
+    VALUES (NEW.job_id, NEW.claim_seq, NEW.worker_id, false, wakes || jsonb_build_object('woken', woken)) RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
+  END IF;
+  IF NEW.role <> callers_role THEN
+    PERFORM set_config('role', callers_role, true);
+  END IF;
+  path := set_config('search_path', callers_path, true);
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 -- +goose ENVSUB OFF
@@ -314,6 +501,39 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unmet_dependents(schema_name text, parent bigint, keys text[], kinds text[], restored bigint[])
+RETURNS TABLE (job bigint, job_kind text, lacks text) ROWS 1
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  dependents jsonb; -- by the key of the dependency
+BEGIN
+  SELECT jsonb_object_agg(e.key, e.list) INTO dependents FROM (
+    SELECT k.key, jsonb_agg(j.dependent) AS list
+    FROM (SELECT jsonb_build_array(id, child_key, kind, meta ->> 'coppice.on_missing') AS dependent, meta FROM (
+      SELECT id, child_key, kind, meta FROM jobs
+      WHERE coalesce(parent_id, 0) = parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1
+      UNION ALL SELECT id, child_key, kind, meta FROM dead_jobs WHERE id = ANY (restored)) blocked
+      OFFSET 0 -- or the metadata would be parsed again for each dependency
+    ) j, json_array_elements_text((meta ->> 'coppice.after')::json) AS k(key) GROUP BY k.key) e;
+  RETURN QUERY WITH RECURSIVE missing (id, key, kind, cause) AS (
+    SELECT NULL::bigint, m.key COLLATE "C", m.kind COLLATE "C", NULL::text COLLATE "C" FROM (
+      SELECT * FROM unnest(keys, kinds)
+      UNION ALL
+      SELECT k.key, r.kind FROM jsonb_object_keys(dependents) AS k(key)
+      CROSS JOIN LATERAL (SELECT * FROM results WHERE parent_id = parent AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1) r
+      WHERE coalesce(r.outcome, child_outcome(schema_name, parent, r.child_id, r.value IS NOT NULL)) = 'cancelled') m(key, kind)
+    UNION
+    SELECT (d ->> 0)::bigint, d ->> 1, d ->> 2, m.key FROM missing m, jsonb_array_elements(dependents -> m.key) AS d
+    WHERE d ->> 3 IS DISTINCT FROM 'proceed' OR m.kind = 'coppice.signal'
+  ) SELECT id, min(kind), min(cause) FROM missing WHERE id IS NOT NULL GROUP BY id;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock(schema_name text, ids bigint[], parents bigint[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
@@ -339,12 +559,12 @@ BEGIN
   WHILE ids <> '{}' LOOP
     WITH decided AS MATERIALIZED (
       SELECT j.id, k.remaining, j.fanned_out, (j.meta ->> 'coppice.open_ms')::bigint AS open_ms, CASE
-        WHEN k.remaining IS NOT NULL OR coalesce((SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
-          (SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
+        WHEN k.remaining IS NOT NULL OR coalesce((SELECT blocked_on IS NOT NULL OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
+          (SELECT blocked_on IS NOT NULL FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
         WHEN j.fanned_out THEN 'start'
         WHEN strpos(j.meta::text, '"coppice.if":') > 0 AND j.pending + j.dead = 0 AND conditions_hold(schema_name, j.parent_id, j.meta) IS NOT TRUE
           THEN CASE WHEN NOT conditions_hold(schema_name, j.parent_id, j.meta) THEN 'skip' ELSE 'evaluate' END
-        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND (j.seal_by > '2210-01-01Z' OR j.waits_for IS NOT NULL)
+        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL
           AND current_setting('coppice.releasing', true) IS DISTINCT FROM 'on' THEN 'wait' -- for release_needs
         ELSE 'start' END AS next
       FROM unnest(ids) AS u(id) CROSS JOIN LATERAL (
@@ -359,17 +579,18 @@ BEGIN
             AND (SELECT true FROM jobs
               WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE END
         LIMIT 1) k ON true
-      WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL
+      WHERE blocked_on IS NOT NULL AND closing IS NULL
     ), waiting AS (
       UPDATE jobs j SET waits_for = CASE d.next WHEN 'evaluate' THEN (j.meta ->> 'coppice.if')::json ->> 0 ELSE d.remaining END,
-        age_from = CASE WHEN d.next = 'evaluate' AND j.seal_by > '2210-01-01Z' THEN statement_timestamp() ELSE j.age_from END,
-        seal_by = CASE WHEN d.next = 'evaluate' THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
+        age_from = CASE WHEN d.next = 'evaluate' AND j.blocked_on <> 'decryption' THEN statement_timestamp() ELSE j.age_from END,
+        blocked_on = CASE d.next WHEN 'evaluate' THEN 'decryption' ELSE 'dependencies' END
       FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next <> 'start'
     ), started AS (
-      UPDATE jobs j SET waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
+      UPDATE jobs j SET blocked_on = NULL, waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
         round = CASE WHEN d.open_ms IS NOT NULL OR j.pending + j.dead > 0 THEN j.round ELSE 0 END, sealed = coalesce(d.open_ms, 0) = 0,
         meta = CASE WHEN d.fanned_out THEN replace(j.meta::text, '"coppice.open_ms":"0",', '')::json ELSE j.meta END,
-        seal_by = statement_timestamp() + nullif(d.open_ms, 0) * interval '1 millisecond',
+        seal_by = CASE WHEN j.kind = 'coppice.signal' AND d.open_ms = 315360000000 THEN NULL -- tree.MaxDuration: no timeout
+          ELSE statement_timestamp() + nullif(d.open_ms, 0) * interval '1 millisecond' END,
         state = CASE WHEN d.open_ms > 0 OR j.pending > 0 OR j.on_dead <> 'proceed' AND j.dead > j.tolerate_count
             AND (j.dead::float8 / greatest(j.completed + j.cancelled + j.removed + j.dead, 1))::real > j.tolerate_ratio THEN 'waiting'
           WHEN j.run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
@@ -389,7 +610,7 @@ BEGIN
     EXIT WHEN parents IS NULL AND skipped IS NULL;
     sender := '';
     ids := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
-      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
+      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 OFFSET 0) c);
     IF skipped IS NOT NULL THEN
       ids := ids || skip_steps(schema_name, skipped);
     END IF;
@@ -414,20 +635,20 @@ $$ DECLARE
 BEGIN
   IF doubtful <> '{}' THEN
     doubtful := nullif(ARRAY(SELECT u.parent FROM unnest(doubtful) AS u(parent) WHERE (
-      SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 LIMIT 1)), '{}');
+      SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 LIMIT 1)), '{}');
   END IF;
   SELECT array_agg(c.id), array_agg(c.ctid) FILTER (WHERE doubtful IS NULL AND c.has_one_dependency
-    AND (SELECT closing IS NULL AND (sealed OR seal_by < '2200-01-01Z') FROM jobs WHERE id = u.parent)
+    AND (SELECT closing IS NULL AND blocked_on IS NULL FROM jobs WHERE id = u.parent)
     AND coalesce((SELECT true FROM audit WHERE root_id = c.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = c.root_id LIMIT 1)) IS NULL)
   INTO ids, locations FROM unnest(parents, keys) AS u(parent, key) CROSS JOIN LATERAL (
     SELECT id, ctid, root_id, waits_for IS NULL AND strpos(meta ->> 'coppice.after', ',') = 0 AS has_one_dependency
     FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = u.key
-      AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c;
+      AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 OFFSET 0) c;
   IF locations IS NOT NULL THEN
     WITH started AS (
       UPDATE jobs SET claim_seq = claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(run_at, now()), round = 0,
-        sealed = true, seal_by = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
-      WHERE ctid = ANY (locations) AND (NOT sealed AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
+        sealed = true, blocked_on = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
+      WHERE ctid = ANY (locations) AND (blocked_on IS NOT NULL AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
         AND strpos(meta::text, '"coppice.needs":') = 0 AND strpos(meta::text, '"coppice.if":') = 0) IS TRUE
       RETURNING id, queue
     ) SELECT ARRAY(SELECT unnest(ids) EXCEPT SELECT id FROM started), ARRAY(SELECT DISTINCT queue FROM started) INTO ids, woken;
@@ -438,6 +659,193 @@ BEGIN
   IF ids <> '{}' OR doubtful <> '{}' THEN
     PERFORM unblock(schema_name, ids, doubtful);
   END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_dependencies() RETURNS trigger LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  ids bigint[];
+  parents bigint[];
+  keys text[];
+BEGIN
+  IF TG_TABLE_NAME = 'results' THEN
+    SELECT array_agg(parent_id), array_agg(child_key),
+      array_agg(DISTINCT parent_id) FILTER (WHERE value IS NULL AND coalesce(outcome, 'cancelled') = 'cancelled')
+    INTO ids, keys, parents FROM changed WHERE child_key IS NOT NULL;
+    IF ids IS NOT NULL AND TG_TABLE_SCHEMA <> '$user' THEN -- which no search_path can hold
+      EXECUTE format('SELECT %I.unblock_after($1, $2, $3, $4)', TG_TABLE_SCHEMA) USING TG_TABLE_SCHEMA::text, ids, keys, parents;
+    END IF;
+  ELSE
+    SELECT array_agg(id), array_agg(DISTINCT parent_id) INTO ids, parents FROM changed WHERE blocked_on IS NOT NULL;
+    IF ids IS NOT NULL THEN
+      EXECUTE format('SELECT %I.unblock($1, $2, $3)', TG_TABLE_SCHEMA) USING TG_TABLE_SCHEMA::text, ids, parents;
+    END IF;
+  END IF;
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".skip_steps(schema_name text, ids bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  job bigint;
+  step record;
+  watchers bigint[] := '{}';
+BEGIN
+  FOREACH job IN ARRAY ids LOOP
+    WITH removed AS (
+      DELETE FROM jobs j WHERE id = job AND (closing IS NULL) IS TRUE RETURNING j, ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) AS keys
+    ) INSERT INTO history SELECT h.* FROM removed, json_populate_record(json_populate_record(NULL::history, to_json(j)), json_build_object(
+      'state', 'completed', 'skipped', true, 'held', false, 'finished_at', statement_timestamp(), 'error', format(CASE cardinality(keys)
+        WHEN 1 THEN 'skipped because the result of %s is empty or false' ELSE 'skipped because the results of %s are empty or false' END,
+        array_to_string(keys, ', ')))) h
+    RETURNING parent_id, parent_round, kind, child_key INTO step;
+    CONTINUE WHEN NOT FOUND;
+    UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    PERFORM finalize_run(schema_name, step.parent_id);
+    INSERT INTO results (parent_id, child_id, round, kind, outcome) VALUES (step.parent_id, job, coalesce(step.parent_round, 1), step.kind, 'skipped');
+    UPDATE results SET child_key = step.child_key WHERE parent_id = step.parent_id AND child_id = job;
+    watchers := watchers || ARRAY(SELECT id FROM jobs
+      WHERE coalesce(parent_id, 0) = step.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = step.child_key
+        AND blocked_on IS NOT NULL AND num_nulls(closing) = 1);
+  END LOOP;
+  RETURN watchers;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._block_restored_dependents(root bigint, step text) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  WITH RECURSIVE below AS (
+    SELECT id, ARRAY[id] AS path, pending, age_from FROM jobs WHERE root_id = root AND parent_id BETWEEN root AND root AND CASE
+      WHEN sealed AND closing IS NULL AND state <> 'running' AND strpos(meta::text, '"coppice.after":') > 0
+      THEN (meta ->> 'coppice.after')::jsonb ? step END
+    UNION ALL
+    SELECT c.id, b.path || c.id, c.pending, c.age_from FROM below b CROSS JOIN LATERAL (
+      SELECT id, pending, age_from FROM jobs WHERE root_id = root AND parent_id BETWEEN b.id AND b.id
+        AND (sealed AND closing IS NULL AND state <> 'running' AND coalesce(meta::text, '') !~ '"coppice[.]open_ms":"[1-9]') IS TRUE OFFSET 0) c
+    WHERE b.pending > 0
+  ) UPDATE jobs SET state = 'waiting', blocked_on = 'dependencies', sealed = false, seal_by = NULL, round = greatest(round, 1),
+    waits_for = CASE WHEN parent_id = root THEN step END,
+    meta = CASE WHEN round = 0 OR strpos(meta::text, '"coppice.open_ms":') > 0 THEN coalesce(meta, '{}')
+      WHEN strpos(meta::text, ':') > 0 THEN ('{"coppice.open_ms":"0",' || substr(meta::text, strpos(meta::text, '{') + 1))::json
+      ELSE '{"coppice.open_ms":"0"}' END
+  WHERE id = ANY (ARRAY(SELECT DISTINCT unnest(path) FROM below WHERE age_from = statement_timestamp()));
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".live_dependencies(schema_name text, step bigint) RETURNS TABLE (job bigint, later boolean) ROWS 1
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN QUERY WITH RECURSIVE needed AS (
+    SELECT id AS dependent, id, parent_id FROM jobs
+    WHERE id = ANY (ARRAY(SELECT unnest(job_path(schema_name, step)))) AND blocked_on IS NOT NULL
+    UNION
+    SELECT n.dependent, d.* FROM needed n,
+      json_array_elements_text((SELECT meta ->> 'coppice.after' FROM jobs WHERE id = n.id)::json) AS k(key) CROSS JOIN LATERAL (
+      SELECT id, parent_id FROM jobs
+      WHERE parent_id = n.parent_id AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1) d
+  ) SELECT id, id > dependent FROM needed WHERE id <> dependent;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".is_behind_needs(schema_name text, step bigint) RETURNS boolean
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN EXISTS (SELECT FROM (SELECT unnest(job_path(schema_name, step)) UNION ALL SELECT job FROM live_dependencies(schema_name, step)) AS u(job)
+    WHERE (SELECT blocked_on = 'dependencies' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".next_in_group(schema_name text, blocked bigint) RETURNS bigint
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  most CONSTANT integer := 32; -- of the step's own tree: a claim calls this function for every job that it examines
+  most_earlier CONSTANT integer := 256;
+  step record;
+  head record;
+  behind bigint[];
+  older boolean;
+  last_path bigint[]; -- of the step, or of the last job in the tree that it depends on
+  path bigint[];
+  job bigint;
+BEGIN
+  SELECT root_id, group_key, strpos(meta::text, '"coppice.schedule":') > 0 AS scheduled INTO step FROM jobs WHERE id = blocked;
+  IF step.scheduled AND is_behind_needs(schema_name, blocked) THEN
+    SELECT root_id, id INTO head FROM jobs WHERE group_key = step.group_key AND state <> 'waiting'
+    ORDER BY CASE WHEN state = 'running' THEN 0 ELSE id END LIMIT 1;
+    SELECT id INTO job FROM (SELECT id FROM jobs
+      WHERE group_key = step.group_key AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0
+        AND (root_id, id) > (step.root_id, blocked) AND (root_id, id) < (head.root_id, head.id) ORDER BY root_id, id LIMIT most) later
+    WHERE id < head.id AND NOT is_behind_needs(schema_name, id) LIMIT 1;
+    RETURN CASE WHEN FOUND THEN next_in_group(schema_name, job) ELSE head.id END;
+  END IF;
+  SELECT array_agg(id ORDER BY tree, id), min(tree) < step.root_id INTO behind, older FROM (
+    SELECT id, CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END AS tree FROM jobs
+    WHERE group_key = step.group_key AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE
+      AND CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END <= step.root_id
+    ORDER BY 2, 1 LIMIT most + 1) j;
+  IF behind IS NULL THEN
+    RETURN blocked;
+  ELSIF older THEN -- which is also true if the step's own tree is a failure job
+    SELECT id INTO job FROM jobs
+    WHERE group_key = step.group_key AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE
+      AND CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END < step.root_id AND root_id <> step.root_id
+    ORDER BY CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END, id LIMIT 1;
+    IF FOUND THEN
+      RETURN job;
+    END IF;
+  END IF;
+  SELECT greatest(job_path(schema_name, blocked), max(job_path(schema_name, d.job))) INTO last_path
+  FROM live_dependencies(schema_name, blocked) d WHERE d.later;
+  IF cardinality(behind) > most THEN -- search the branches that may pass instead
+    RETURN (WITH RECURSIVE earlier AS (
+      SELECT c.* FROM generate_series(2, cardinality(last_path)) AS depth CROSS JOIN LATERAL (
+        SELECT id, group_key, state, pending FROM jobs WHERE root_id = step.root_id AND parent_id >= last_path[depth - 1]
+          AND (parent_id, id) < (last_path[depth - 1], last_path[depth] + (depth = cardinality(last_path))::integer) OFFSET 0) c
+      UNION ALL
+      SELECT c.* FROM earlier p CROSS JOIN LATERAL (
+        SELECT id, group_key, state, pending FROM jobs WHERE root_id = step.root_id AND parent_id = p.id OFFSET 0) c WHERE p.pending > 0
+    ) SELECT CASE WHEN count(*) > most_earlier THEN behind[1]
+        ELSE coalesce(min(id) FILTER (WHERE group_key = step.group_key AND state <> 'waiting'), blocked) END
+      FROM (SELECT * FROM earlier LIMIT most_earlier + 1) e);
+  END IF;
+  FOREACH job IN ARRAY behind LOOP
+    path := job_path(schema_name, job);
+    IF path[:cardinality(last_path)] <= last_path OR path[1] <> last_path[1] THEN
+      RETURN job;
+    END IF;
+  END LOOP;
+  RETURN blocked;
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
@@ -575,6 +983,95 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".block_for_needs(schema_name text, step bigint) RETURNS boolean
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  s record;
+  level bigint[] := ARRAY(SELECT id FROM jobs WHERE id = step AND (state <> 'running') IS TRUE);
+  ids bigint[] := '{}';
+  locked integer;
+  begun boolean;
+  parents bigint[];
+BEGIN
+  IF level = '{}' THEN
+    RETURN false;
+  END IF;
+  SELECT * INTO s FROM need_steps WHERE job_id = step FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  WHILE level <> '{}' LOOP
+    SELECT count(*), array_agg(id) FILTER (WHERE pending > 0), bool_or(state = 'running' OR closing IS NOT NULL
+      OR strpos(meta::text, '"coppice.fanned_out":"' || id || '"') > 0
+      OR strpos(coalesce(meta::text, ''), '"coppice.after":') = 0 OR (s.released_at IS NOT NULL AND completed + dead + cancelled + removed > 0)
+      OR (sealed AND (round > (meta ->> 'coppice.open_ms' IS NOT NULL)::integer
+        OR (s.released_at IS NOT NULL AND meta ->> 'coppice.open_ms' <> '0'))))
+    INTO locked, parents, begun FROM (SELECT * FROM jobs WHERE id = ANY (level) FOR NO KEY UPDATE SKIP LOCKED) j;
+    IF begun THEN
+      RETURN false;
+    ELSIF locked < cardinality(level) THEN
+      RETURN NULL;
+    END IF;
+    ids := ids || level;
+    level := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
+      SELECT id FROM jobs WHERE root_id = s.root_id AND parent_id BETWEEN u.parent AND u.parent ORDER BY parent_id, id OFFSET 0) c);
+  END LOOP;
+  WITH blocked AS (
+    UPDATE jobs SET state = 'waiting', blocked_on = 'dependencies', sealed = false, seal_by = NULL, round = 1, parked = false, claim_seq = claim_seq + 1
+    WHERE id = ANY (ids) AND blocked_on IS DISTINCT FROM 'dependencies' RETURNING queue, group_key, limit_key, root_id, tree_limit
+  ) INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
+  SELECT queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL) FROM blocked
+  WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue;
+  UPDATE need_steps SET released_at = NULL, resolved = false WHERE job_id = step;
+  RETURN true;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._add_need_steps(schema_name text, root bigint, source bigint) RETURNS boolean
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  step record;
+  before need_steps;
+  later_work jsonb; -- by the id of a copy or a skipped step: the job that has completed its step since
+BEGIN
+  FOR step IN
+    SELECT id, coalesce(child_key, kind) AS name, meta ->> 'coppice.needs' AS declared, blocked,
+      row_number() OVER (PARTITION BY coalesce(child_key, kind) ORDER BY id) AS nth
+    FROM (
+      SELECT id, child_key, kind, meta, blocked_on IS NOT DISTINCT FROM 'dependencies' AS blocked FROM jobs
+      WHERE root_id = root AND parent_id BETWEEN root AND root
+      UNION ALL SELECT id, child_key, kind, meta, false FROM history WHERE root_id = root AND parent_id BETWEEN root AND root AND source IS NOT NULL
+    ) j WHERE CASE WHEN strpos(meta::text, '"coppice.needs":') > 0 THEN meta ->> 'coppice.needs' IS NOT NULL END
+  LOOP
+    before := NULL;
+    IF NOT step.blocked THEN
+      IF later_work IS NULL THEN
+        SELECT coalesce(jsonb_object_agg((s.step).job_id, (s.done).job_id), '{}') INTO later_work
+        FROM standing_steps(schema_name, ARRAY[root], NULL) s WHERE (s.done).root_id <> root AND CASE (s.step).state WHEN 'completed' THEN true
+          WHEN 'skipped' THEN (s.done).root_id > source END; -- otherwise source has the edges of that work, and what was accepted since
+      END IF;
+      SELECT * INTO before FROM need_steps WHERE job_id = coalesce((later_work ->> step.id::text)::bigint,
+        (SELECT job_id FROM need_steps WHERE root_id = source AND name = step.name ORDER BY job_id + 0 OFFSET step.nth - 1 LIMIT 1));
+    END IF;
+    INSERT INTO need_steps (job_id, root_id, name, declared, released_at, resolved, resolved_for)
+    VALUES (step.id, root, step.name, step.declared, before.released_at, before.released_at IS NOT NULL, before.resolved_for) ON CONFLICT DO NOTHING;
+    CONTINUE WHEN NOT FOUND OR step.blocked;
+    CONTINUE WHEN block_for_needs(schema_name, step.id) OR before.released_at IS NULL;
+    INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', step.id)) copy
+    WHERE e.job_id = before.job_id;
+  END LOOP;
+  RETURN FOUND;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".standing_steps(schema_name text, roots bigint[], only_step text)
 RETURNS TABLE (step "${COPPICE_SCHEMA:-coppice}".period_steps, done "${COPPICE_SCHEMA:-coppice}".period_steps, standing text, changed_at timestamptz, changed_in bigint)
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
@@ -617,6 +1114,246 @@ BEGIN
     WHEN coalesce((w.failed).started_at, (w.failed).ended_at) > coalesce((w.done).started_at, (w.done).ended_at)
       AND (w.failed).ended_at > (w.done).ended_at THEN 'doubtful'
     ELSE 'completed' END AS standing OFFSET 0) x;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._read_job(
+  object text, is_child boolean, children integer, INOUT inherited jsonb,
+  OUT job "${COPPICE_SCHEMA:-coppice}".jobs, OUT on_duplicate text
+) LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  fields jsonb := _job_fields(_shield(object));
+  step record;
+  meta jsonb;
+  open_for bigint;
+  required text := inherited ->> '';
+BEGIN
+  inherited := inherited - '';
+  IF fields ->> 'children' <> '[]' THEN
+    PERFORM _refuse('children', 'expected a list of jobs');
+  END IF;
+  IF fields ->> '$schema' NOT LIKE '"%' THEN
+    PERFORM _expected('$schema', 'a string', fields ->> '$schema');
+  END IF;
+  job.kind := _name('kind', _string('kind', coalesce(fields ->> 'kind', '""')), 128);
+  IF fields ? 'wait_for' THEN
+    step := _wait_for(job.kind, fields);
+    meta := step.meta;
+    open_for := step.open_for;
+    job.skip_on_timeout := _skip_on_timeout(fields, open_for);
+  ELSIF fields ? 'open' THEN
+    open_for := coalesce(nullif(_duration('open', _duration_text('open', fields ->> 'open')), 0), 86400000000000);
+  END IF;
+  job.args := CASE WHEN fields ? 'args' THEN _args(_unshield(fields ->> 'args')) ELSE '{}' END;
+  job.queue := CASE WHEN fields ? 'queue' THEN _name('queue', _string('queue', fields ->> 'queue'), 128) ELSE 'default' END;
+  job.priority := CASE WHEN fields ? 'priority'
+    THEN _between('priority', _integer('priority', fields ->> 'priority'), -32768, 32767) ELSE 0 END;
+  job.max_attempts := CASE WHEN fields ? 'max_attempts'
+    THEN _between('max_attempts', _integer('max_attempts', fields ->> 'max_attempts'), 1, 10000) ELSE 10 END;
+
+  IF fields ?| '{meta,subject,origin,share,expect,on_missing,after}' OR job.kind = 'coppice.signal' THEN
+    meta := _meta(fields, meta);
+    PERFORM _check_signal(job.kind, meta, open_for, children);
+    job.meta := _encode_meta(inherited || meta);
+    inherited := inherited || jsonb_strip_nulls(
+      jsonb_build_object('coppice.subject', meta -> 'coppice.subject', 'coppice.origin', meta -> 'coppice.origin',
+        'coppice.share', meta -> 'coppice.share'));
+  ELSIF inherited <> '{}' THEN
+    job.meta := _encode_meta(inherited);
+  END IF;
+  IF fields ?| '{on_failure,on_failure_when,on_failure_undoes}' THEN
+    job.meta := _encode_meta(coalesce(job.meta::jsonb, '{}') || _on_failure(fields, is_child));
+  END IF;
+
+  job.run_at := now();
+  IF fields ?| '{delay,run_at,timeout,max_age,deadline,keep_for}' THEN
+    job := _with_times(job, fields);
+  END IF;
+  IF fields ? 'backoff' THEN
+    job := _with_backoff(job, fields ->> 'backoff');
+  END IF;
+  job.sealed := open_for IS NULL;
+  IF job.kind <> 'coppice.signal' OR open_for <> 315360000000000000 THEN -- tree.MaxDuration: no timeout
+    job.seal_by := statement_timestamp() + _millis('open', open_for) * interval '1 millisecond';
+  END IF;
+  job.pending := children;
+  job.round := (fields ? 'children' OR open_for IS NOT NULL)::integer;
+  IF meta ? 'coppice.after' OR inherited ? 'coppice.after' THEN
+    IF NOT is_child THEN
+      PERFORM _refuse('after', 'applies only to children, and this job is a root; give it and its dependencies one parent');
+    END IF;
+    inherited := inherited || '{"coppice.after": "[]"}';
+    IF job.round > 0 THEN
+      job.meta := _encode_meta(inherited || coalesce(meta, '{}')
+        || jsonb_build_object('coppice.open_ms', coalesce(_millis('open', open_for), 0)::text));
+    END IF;
+    job.blocked_on := 'dependencies';
+    job.sealed := false;
+    job.seal_by := NULL;
+    job.round := 1;
+  END IF;
+
+  IF fields ? 'max_running' THEN
+    job.tree_limit := nullif(_between('max_running', _integer('max_running', fields ->> 'max_running'), 0, 1000000), 0);
+    IF is_child AND job.tree_limit > 0 THEN
+      PERFORM _refuse('max_running', 'applies to a whole tree, and this job is a child; set it on the root');
+    END IF;
+  END IF;
+  job.on_dead := CASE WHEN fields ? 'on_dead'
+    THEN _choice('on_dead', _string('on_dead', fields ->> 'on_dead'), '{wait,proceed,fail}') ELSE 'wait' END;
+  job.tolerate_count := CASE WHEN fields ? 'tolerate'
+    THEN _between('tolerate', _integer('tolerate', fields ->> 'tolerate'), 0, 1000000) ELSE 0 END;
+  job.tolerate_ratio := CASE WHEN fields ? 'tolerate_ratio'
+    THEN _share('tolerate_ratio', '', _number('tolerate_ratio', fields ->> 'tolerate_ratio')) ELSE 0 END;
+  job.on_lost := CASE WHEN fields ? 'on_lost'
+    THEN _choice('on_lost', _string('on_lost', fields ->> 'on_lost'), '{retry,dead_letter}') ELSE 'retry' END;
+
+  IF fields ?| '{dedup_key,on_duplicate}' THEN
+    on_duplicate := _choice('on_duplicate', _string('on_duplicate', coalesce(fields ->> 'on_duplicate', 'null')), '{ignore,replace,skip}');
+    IF on_duplicate <> 'ignore' AND NOT fields ? 'dedup_key' THEN
+      PERFORM _refuse('on_duplicate', _quote(on_duplicate) || ' needs a dedup_key: without one nothing is a duplicate');
+    ELSIF on_duplicate = 'replace' AND (is_child OR job.round > 0) THEN
+      PERFORM _refuse('on_duplicate', '"replace" is for jobs that stand alone; members of trees have "skip"');
+    ELSIF on_duplicate = 'skip' AND (required = 'all' OR required = 'steps' AND job.kind = 'coppice.signal') THEN
+      on_duplicate := 'ignore';
+    END IF;
+    job.dedup_key := _name('dedup_key', _string('dedup_key', coalesce(fields ->> 'dedup_key', 'null')), 512);
+  END IF;
+  IF fields ? 'dedup_for' THEN
+    job.dedup_ms := nullif(_millis('dedup_for', _duration('dedup_for', _duration_text('dedup_for', fields ->> 'dedup_for'))), 0);
+    IF job.dedup_ms > 0 AND job.dedup_key IS NULL THEN
+      PERFORM _refuse('dedup_for', 'needs a key to keep; add dedup_key');
+    ELSIF job.dedup_ms > 0 AND job.kind = 'coppice.signal' THEN
+      PERFORM _refuse('dedup_for', 'does not apply to a step that waits for a signal; set it on the step''s parent');
+    END IF;
+  END IF;
+  IF fields ?| '{once,once_for}' THEN
+    job := _with_once(job, fields);
+  END IF;
+  IF fields ? 'key' THEN
+    IF NOT is_child THEN
+      PERFORM _refuse('key', 'applies only to children, and this job is a root; to prevent duplicate jobs, use dedup_key');
+    END IF;
+    job.child_key := _name('key', _string('key', fields ->> 'key'), 512);
+  END IF;
+  IF fields ?| '{group,limit}' THEN
+    job.group_key := _name('group', _string('group', coalesce(fields ->> 'group', 'null')), 512);
+    job.limit_key := _name('limit', _string('limit', coalesce(fields ->> 'limit', 'null')), 512);
+  END IF;
+  IF fields ? 'tags' THEN
+    job.tags := _tags(_strings('tags', fields ->> 'tags'));
+  END IF;
+  IF children > 0 THEN
+    inherited := inherited || jsonb_build_object('', CASE WHEN meta ->> 'coppice.on_missing' = 'cancel' THEN 'all'
+      WHEN job.on_dead <> 'proceed' AND job.tolerate_count = 0 AND job.tolerate_ratio = 0 THEN 'steps' END);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_rows(batch "${COPPICE_SCHEMA:-coppice}".jobs[]) RETURNS bigint[]
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  ids bigint[];
+  keyed tid[];
+BEGIN
+  WITH inserted AS (
+    INSERT INTO jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
+      max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms, once_ms, once_key, blocked_on)
+    SELECT id, parent_id, root_id,
+      CASE WHEN pending > 0 OR NOT sealed THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
+      run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
+      max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms, once_ms, once_key, blocked_on
+    FROM unnest(batch) AS n WHERE CASE WHEN dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
+      ELSE NOT EXISTS (SELECT FROM completed_holders(ARRAY[n.dedup_key])) END
+    ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
+    ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING
+    RETURNING id, dedup_key, ctid AS location)
+  SELECT coalesce(array_agg(id), '{}'), array_agg(location) FILTER (WHERE dedup_key IS NOT NULL) INTO ids, keyed FROM inserted;
+  IF keyed IS NOT NULL THEN
+    ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT withdraw_duplicates(keyed));
+  END IF;
+  RETURN ids;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._holder(key text, OUT id bigint, OUT replaceable boolean)
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
+  FROM jobs j WHERE j.dedup_key = key COLLATE "C";
+  IF NOT FOUND THEN
+    SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
+  END IF;
+  IF FOUND AND current_setting('synchronous_standby_names') <> '' THEN
+    IF has_function_privilege(coalesce(to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text, boolean)'),
+      to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text)')), 'EXECUTE')
+    THEN
+      PERFORM pg_catalog.pg_logical_emit_message(true, 'coppice', ''::text);
+    END IF;
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._replace(holder bigint, job "${COPPICE_SCHEMA:-coppice}".jobs) RETURNS boolean
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  held record;
+  kept text[] := '{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause,coppice.schedule_zone}';
+BEGIN
+  PERFORM FROM jobs WHERE id = ANY (ARRAY(WITH RECURSIVE above (id) AS (
+    SELECT holder UNION ALL SELECT j.parent_id FROM above a
+    CROSS JOIN LATERAL (SELECT parent_id, blocked_on FROM jobs WHERE id = a.id OFFSET 0) j
+    WHERE blocked_on IS NOT NULL
+  ) SELECT id FROM above WHERE id <> holder)) ORDER BY id FOR UPDATE;
+  SELECT j.group_key, j.limit_key, j.root_id, j.tree_limit, j.tree_level, j.parent_id, j.meta, j.sealed INTO held FROM jobs j
+  WHERE j.id = holder AND (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  IF held.parent_id IS NOT NULL THEN
+    job.tree_limit := held.tree_limit;
+    job.tree_level := held.tree_level;
+    job.limit_key := CASE WHEN held.tree_limit IS NULL THEN nullif(job.limit_key, ' ') ELSE coalesce(job.limit_key, ' ') END;
+    kept := kept || '{coppice.subject,coppice.origin,coppice.share,coppice.after}'::text[]
+      || CASE WHEN NOT held.sealed THEN '{coppice.on_missing}'::text[] END;
+  END IF;
+  IF held.meta::text ~ array_to_string(kept, '|') THEN
+    job.meta := (SELECT jsonb_strip_nulls(jsonb_object_agg(k, held.meta -> k)) FROM unnest(kept) k
+      WHERE k <> 'coppice.schedule_zone' OR job.meta::jsonb -> 'coppice.schedule' IS NULL) || coalesce(job.meta::jsonb, '{}');
+  END IF;
+  UPDATE jobs j SET state = CASE WHEN j.state = 'waiting' THEN j.state WHEN job.run_at > now() THEN 'scheduled' ELSE 'ready' END, run_at = job.run_at,
+    kind = job.kind, args = job.args, queue = job.queue, priority = job.priority, max_attempts = job.max_attempts,
+    timeout_ms = job.timeout_ms, max_age_ms = job.max_age_ms, backoff_base_ms = job.backoff_base_ms, backoff_cap_ms = job.backoff_cap_ms,
+    backoff_factor = job.backoff_factor, backoff_jitter = job.backoff_jitter, tags = job.tags, meta = job.meta, keep_ms = job.keep_ms,
+    on_dead = job.on_dead, on_lost = job.on_lost, tolerate_count = job.tolerate_count, tolerate_ratio = job.tolerate_ratio,
+    group_key = job.group_key, limit_key = job.limit_key, tree_limit = job.tree_limit, tree_level = job.tree_level,
+    skip_on_timeout = job.skip_on_timeout, dedup_ms = job.dedup_ms, once_ms = job.once_ms, once_key = job.once_key,
+    deadline_at = job.deadline_at, claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0,
+    age_from = statement_timestamp(), parked = false, progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
+  WHERE j.id = holder;
+  IF held.group_key IS NOT NULL OR held.limit_key IS NOT NULL THEN
+    INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
+    VALUES (job.queue, ARRAY[held.group_key], ARRAY[held.limit_key], CASE WHEN held.tree_limit IS NOT NULL THEN ARRAY[held.root_id] END);
+  END IF;
+  RETURN true;
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
@@ -829,4 +1566,57 @@ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_plain(
+  kind text, args text, queue text, priority integer, due timestamptz, group_key text, limit_key text, max_attempts integer,
+  dedup_key text, on_duplicate text, tags text[], OUT id bigint, OUT outcome text
+) LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  job jobs;
+  written record;
+BEGIN
+  job.kind := _name('kind', kind, 128);
+  job.args := _args(args);
+  job.queue := _name('queue', queue, 128);
+  job.priority := CASE WHEN priority IS NULL THEN 0 ELSE _between('priority', priority, -32768, 32767) END;
+  job.max_attempts := CASE WHEN max_attempts IS NULL THEN 10 ELSE _between('max_attempts', max_attempts, 1, 10000) END;
+  IF num_nonnulls(dedup_key, group_key, limit_key, tags) > 0 THEN
+    job.dedup_key := _name('dedup_key', dedup_key, 512);
+    job.group_key := _name('group', group_key, 512);
+    job.limit_key := _name('limit', limit_key, 512);
+    job.tags := _tags(tags);
+  END IF;
+  id := nextval('job_ids');
+  IF dedup_key IS NULL THEN
+    INSERT INTO jobs (id, root_id, state, run_at, kind, args, queue, priority, max_attempts, group_key, limit_key, tags)
+    VALUES (id, id, CASE WHEN due > now() THEN 'scheduled' ELSE 'ready' END, due, job.kind, job.args, job.queue, job.priority,
+      job.max_attempts, job.group_key, job.limit_key, job.tags);
+    outcome := 'inserted';
+    RETURN;
+  END IF;
+  job.id := id;
+  job.root_id := id;
+  job.run_at := due;
+  job.pending := 0;
+  job.round := 0;
+  job.sealed := true;
+  job.on_dead := 'wait';
+  job.on_lost := 'retry';
+  job.tolerate_count := 0;
+  job.tolerate_ratio := 0;
+  written := _insert_one(job, on_duplicate);
+  id := written.id;
+  outcome := written.outcome;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
 -- End of the generated part.
+
+-- Starts the steps that waited only for older workers to stop, which takes the new functions. Their needs were met before that wait.
+SELECT set_config('coppice.releasing', 'on', true);
+SELECT "${COPPICE_SCHEMA:-coppice}".unblock(n.nspname, array_agg(j.id), '{}')
+FROM "${COPPICE_SCHEMA:-coppice}".jobs j JOIN pg_class c ON c.oid = j.tableoid JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE j.blocked_on = 'upgrade' GROUP BY n.nspname;
+SELECT set_config('coppice.releasing', '', true);

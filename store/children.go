@@ -55,9 +55,9 @@ func (l KeyList) Keys() (keys []string) {
 
 const (
 	// childColumns are the columns of a ChildRow that the three job tables share. They also apply to rows of storedChildColumns.
-	childColumns = plainChildColumns + `, ` + jobsql.ShownRound + ` AS round, ` + jobsql.Blocked + ` IS TRUE AS blocked,
+	childColumns = plainChildColumns + `, ` + jobsql.ShownRound + ` AS round, ` + jobsql.Blocked + ` AS blocked,
 	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + reserved.After + `' ELSE '' END AS after, ` + jobsql.IsOptional + ` AS optional`
-	storedChildColumns = plainChildColumns + `, round, sealed, seal_by, meta`
+	storedChildColumns = plainChildColumns + `, round, blocked_on, meta`
 )
 
 const plainChildColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_key, held, coalesce(closing, '') AS closing,

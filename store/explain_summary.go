@@ -63,7 +63,7 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
 				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
 				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`,
-				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsDecryption+` IS TRUE,
+				`+jobsql.Blocked+`, `+jobsql.AwaitsDecryption+` IS TRUE,
 				CASE WHEN state = 'running' THEN started_at IS NULL AND `+jobsql.MaxSuspects+` = 0
 					ELSE `+jobsql.MaxSuspects+` IS NOT NULL END IS TRUE,
 				(`+jobsql.Blocked+` AND `+jobsql.WaitsForNeeds("jobs.id")+`) IS TRUE

@@ -25,7 +25,7 @@ const (
 //
 // If the signal is a rejection, or none arrives within timeout of the step's insert, the step becomes a dead letter
 // ([ReasonRejected], [ReasonSignalTimeout]) and its parent's [OnDead] applies. A retry waits again. A timeout of zero
-// means [MaxDuration]. If the step is cancelled or its dead letter removed, the parent is cancelled: see [OnMissing].
+// or [MaxDuration] means none. If the step is cancelled or its dead letter removed, the parent is cancelled: see [OnMissing].
 // To go on without the signal after the timeout, use [SkipOnTimeout].
 func WaitFor(name string, timeout time.Duration, options ...Option) *Node {
 	if timeout == 0 {

@@ -15,7 +15,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -115,8 +114,8 @@ func isStage(j, run *Job) bool {
 	return j.Kind == run.Kind+"."+j.Key && bytes.HasPrefix(run.Checkpoint, []byte(`{"stages":[`))
 }
 
-// blocked reports whether the job waits for dependencies, or did when it ended. It is then stored as an open finalizer.
-func (r *row) blocked() bool { return r.SealBy.Sub(r.CreatedAt) > jobsql.BlockedFor/2 }
+// blocked reports whether the job waits for dependencies, or did when it ended.
+func (r *row) blocked() bool { return r.BlockedOn != "" }
 
 // row is a row of jobs, dead_jobs or history.
 type row struct {
@@ -136,6 +135,7 @@ type row struct {
 	RunAt         time.Time         `json:"run_at"`
 	DeadlineAt    time.Time         `json:"deadline_at"`
 	SealBy        time.Time         `json:"seal_by"`
+	BlockedOn     string            `json:"blocked_on"`
 	Queue         string            `json:"queue"`
 	Priority      int               `json:"priority"`
 	MaxAttempts   int               `json:"max_attempts"`
@@ -193,6 +193,9 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		DedupKey: cmp.Or(r.DedupKey, r.DroppedKey), ChildKey: r.ChildKey, Tags: r.Tags, Meta: r.Meta, OnDead: r.OnDead,
 		Tolerate: r.Tolerate, TolerateRatio: r.TolerateRatio, OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
 		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy), SkipOnTimeout: r.SkipOnTimeout, DedupFor: millis(r.DedupFor),
+	}
+	if r.Kind == tree.SignalKind && j.Options.SealBy == 0 {
+		j.Options.SealBy = tree.MaxDuration
 	}
 	if r.OnceMillis != nil {
 		j.Options.Once = *r.OnceMillis == 0

@@ -19,8 +19,7 @@ const (
 	Needs = "coppice.needs"
 	// PassedOn has those dependencies that a skipped step passed on, one JSON string a line.
 	PassedOn = "coppice.passed_on" //nolint:gosec // a key of metadata, not a password
-	// OpenMillis is how long a blocked finalizer stays open once it is unblocked. Its seal_by holds a sentinel until then. A blocked
-	// job without the key is a leaf.
+	// OpenMillis is how long a blocked finalizer stays open once it is unblocked. A blocked job without the key is a leaf.
 	OpenMillis = "coppice.open_ms"
 	// OnMissing is the policy for a missing child or dependency: "cancel" or "proceed". A trigger also sets it when a producer leaves.
 	OnMissing = "coppice.on_missing"

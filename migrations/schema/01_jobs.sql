@@ -49,7 +49,7 @@ CREATE TABLE coppice.jobs (
   tolerate_ratio real NOT NULL DEFAULT 0,
   -- Lower values are claimed first.
   priority smallint NOT NULL DEFAULT 0,
-  -- False while it is open: more children may come, or its signal has not, so it cannot become ready.
+  -- False while it cannot become ready, whatever its children do: it is open to more children, or waits for its signal, or is blocked.
   sealed boolean NOT NULL DEFAULT true,
   -- It is on hold, in any state, and is not claimed. An operator holds it, or a schedule until its run may start.
   held boolean NOT NULL DEFAULT false,
@@ -89,7 +89,7 @@ CREATE TABLE coppice.jobs (
   unparked_at timestamptz,
   -- What is left of its subtree is cancelled then. NULL: never.
   deadline_at timestamptz,
-  -- If it is still open then, it dies, or is skipped with skip_on_timeout.
+  -- If it is still open then, it dies, or is skipped with skip_on_timeout. NULL: it is sealed or blocked, or a signal step without a timeout.
   seal_by timestamptz,
   -- The limit for one attempt. NULL: the worker's default for the kind. -1: none.
   timeout_ms bigint,
@@ -169,13 +169,19 @@ CREATE TABLE coppice.jobs (
   once_decided_at timestamptz,
   -- When an operator asked to repeat it and the jobs below it, although their work had happened.
   once_repeat_at timestamptz,
+  -- What keeps it from starting. dependencies: its own or an ancestor's, or its needs. decryption: only its condition, whose result is encrypted.
+  -- NULL: it is not blocked. A blocked job is waiting and unsealed, and counts as a finalizer (round 1), since its children cannot make it ready.
+  blocked_on text COLLATE "C",
 
   -- A claim adds a second entry for its job. Pages left half empty take these without splitting; jobs_tree does the same.
   CONSTRAINT jobs_pkey PRIMARY KEY (id) WITH (fillfactor = 48),
   -- So no tree is a cycle, and every walk of one ends, even after manual edits.
   CONSTRAINT jobs_parent CHECK (parent_id < id),
   CONSTRAINT jobs_state CHECK (state IN ('scheduled', 'ready', 'running', 'waiting')),
-  CONSTRAINT jobs_worker CHECK ((state = 'running') = (worker_id IS NOT NULL))
+  CONSTRAINT jobs_worker CHECK ((state = 'running') = (worker_id IS NOT NULL)),
+  CONSTRAINT jobs_blocked_on CHECK (blocked_on IS NULL OR NOT sealed AND seal_by IS NULL),
+  -- Programs up to 0.6.0 insert a blocked job with such a deadline instead of blocked_on, and nothing would ever start it.
+  CONSTRAINT jobs_program_too_old_for_dependencies CHECK (seal_by NOT BETWEEN '2200-01-01Z' AND '9999-01-01Z')
 ) WITH (
   -- The size of this table swings, so it is vacuumed after a number of changes, not a share.
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000,
@@ -238,9 +244,6 @@ CREATE INDEX jobs_closing ON coppice.jobs (root_id, id)
 CREATE INDEX jobs_deadline ON coppice.jobs (deadline_at)
   WHERE deadline_at IS NOT NULL AND closing IS NULL;
 
-CREATE INDEX jobs_unsealed ON coppice.jobs (seal_by)
-  WHERE NOT sealed AND closing IS NULL;
-
 CREATE UNIQUE INDEX jobs_dedup ON coppice.jobs (dedup_key)
   WHERE dedup_key IS NOT NULL;
 
@@ -261,16 +264,22 @@ CREATE INDEX jobs_subject ON coppice.jobs (
 CREATE INDEX jobs_tree_limit ON coppice.jobs (root_id, state, queue, priority, tree_level DESC, id)
   WHERE tree_limit IS NOT NULL AND (state = 'running' OR state = 'ready' AND NOT held AND (NOT parked OR tree_parked));
 
-CREATE INDEX jobs_blocked ON coppice.jobs
-  ((coalesce(parent_id, 0)), (coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C"))
-  WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1;
-
-CREATE INDEX jobs_group_blocked ON coppice.jobs (group_key, root_id, id)
-  WHERE group_key IS NOT NULL AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(meta::text, '"coppice.open_ms"') = 0;
-
 CREATE INDEX jobs_group_trees ON coppice.jobs
   (group_key, (CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END), id)
   WHERE group_key IS NOT NULL AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE;
+
+-- The open jobs by their seal deadlines, and the blocked jobs by their cause.
+CREATE INDEX jobs_unsealed ON coppice.jobs (blocked_on, seal_by)
+  WHERE NOT sealed AND closing IS NULL;
+
+-- The blocked children of a parent, by the dependency that they watch. The odd spelling keeps other queries from using it.
+CREATE INDEX jobs_blocked ON coppice.jobs
+  ((coalesce(parent_id, 0)), (coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C"))
+  WHERE blocked_on IS NOT NULL AND num_nulls(closing) = 1;
+
+-- The blocked leaves of a group, which keep their place in it.
+CREATE INDEX jobs_group_blocked ON coppice.jobs (group_key, root_id, id)
+  WHERE group_key IS NOT NULL AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0;
 
 -- Results of children, kept for their parent's roll-up and removed when it completes.
 CREATE TABLE coppice.results (

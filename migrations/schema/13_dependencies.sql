@@ -29,7 +29,7 @@ BEGIN
     SELECT k.key, jsonb_agg(j.dependent) AS list
     FROM (SELECT jsonb_build_array(id, child_key, kind, meta ->> 'coppice.on_missing') AS dependent, meta FROM (
       SELECT id, child_key, kind, meta FROM jobs
-      WHERE coalesce(parent_id, 0) = parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1
+      WHERE coalesce(parent_id, 0) = parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1
       UNION ALL SELECT id, child_key, kind, meta FROM dead_jobs WHERE id = ANY (restored)) blocked
       OFFSET 0 -- or the metadata would be parsed again for each dependency
     ) j, json_array_elements_text((meta ->> 'coppice.after')::json) AS k(key) GROUP BY k.key) e;
@@ -80,12 +80,12 @@ BEGIN
   WHILE ids <> '{}' LOOP
     WITH decided AS MATERIALIZED (
       SELECT j.id, k.remaining, j.fanned_out, (j.meta ->> 'coppice.open_ms')::bigint AS open_ms, CASE
-        WHEN k.remaining IS NOT NULL OR coalesce((SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
-          (SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
+        WHEN k.remaining IS NOT NULL OR coalesce((SELECT blocked_on IS NOT NULL OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
+          (SELECT blocked_on IS NOT NULL FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
         WHEN j.fanned_out THEN 'start'
         WHEN strpos(j.meta::text, '"coppice.if":') > 0 AND j.pending + j.dead = 0 AND conditions_hold(schema_name, j.parent_id, j.meta) IS NOT TRUE
           THEN CASE WHEN NOT conditions_hold(schema_name, j.parent_id, j.meta) THEN 'skip' ELSE 'evaluate' END
-        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND (j.seal_by > '2210-01-01Z' OR j.waits_for IS NOT NULL)
+        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL
           AND current_setting('coppice.releasing', true) IS DISTINCT FROM 'on' THEN 'wait' -- for release_needs
         ELSE 'start' END AS next
       FROM unnest(ids) AS u(id) CROSS JOIN LATERAL (
@@ -100,17 +100,18 @@ BEGIN
             AND (SELECT true FROM jobs
               WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE END
         LIMIT 1) k ON true
-      WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL
+      WHERE blocked_on IS NOT NULL AND closing IS NULL
     ), waiting AS (
       UPDATE jobs j SET waits_for = CASE d.next WHEN 'evaluate' THEN (j.meta ->> 'coppice.if')::json ->> 0 ELSE d.remaining END,
-        age_from = CASE WHEN d.next = 'evaluate' AND j.seal_by > '2210-01-01Z' THEN statement_timestamp() ELSE j.age_from END,
-        seal_by = CASE WHEN d.next = 'evaluate' THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
+        age_from = CASE WHEN d.next = 'evaluate' AND j.blocked_on <> 'decryption' THEN statement_timestamp() ELSE j.age_from END,
+        blocked_on = CASE d.next WHEN 'evaluate' THEN 'decryption' ELSE 'dependencies' END
       FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next <> 'start'
     ), started AS (
-      UPDATE jobs j SET waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
+      UPDATE jobs j SET blocked_on = NULL, waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
         round = CASE WHEN d.open_ms IS NOT NULL OR j.pending + j.dead > 0 THEN j.round ELSE 0 END, sealed = coalesce(d.open_ms, 0) = 0,
         meta = CASE WHEN d.fanned_out THEN replace(j.meta::text, '"coppice.open_ms":"0",', '')::json ELSE j.meta END,
-        seal_by = statement_timestamp() + nullif(d.open_ms, 0) * interval '1 millisecond',
+        seal_by = CASE WHEN j.kind = 'coppice.signal' AND d.open_ms = 315360000000 THEN NULL -- tree.MaxDuration: no timeout
+          ELSE statement_timestamp() + nullif(d.open_ms, 0) * interval '1 millisecond' END,
         state = CASE WHEN d.open_ms > 0 OR j.pending > 0 OR j.on_dead <> 'proceed' AND j.dead > j.tolerate_count
             AND (j.dead::float8 / greatest(j.completed + j.cancelled + j.removed + j.dead, 1))::real > j.tolerate_ratio THEN 'waiting'
           WHEN j.run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
@@ -130,7 +131,7 @@ BEGIN
     EXIT WHEN parents IS NULL AND skipped IS NULL;
     sender := '';
     ids := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
-      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
+      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 OFFSET 0) c);
     IF skipped IS NOT NULL THEN
       ids := ids || skip_steps(schema_name, skipped);
     END IF;
@@ -157,20 +158,20 @@ $$ DECLARE
 BEGIN
   IF doubtful <> '{}' THEN
     doubtful := nullif(ARRAY(SELECT u.parent FROM unnest(doubtful) AS u(parent) WHERE (
-      SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 LIMIT 1)), '{}');
+      SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 LIMIT 1)), '{}');
   END IF;
   SELECT array_agg(c.id), array_agg(c.ctid) FILTER (WHERE doubtful IS NULL AND c.has_one_dependency
-    AND (SELECT closing IS NULL AND (sealed OR seal_by < '2200-01-01Z') FROM jobs WHERE id = u.parent)
+    AND (SELECT closing IS NULL AND blocked_on IS NULL FROM jobs WHERE id = u.parent)
     AND coalesce((SELECT true FROM audit WHERE root_id = c.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = c.root_id LIMIT 1)) IS NULL)
   INTO ids, locations FROM unnest(parents, keys) AS u(parent, key) CROSS JOIN LATERAL (
     SELECT id, ctid, root_id, waits_for IS NULL AND strpos(meta ->> 'coppice.after', ',') = 0 AS has_one_dependency
     FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = u.key
-      AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c;
+      AND blocked_on IS NOT NULL AND num_nulls(closing) = 1 OFFSET 0) c;
   IF locations IS NOT NULL THEN
     WITH started AS (
       UPDATE jobs SET claim_seq = claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(run_at, now()), round = 0,
-        sealed = true, seal_by = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
-      WHERE ctid = ANY (locations) AND (NOT sealed AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
+        sealed = true, blocked_on = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
+      WHERE ctid = ANY (locations) AND (blocked_on IS NOT NULL AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
         AND strpos(meta::text, '"coppice.needs":') = 0 AND strpos(meta::text, '"coppice.if":') = 0) IS TRUE
       RETURNING id, queue
     ) SELECT ARRAY(SELECT unnest(ids) EXCEPT SELECT id FROM started), ARRAY(SELECT DISTINCT queue FROM started) INTO ids, woken;
@@ -184,7 +185,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION coppice.unblock_after TO PUBLIC;
 
--- A child with a key gets a row in results however it leaves. A restored job may have missed that, and a seal would run a blocked one.
+-- A child with a key gets a row in results however it leaves. A restored job may have missed that.
 CREATE FUNCTION coppice.follow_dependencies() RETURNS trigger LANGUAGE plpgsql AS
 $$ DECLARE
   ids bigint[];
@@ -198,20 +199,14 @@ BEGIN
     IF ids IS NOT NULL AND TG_TABLE_SCHEMA <> '$user' THEN -- which no search_path can hold
       EXECUTE format('SELECT %I.unblock_after($1, $2, $3, $4)', TG_TABLE_SCHEMA) USING TG_TABLE_SCHEMA::text, ids, keys, parents;
     END IF;
-  ELSIF TG_TABLE_NAME = 'dead_jobs' THEN
-    SELECT array_agg(id), array_agg(DISTINCT parent_id) INTO ids, parents FROM changed WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
+  ELSE
+    SELECT array_agg(id), array_agg(DISTINCT parent_id) INTO ids, parents FROM changed WHERE blocked_on IS NOT NULL;
     IF ids IS NOT NULL THEN
       EXECUTE format('SELECT %I.unblock($1, $2, $3)', TG_TABLE_SCHEMA) USING TG_TABLE_SCHEMA::text, ids, parents;
     END IF;
-  ELSE
-    RAISE object_not_in_prerequisite_state USING MESSAGE = format('job %s cannot be sealed: it waits for its dependencies', OLD.id);
   END IF;
   RETURN NULL;
 END $$;
-
-CREATE TRIGGER dependent_sealed AFTER UPDATE OF sealed ON coppice.jobs FOR EACH ROW
-  WHEN (NOT OLD.sealed AND OLD.seal_by > '2200-01-01Z' AND isfinite(OLD.seal_by) AND NEW.sealed AND NEW.claim_seq = OLD.claim_seq)
-  EXECUTE FUNCTION coppice.follow_dependencies();
 
 CREATE TRIGGER restored_dependent AFTER DELETE ON coppice.dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_dependencies();

@@ -51,7 +51,7 @@ BEGIN
     UPDATE results SET child_key = step.child_key WHERE parent_id = step.parent_id AND child_id = job;
     watchers := watchers || ARRAY(SELECT id FROM jobs
       WHERE coalesce(parent_id, 0) = step.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = step.child_key
-        AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1);
+        AND blocked_on IS NOT NULL AND num_nulls(closing) = 1);
   END LOOP;
   RETURN watchers;
 END $$;
@@ -90,7 +90,7 @@ $$ BEGIN
       SELECT id, pending, age_from FROM jobs WHERE root_id = root AND parent_id BETWEEN b.id AND b.id
         AND (sealed AND closing IS NULL AND state <> 'running' AND coalesce(meta::text, '') !~ '"coppice[.]open_ms":"[1-9]') IS TRUE OFFSET 0) c
     WHERE b.pending > 0
-  ) UPDATE jobs SET state = 'waiting', sealed = false, seal_by = '2250-01-01Z', round = greatest(round, 1),
+  ) UPDATE jobs SET state = 'waiting', blocked_on = 'dependencies', sealed = false, seal_by = NULL, round = greatest(round, 1),
     waits_for = CASE WHEN parent_id = root THEN step END,
     meta = CASE WHEN round = 0 OR strpos(meta::text, '"coppice.open_ms":') > 0 THEN coalesce(meta, '{}')
       WHEN strpos(meta::text, ':') > 0 THEN ('{"coppice.open_ms":"0",' || substr(meta::text, strpos(meta::text, '{') + 1))::json

@@ -24,7 +24,7 @@ $$ DECLARE
 BEGIN
   RETURN QUERY WITH RECURSIVE needed AS (
     SELECT id AS dependent, id, parent_id FROM jobs
-    WHERE id = ANY (ARRAY(SELECT unnest(job_path(schema_name, step)))) AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') IS TRUE
+    WHERE id = ANY (ARRAY(SELECT unnest(job_path(schema_name, step)))) AND blocked_on IS NOT NULL
     UNION
     SELECT n.dependent, d.* FROM needed n,
       json_array_elements_text((SELECT meta ->> 'coppice.after' FROM jobs WHERE id = n.id)::json) AS k(key) CROSS JOIN LATERAL (
@@ -43,7 +43,7 @@ $$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
 BEGIN
   RETURN EXISTS (SELECT FROM (SELECT unnest(job_path(schema_name, step)) UNION ALL SELECT job FROM live_dependencies(schema_name, step)) AS u(job)
-    WHERE (SELECT NOT sealed AND seal_by > '2210-01-01Z' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
+    WHERE (SELECT blocked_on = 'dependencies' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
 END $$;
 REVOKE ALL ON FUNCTION coppice.is_behind_needs FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION coppice.is_behind_needs TO PUBLIC;
@@ -71,7 +71,7 @@ BEGIN
     SELECT root_id, id INTO head FROM jobs WHERE group_key = step.group_key AND state <> 'waiting'
     ORDER BY CASE WHEN state = 'running' THEN 0 ELSE id END LIMIT 1;
     SELECT id INTO job FROM (SELECT id FROM jobs
-      WHERE group_key = step.group_key AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(meta::text, '"coppice.open_ms"') = 0
+      WHERE group_key = step.group_key AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0
         AND (root_id, id) > (step.root_id, blocked) AND (root_id, id) < (head.root_id, head.id) ORDER BY root_id, id LIMIT most) later
     WHERE id < head.id AND NOT is_behind_needs(schema_name, id) LIMIT 1;
     RETURN CASE WHEN FOUND THEN next_in_group(schema_name, job) ELSE head.id END;

@@ -113,8 +113,8 @@ BEGIN
       SELECT id FROM jobs WHERE root_id = s.root_id AND parent_id BETWEEN u.parent AND u.parent ORDER BY parent_id, id OFFSET 0) c);
   END LOOP;
   WITH blocked AS (
-    UPDATE jobs SET state = 'waiting', sealed = false, seal_by = '2250-01-01Z', round = 1, parked = false, claim_seq = claim_seq + 1
-    WHERE id = ANY (ids) AND (NOT sealed AND seal_by > '2210-01-01Z') IS NOT TRUE RETURNING queue, group_key, limit_key, root_id, tree_limit
+    UPDATE jobs SET state = 'waiting', blocked_on = 'dependencies', sealed = false, seal_by = NULL, round = 1, parked = false, claim_seq = claim_seq + 1
+    WHERE id = ANY (ids) AND blocked_on IS DISTINCT FROM 'dependencies' RETURNING queue, group_key, limit_key, root_id, tree_limit
   ) INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
   SELECT queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL) FROM blocked
   WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue;
@@ -210,7 +210,7 @@ BEGIN
     SELECT id, coalesce(child_key, kind) AS name, meta ->> 'coppice.needs' AS declared, blocked,
       row_number() OVER (PARTITION BY coalesce(child_key, kind) ORDER BY id) AS nth
     FROM (
-      SELECT id, child_key, kind, meta, NOT sealed AND seal_by > '2210-01-01Z' AS blocked FROM jobs
+      SELECT id, child_key, kind, meta, blocked_on IS NOT DISTINCT FROM 'dependencies' AS blocked FROM jobs
       WHERE root_id = root AND parent_id BETWEEN root AND root
       UNION ALL SELECT id, child_key, kind, meta, false FROM history WHERE root_id = root AND parent_id BETWEEN root AND root AND source IS NOT NULL
     ) j WHERE CASE WHEN strpos(meta::text, '"coppice.needs":') > 0 THEN meta ->> 'coppice.needs' IS NOT NULL END

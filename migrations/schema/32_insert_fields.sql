@@ -340,7 +340,10 @@ BEGIN
   IF fields ? 'backoff' THEN
     job := _with_backoff(job, fields ->> 'backoff');
   END IF;
-  job.seal_by := statement_timestamp() + _millis('open', open_for) * interval '1 millisecond';
+  job.sealed := open_for IS NULL;
+  IF job.kind <> 'coppice.signal' OR open_for <> 315360000000000000 THEN -- tree.MaxDuration: no timeout
+    job.seal_by := statement_timestamp() + _millis('open', open_for) * interval '1 millisecond';
+  END IF;
   job.pending := children;
   job.round := (fields ? 'children' OR open_for IS NOT NULL)::integer;
   IF meta ? 'coppice.after' OR inherited ? 'coppice.after' THEN
@@ -352,7 +355,9 @@ BEGIN
       job.meta := _encode_meta(inherited || coalesce(meta, '{}')
         || jsonb_build_object('coppice.open_ms', coalesce(_millis('open', open_for), 0)::text));
     END IF;
-    job.seal_by := statement_timestamp() + 250 * 365 * interval '24 hours'; -- jobsql.BlockedFor
+    job.blocked_on := 'dependencies';
+    job.sealed := false;
+    job.seal_by := NULL;
     job.round := 1;
   END IF;
 

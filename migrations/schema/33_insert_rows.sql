@@ -13,13 +13,13 @@ BEGIN
     INSERT INTO jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
       on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
-      dedup_ms, once_ms, once_key)
+      dedup_ms, once_ms, once_key, blocked_on)
     SELECT id, parent_id, root_id,
-      CASE WHEN pending > 0 OR seal_by IS NOT NULL THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
+      CASE WHEN pending > 0 OR NOT sealed THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
       run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
-      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout,
-      dedup_ms, once_ms, once_key
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms, once_ms, once_key, blocked_on
     FROM unnest(batch) AS n WHERE CASE WHEN dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
       ELSE NOT EXISTS (SELECT FROM completed_holders(ARRAY[n.dedup_key])) END
     ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
@@ -41,7 +41,7 @@ CREATE FUNCTION coppice._holder(key text, OUT id bigint, OUT replaceable boolean
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
 $$ BEGIN
   SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
-    OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
   IF NOT FOUND THEN
     SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
@@ -68,12 +68,12 @@ $$ DECLARE
 BEGIN
   PERFORM FROM jobs WHERE id = ANY (ARRAY(WITH RECURSIVE above (id) AS (
     SELECT holder UNION ALL SELECT j.parent_id FROM above a
-    CROSS JOIN LATERAL (SELECT parent_id, sealed, seal_by FROM jobs WHERE id = a.id OFFSET 0) j
-    WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+    CROSS JOIN LATERAL (SELECT parent_id, blocked_on FROM jobs WHERE id = a.id OFFSET 0) j
+    WHERE blocked_on IS NOT NULL
   ) SELECT id FROM above WHERE id <> holder)) ORDER BY id FOR UPDATE;
   SELECT j.group_key, j.limit_key, j.root_id, j.tree_limit, j.tree_level, j.parent_id, j.meta, j.sealed INTO held FROM jobs j
   WHERE j.id = holder AND (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
-    OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE FOR UPDATE;
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;

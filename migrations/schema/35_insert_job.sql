@@ -46,6 +46,7 @@ BEGIN
   job.run_at := due;
   job.pending := 0;
   job.round := 0;
+  job.sealed := true;
   job.on_dead := 'wait';
   job.on_lost := 'retry';
   job.tolerate_count := 0;

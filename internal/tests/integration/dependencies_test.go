@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/attempt"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -57,8 +58,8 @@ func TestADependentStartsWithItsLastDependency(t *testing.T) {
 
 	_, err := k.SealJob(t.Context(), ids[1], storetest.Actor())
 	require.ErrorContains(t, err, "dependencies")
-	_, err = k.Pool().Exec(t.Context(), `UPDATE coppice.jobs SET sealed = true WHERE id = $1`, ids[1]) // as older releases do
-	require.ErrorContains(t, err, "waits for its dependencies")
+	_, err = k.Pool().Exec(t.Context(), `UPDATE coppice.jobs SET sealed = true WHERE id = $1`, ids[1])
+	require.ErrorContains(t, err, "jobs_blocked_on")
 
 	k.MustRestore(deadletter.RestoreOptions{}, ids[3])
 	skipped := storetest.Completed(&k.MustClaim(w, "b", 1)[0])
@@ -175,6 +176,28 @@ func TestASignalStepAmongDependencies(t *testing.T) {
 	requireReady(k, "a")
 	k.CompleteNext(w, "a", 1)
 	requireReady(k, "p")
+}
+
+func TestASignalStepWithoutATimeoutNeverGetsADeadline(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.Tree(keyed("a"), tree.WaitFor("first", 0), tree.WaitFor("second", 0, tree.After("a"))))
+	requireWaiting := func(when string) {
+		t.Helper()
+		require.Equal(t, "2", k.QueryText(`SELECT count(*)::text FROM coppice.jobs
+			WHERE kind = 'coppice.signal' AND state = 'waiting' AND NOT sealed AND blocked_on IS NULL AND seal_by IS NULL`), when)
+	}
+	k.CompleteNext(w, "a", 1)
+	requireWaiting("once unblocked")
+
+	k.Exec(`UPDATE coppice.jobs SET ` + jobsql.Released)
+	requireWaiting("after a hold")
+
+	_, err := k.SendSignal(t.Context(), ids[0], storetype.Delivery{Name: "first", Actor: "me", Reject: true})
+	require.NoError(t, err)
+	k.MustRestore(deadletter.RestoreOptions{}, ids[2])
+	requireWaiting("after a retry")
 }
 
 func TestFanOutsHaveDependencies(t *testing.T) {

@@ -5,21 +5,27 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// A job that waits for dependencies is blocked. It is stored as an open finalizer whose seal deadline is centuries away, which no
-// release runs or times out. Triggers unblock it (docs/internals/dependencies.md). The expressions are for unqualified rows.
+// A job that waits for dependencies is blocked, and has a blocked_on. It is also unsealed, so that no settle of a child makes it ready.
+// Triggers unblock it (docs/internals/dependencies.md). The expressions are for unqualified rows.
 
 const (
+	// OnDependencies is the blocked_on of a new blocked job.
+	OnDependencies = "dependencies"
 	// Blocked is true of a job that is blocked, or was when it ended.
-	Blocked = `(NOT sealed AND seal_by BETWEEN ` + blockedFrom + ` AND ` + blockedTo + `)`
+	Blocked = `(blocked_on IS NOT NULL)`
+	// AllBlocked selects the live blocked jobs, unless they are ending. It is a range of jobs_unsealed.
+	AllBlocked = `(NOT sealed AND closing IS NULL AND blocked_on IS NOT NULL)`
 	// BlockedBelow selects the blocked children, unless they are ending, of the id that follows it. It matches jobs_blocked and no other
 	// index, which the planner might prefer after an analysis that found no blocked jobs.
 	BlockedBelow = Blocked + ` AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = `
 	// ShownRound is the round as users see it: 0 for a blocked job that will not start as a finalizer.
 	ShownRound = `CASE WHEN ` + BlockedLeaf + ` THEN 0 ELSE round END`
 	// Open is true of a live job that takes more children, or a signal. It is a range of jobs_unsealed.
-	Open = `(NOT sealed AND closing IS NULL AND seal_by <= ` + blockedFrom + `)`
+	Open = `(NOT sealed AND closing IS NULL AND blocked_on IS NULL)`
+	// BySealDeadline sorts [Open] jobs in the order of that index. The planner does not see that their blocked_on is constant.
+	BySealDeadline = `ORDER BY blocked_on, seal_by`
 	// AwaitsDecryption is true of a blocked job that waits for a process that can read the result of a condition. It is a range of jobs_unsealed.
-	AwaitsDecryption = `(NOT sealed AND closing IS NULL AND seal_by > ` + blockedFrom + ` AND seal_by <= ` + upgradeDeadline + `)`
+	AwaitsDecryption = `(NOT sealed AND closing IS NULL AND blocked_on = 'decryption')`
 	// EvaluatedSoon is true for a step that has just begun to wait for its encrypted condition. After that, no process seems to have the key.
 	EvaluatedSoon = `(` + AwaitsDecryption + ` AND age_from > now() - interval '30 seconds') IS TRUE`
 	// Watched is the key of the one dependency whose end makes the triggers look at a blocked job. It follows parent_id in jobs_blocked.

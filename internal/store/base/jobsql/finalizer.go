@@ -29,8 +29,8 @@ const (
 )
 
 const (
-	// TimeToSeal is the time that an open job was given to be sealed, from its insert, latest attempt or restore.
-	TimeToSeal = `greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute')`
+	// TimeToSeal is the time that an open job was given to be sealed, from its insert, latest attempt or restore. It is NULL without a deadline.
+	TimeToSeal = `CASE WHEN seal_by IS NOT NULL THEN greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute') END`
 	// ExtendedSealBy is the seal deadline of an open job that is released now. It is capped because TimeToSeal includes
 	// earlier extensions.
 	ExtendedSealBy = `greatest(seal_by, now() + least(` + TimeToSeal + `, interval '1 day'))`
@@ -40,7 +40,7 @@ const (
 	// age_from moves too, so that TimeToSeal remains that timeout.
 	AfterHold = `hold_below = false, parked = false,
 		age_from = CASE WHEN ` + isSignalStep + ` THEN statement_timestamp() ELSE age_from END,
-		seal_by = CASE WHEN sealed THEN seal_by WHEN ` + isSignalStep + ` THEN statement_timestamp() + ` + TimeToSeal + `
+		seal_by = CASE WHEN sealed OR seal_by IS NULL THEN seal_by WHEN ` + isSignalStep + ` THEN statement_timestamp() + ` + TimeToSeal + `
 			ELSE ` + ExtendedSealBy + ` END`
 
 	isSignalStep = `kind = '` + tree.SignalKind + `'`

@@ -96,7 +96,7 @@ var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
 	headsSQL("queue", `state = 'scheduled' AND NOT held`, "run_at, id", "run_at <= now() OR circuit IS NOT NULL"),
 	headsSQL("limit_key", `limit_key IS NOT NULL AND parked AND NOT held AND NOT followed`, "queue, "+claimOrder, "group_key IS NULL"),
 	firstSQL(`group_key IS NOT NULL AND parked ORDER BY group_key, id DESC`, "NOT held", "$2::integer"),
-	firstSQL(jobsql.Open+` ORDER BY seal_by`, `NOT held AND kind <> '`+tree.SignalKind+`'`, "$2::integer"),
+	firstSQL(jobsql.Open+` `+jobsql.BySealDeadline, `NOT held AND kind <> '`+tree.SignalKind+`'`, "$2::integer"),
 	firstSQL(jobsql.AwaitsDecryption+` AND NOT `+jobsql.EvaluatedSoon+` ORDER BY seal_by`, "NOT held", "$2::integer"),
 	firstSQL(`true ORDER BY id`, unindexed, "$2::integer"),
 	firstSQL(`id >= (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) ORDER BY id DESC`, unindexed, "$2::integer"),

@@ -120,7 +120,7 @@ func TestStatusListsJobsBehindEncryptedConditionsAndTreeLimits(t *testing.T) {
 	k := storetest.New(t)
 	k.Exec(addWorker)
 	addJobs(k, 3, "q", "k", time.Hour)
-	k.Exec(`UPDATE coppice.jobs SET state = 'waiting', round = 1, sealed = false, seal_by = '2205-01-01Z' WHERE id = 1;
+	k.Exec(`UPDATE coppice.jobs SET state = 'waiting', round = 1, sealed = false, blocked_on = 'decryption' WHERE id = 1;
 		UPDATE coppice.jobs SET limit_key = ' ', tree_limit = 1, parked = true, tree_parked = true, followed = id = 2 WHERE id > 1`)
 	requireProblems(t, k, "encrypted_condition/ q 1 true", "backlog/tree_limit q 2 true")
 	k.Exec(`DELETE FROM coppice.jobs`) // they lack the rest of their trees

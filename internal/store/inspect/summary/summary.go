@@ -122,8 +122,8 @@ const (
 
 	// signalsSQL reads the first entries of jobs_unsealed.
 	signalsSQL = `SELECT count(*) FILTER (WHERE waits AND n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
-		SELECT queue, ` + signals.Waits + ` AS waits, row_number() OVER (ORDER BY seal_by ROWS UNBOUNDED PRECEDING) AS n FROM {s}.jobs
-		WHERE ` + jobsql.Open + ` ORDER BY seal_by LIMIT $2::integer + 1) o`
+		SELECT queue, ` + signals.Waits + ` AS waits, row_number() OVER (` + jobsql.BySealDeadline + ` ROWS UNBOUNDED PRECEDING) AS n FROM {s}.jobs
+		WHERE ` + jobsql.Open + ` ` + jobsql.BySealDeadline + ` LIMIT $2::integer + 1) o`
 
 	// incompleteSQL reads the newest finished roots, using each partition's history_roots. Older ones are assumed to have
 	// finished more than a day ago if the last of these did.

@@ -58,7 +58,7 @@ const (
 		AND NOT c.continue_on_failure AND c.on_overlap IN ('skip', 'queue', 'wait') ORDER BY starts_at LIMIT 1)`
 
 	jobColumns = `id, child_key, kind, queue, state, held, hold_below, meta, pending, dead,
-		(dead > 0 AND stalled_at IS NOT NULL) AS stalled, ` + jobsql.Blocked + ` IS TRUE AS blocked, ` + signals.NameSQL + ` AS signal`
+		(dead > 0 AND stalled_at IS NOT NULL) AS stalled, ` + jobsql.Blocked + ` AS blocked, ` + signals.NameSQL + ` AS signal`
 	liveJobs  = `SELECT ` + jobColumns + `, false AS failed_fast, false AS undecided FROM {s}.jobs WHERE `
 	deadJobs  = `SELECT ` + jobColumns + `, reason = 'fail_fast' AS failed_fast, effect IS NOT NULL AS undecided FROM {s}.dead_jobs WHERE `
 	belowRoot = `root_id = u.root AND parent_id BETWEEN u.root AND u.root ORDER BY parent_id, id LIMIT 5000`

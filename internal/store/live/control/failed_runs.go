@@ -14,7 +14,7 @@ import (
 const HasWork = `(state <> 'waiting' OR closing IS NOT NULL OR (stalled_at IS NULL AND ` + jobsql.Open + `) OR ` + jobsql.AwaitsDecryption + `)`
 
 // WorkColumns are the columns that [HasWork] reads. A subquery with all columns of jobs takes much longer to plan.
-const WorkColumns = `state, closing, stalled_at, sealed, seal_by`
+const WorkColumns = `state, closing, stalled_at, sealed, blocked_on`
 
 // lacksWork is true if no live job of a tree has work. It uses jobs_pkey and jobs_tree.
 func lacksWork(root string) string {

@@ -47,7 +47,7 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (storetype.Sw
 // nothingToSweepSQL reads at most $1 rows with each search, using jobs_deadline, jobs_unsealed and jobs_closing, without locks.
 const nothingToSweepSQL = `SELECT coalesce(
 	(SELECT id FROM {s}.jobs WHERE deadline_at <= now() AND closing IS NULL ORDER BY deadline_at LIMIT $1::integer),
-	(` + openTooLong + ` ORDER BY seal_by LIMIT $1::integer),
+	(` + openTooLong + earliest + `),
 	(SELECT id FROM {s}.jobs WHERE ` + jobsql.AwaitsDecryption + ` ORDER BY seal_by LIMIT $1::integer),
 	(SELECT id FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > 0 ORDER BY root_id LIMIT $1::integer)) IS NULL`
 
@@ -64,7 +64,7 @@ func Overdue(ctx context.Context, db *pgdb.DB, limit int) (cancelled, dying []in
 		return nil, nil, err
 	}
 	dying, err = db.QueryIDs(ctx, openTooLong+` AND NOT `+isSkippable+`
-		AND (deadline_at <= now()) IS NOT TRUE ORDER BY seal_by LIMIT $1::integer`, limit)
+		AND (deadline_at <= now()) IS NOT TRUE`+earliest, limit)
 	return cancelled, dying, err
 }
 
@@ -94,11 +94,12 @@ var overdueSQL = `SELECT id FROM {s}.jobs r WHERE deadline_at <= now() AND closi
 
 const (
 	// The next three use jobs_unsealed. They skip held jobs, whose time restarts when they are released.
-	unsealedSQL    = openTooLong + ` AND NOT ` + isSignalStep + ` ORDER BY seal_by LIMIT $1::integer`
-	unsignalledSQL = openTooLong + ` AND ` + isSignalStep + ` AND skip_on_timeout IS NOT TRUE ORDER BY seal_by LIMIT $1::integer`
-	skippableSQL   = openTooLong + ` AND ` + isSkippable + ` ORDER BY seal_by LIMIT $1::integer`
+	unsealedSQL    = openTooLong + ` AND NOT ` + isSignalStep + earliest
+	unsignalledSQL = openTooLong + ` AND ` + isSignalStep + ` AND skip_on_timeout IS NOT TRUE` + earliest
+	skippableSQL   = openTooLong + ` AND ` + isSkippable + earliest
 
-	openTooLong  = `SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held`
+	openTooLong  = `SELECT id FROM {s}.jobs WHERE ` + jobsql.Open + ` AND seal_by <= now() AND NOT held`
+	earliest     = ` ` + jobsql.BySealDeadline + ` LIMIT $1::integer`
 	isSignalStep = `(kind = '` + tree.SignalKind + `' AND pending = 0)`
 	isSkippable  = `(` + isSignalStep + ` AND skip_on_timeout IS TRUE)`
 )

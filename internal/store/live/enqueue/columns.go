@@ -20,8 +20,9 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 	defaulted("round", "integer", 0, (*newJob).round).notReplaced(),
 	computed("held", `n.held IS TRUE`, unless(false, (*newJob).held), sparse("held", "boolean", (*newJob).held)).notReplaced(),
 	computed("hold_below", `n.held IS TRUE`, unless(false, (*newJob).held)).notReplaced(),
-	timeAfter("seal_by", "seal_ms", func(j *newJob) time.Duration { return openFor(j.Spec) }).notReplaced(),
-	computed("sealed", `n.seal_ms IS NULL`, unless(true, func(j *newJob) bool { return openFor(j.Spec) == 0 })).notReplaced(),
+	timeAfter("seal_by", "seal_ms", func(j *newJob) time.Duration { return sealTimeout(j.Spec) }).notReplaced(),
+	computed("sealed", `NOT `+unsealed, unless(true, func(j *newJob) bool { return isSealed(j.Spec) })).notReplaced(),
+	nullable("blocked_on", "text", func(j *newJob) *string { return blockedOn(j.Spec) }).notReplaced(),
 
 	// What it does. A replaced job keeps its tick, and a child its inputs and what it inherited unless the spec has its own.
 	mandatory("kind", "text", func(j *newJob) string { return j.Kind }),
@@ -41,7 +42,7 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 	mandatory("queue", "text", func(j *newJob) string { return j.Queue }),
 	computed("priority", `n.priority`, unless(0, func(j *newJob) int16 { return int16(j.Priority) }),
 		dense("priority", "integer", func(j *newJob) int32 { return int32(j.Priority) })),
-	computed("state", `CASE WHEN n.pending > 0 OR n.seal_ms IS NOT NULL THEN 'waiting' `+readyOrScheduled,
+	computed("state", `CASE WHEN n.pending > 0 OR `+unsealed+` THEN 'waiting' `+readyOrScheduled,
 		always(func(j *newJob) string { return string(j.state()) })).replacedBy(`CASE WHEN j.state = 'waiting' THEN j.state ` + readyOrScheduled),
 	computed("run_at", `greatest(n.due_at, `+millisLater("delay_ms")+`, now())`,
 		copier{needed: (*newJob).isDelayed, value: func(j *newJob) any { return j.runAt() }}, sparse("due_at", "timestamptz", (*newJob).dueAt),
@@ -68,6 +69,9 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 		sparse("skip_on_timeout", "boolean", func(j *newJob) bool { return j.SkipOnTimeout })),
 	nullable("keep_ms", "bigint", (*newJob).keepMillis),
 }
+
+// unsealed is the opposite of [isSealed], for the row n.
+const unsealed = `(n.seal_ms IS NOT NULL OR n.blocked_on IS NOT NULL OR n.kind = '` + tree.SignalKind + `')`
 
 const readyOrScheduled = `WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END`
 

@@ -82,7 +82,7 @@ func (j *newJob) isDelayed() bool { return j.runAt().After(j.clock.txStart) }
 
 func (j *newJob) state() tree.State {
 	switch {
-	case j.Children > 0 || openFor(j.Spec) > 0:
+	case j.Children > 0 || !isSealed(j.Spec):
 		return tree.Waiting
 	case j.isDelayed():
 		return tree.Scheduled

@@ -10,12 +10,22 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// openFor returns the time to a new job's seal deadline, or 0 if it is sealed.
-func openFor(s *tree.Spec) time.Duration {
-	if s.Blocked() {
-		return jobsql.BlockedFor
+// isSealed reports whether a new job waits for nothing but its children.
+func isSealed(s *tree.Spec) bool { return s.SealBy == 0 && !s.Blocked() }
+
+// sealTimeout returns the time to a new job's seal deadline, or 0 if it has none. A blocked job gets its own when it is unblocked.
+func sealTimeout(s *tree.Spec) time.Duration {
+	if s.Blocked() || s.Kind == tree.SignalKind && s.SealBy == tree.MaxDuration {
+		return 0
 	}
 	return s.SealBy
+}
+
+func blockedOn(s *tree.Spec) *string {
+	if s.Blocked() {
+		return new(jobsql.OnDependencies)
+	}
+	return nil
 }
 
 // firstDependent returns the index of the first root of a fan-out that has dependencies, or -1.

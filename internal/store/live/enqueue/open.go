@@ -167,7 +167,7 @@ func rootIDs(plan *tree.Plan, in *insertion) (ids []tree.ID) {
 
 // parentColumns are the columns that readOpenParent reads.
 var parentColumns = `root_id, round, hold_below, ` + parentBulk + `, state, sealed, coalesce(closing, ''),
-	kind = '` + tree.SignalKind + `' OR ` + jobsql.Blocked + ` IS TRUE, round = 1 AND ` + jobsql.NeverRan + `, ` + inheritedColumns
+	kind = '` + tree.SignalKind + `' OR ` + jobsql.Blocked + `, round = 1 AND ` + jobsql.NeverRan + `, ` + inheritedColumns
 
 // inheritedColumns are a parent's inheritedMeta and tree limit, and the children that it requires.
 var inheritedColumns = jobsql.MetaToInherit + `,

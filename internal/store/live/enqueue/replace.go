@@ -29,7 +29,7 @@ const lockReplacedSQL = `WITH RECURSIVE wanted AS (
 	SELECT id, false AS is_parent FROM (` + replaceableSQL + ` UNION ALL SELECT unnest($2::bigint[]) OFFSET 0) h
 	UNION
 	SELECT j.parent_id, true FROM wanted w
-	CROSS JOIN LATERAL (SELECT parent_id, sealed, seal_by FROM {s}.jobs WHERE id = w.id OFFSET 0) j WHERE ` + jobsql.Blocked + `
+	CROSS JOIN LATERAL (SELECT parent_id, blocked_on FROM {s}.jobs WHERE id = w.id OFFSET 0) j WHERE ` + jobsql.Blocked + `
 )
 SELECT u.id, l.id IS NOT NULL FROM (SELECT * FROM wanted ORDER BY id) u
 LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND (u.is_parent OR ` + replaceable + `) FOR UPDATE) l ON true`

@@ -26,7 +26,7 @@ UPDATE {s}.jobs p SET sealed = true, seal_by = NULL,
 	state = CASE WHEN NOT ` + jobsql.CanFinalizeIfSealed + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 FROM (SELECT 0 AS n, 0 AS dead) m
 WHERE p.id = $1::bigint AND p.state = 'waiting' AND p.sealed IS NOT TRUE AND p.closing IS NULL AND p.kind <> '` + tree.SignalKind + `'
-		AND ` + jobsql.Blocked + ` IS NOT TRUE
+		AND NOT ` + jobsql.Blocked + `
 RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.closing IS NOT NULL THEN p.root_id ELSE 0 END`
 
 // SealResult is the result of a seal.
@@ -126,7 +126,7 @@ func KeepOpen(ctx context.Context, db *pgdb.DB, parent tree.ID, d time.Duration)
 	err := db.Retry(ctx, pgdb.RetryLockTimeouts, func() error {
 		var id int64
 		err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(`
-			UPDATE {s}.jobs SET seal_by = greatest(seal_by, now() + $2::bigint * interval '1 millisecond')
+			UPDATE {s}.jobs SET seal_by = CASE WHEN seal_by IS NOT NULL THEN greatest(seal_by, now() + $2::bigint * interval '1 millisecond') END
 			WHERE id = $1::bigint AND state = 'waiting' AND sealed IS NOT TRUE AND closing IS NULL RETURNING id`),
 			[]any{int64(parent), pgdb.MillisUp(d)}, pgdb.ScanTxRow(&id))
 		if err != nil || id != 0 {

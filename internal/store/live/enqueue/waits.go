@@ -40,7 +40,7 @@ SELECT FROM {s}.jobs r JOIN {s}.jobs j ON j.group_key = r.group_key AND j.closin
 // needsRunningSQL finds a step that depends on job $1 or on one of its ancestors, and that is job $2 or holds it back in their
 // group. It uses jobs_pkey and the indexes of groups, and takes no locks.
 const needsRunningSQL = `
-SELECT FROM (SELECT id, group_key, sealed, seal_by FROM {s}.jobs WHERE id = $2::bigint AND num_nulls(closing) = 1 OFFSET 0) j
+SELECT FROM (SELECT id, group_key, blocked_on FROM {s}.jobs WHERE id = $2::bigint AND num_nulls(closing) = 1 OFFSET 0) j
 CROSS JOIN LATERAL (SELECT CASE WHEN ` + jobsql.Blocked + ` THEN j.id ELSE (SELECT f.id ` + jobsql.FromGroupHead + `) END AS id OFFSET 0) step
 WHERE CASE WHEN step.id IS NOT NULL
 	THEN ARRAY(SELECT job FROM {s}.live_dependencies({name}, step.id)) && {s}.job_path({name}, $1::bigint) END`

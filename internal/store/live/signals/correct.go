@@ -27,7 +27,7 @@ const readersSQL = `WITH RECURSIVE readers AS (
 	WHERE ` + jobsql.HasInputs + ` AND NOT ` + jobsql.Blocked + ` AND NOT ` + isStep + ` AND (p.key IS NULL OR p.key = ANY (` + jobsql.After + `))
 )`
 
-const readerColumns = `id, kind, state, attempt, round, steps, effect, meta, sealed, seal_by`
+const readerColumns = `id, kind, state, attempt, round, steps, effect, meta, blocked_on`
 
 // correctableSQL returns the payload of the completed step $1, if its parent $2 or a reader has failed on it: that job is not
 // running and its last error is that of decoding this payload, or it died in the step's round before any once-only effect and

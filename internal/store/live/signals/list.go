@@ -27,13 +27,13 @@ type Filter struct {
 }
 
 // Waits is true of a live job that waits for a signal.
-const Waits = isStep + ` AND NOT sealed AND closing IS NULL AND NOT ` + jobsql.Blocked
+const Waits = isStep + ` AND ` + jobsql.Open
 
 // NameSQL is the name of the signal that a job waits for, or the empty string.
 const NameSQL = `CASE WHEN ` + isStep + ` THEN coalesce(` + nameOf + `, '') ELSE '' END`
 
-// TimesOut is true of a waiting step whose timeout is running. One without a timeout has [tree.MaxDuration].
-const TimesOut = `NOT held AND isfinite(seal_by) AND seal_by < greatest(created_at, age_from) + interval ` + jobsql.NoSignalTimeout
+// TimesOut is true of a waiting step whose timeout is running.
+const TimesOut = `NOT held AND isfinite(seal_by)`
 
 // smallTree is the number of live jobs up to which a tree is read instead of all open jobs.
 const smallTree = 2_000

@@ -84,9 +84,9 @@ func IdentityOf(ctx context.Context, db *pgdb.DB, root tree.ID) (standing.Identi
 
 // ownStepsSQL reads the live and dead root $1, and its steps. It uses the primary keys and the indexes of trees, without locks.
 const ownStepsSQL = `SELECT CASE WHEN id = $1::bigint THEN '' ELSE coalesce(child_key, kind) END, coalesce(once_repeat_at, 'epoch'), round > 0 AND NOT blocked
-	FROM (SELECT id, child_key, kind, once_repeat_at, round, ` + jobsql.Blocked + ` IS TRUE AS blocked FROM {s}.jobs
+	FROM (SELECT id, child_key, kind, once_repeat_at, round, ` + jobsql.Blocked + ` AS blocked FROM {s}.jobs
 			WHERE id = ANY ($1::bigint || ARRAY(SELECT id FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id = $1::bigint))
-		UNION ALL SELECT id, child_key, kind, once_repeat_at, round, ` + jobsql.Blocked + ` IS TRUE FROM {s}.dead_jobs
+		UNION ALL SELECT id, child_key, kind, once_repeat_at, round, ` + jobsql.Blocked + ` FROM {s}.dead_jobs
 			WHERE id = ANY ($1::bigint || ARRAY(SELECT id FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id = $1::bigint))) j`
 
 // readOwnSteps adds what the jobs of a tree that goes on already have. One that was inserted to be repeated still is. One that has listed

@@ -42,7 +42,7 @@ const (
 
 	// onHold is true if job j is held, or waits in a tree that has both blocked steps and a held job. Otherwise a wait would not
 	// end while a dependency is held.
-	onHold = `(j.held OR j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL)
+	onHold = `(j.held OR j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.AllBlocked + `)
 		AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE held AND parent_id IS NOT NULL))`
 
 	// countOutcomesSQL counts the outcomes, unless they are final, in one snapshot and without locks. It uses dead_jobs_bulk,

@@ -17,7 +17,7 @@ const dependentsSQL = `WITH RECURSIVE path AS (
 				SELECT id, parent_id, child_key, bulk_id FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
 			UNION ALL SELECT id, parent_id, child_key, bulk_id FROM {s}.jobs WHERE id = ANY ($3::bigint[])
 		) restored WHERE bulk_id = $1::bigint
-			AND (SELECT true FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL ORDER BY seal_by DESC LIMIT 1)
+			AND (SELECT true FROM {s}.jobs WHERE ` + jobsql.AllBlocked + ` ORDER BY blocked_on LIMIT 1)
 		UNION
 		SELECT p.* FROM path CROSS JOIN LATERAL (SELECT id, parent_id, child_key FROM {s}.jobs WHERE id = path.parent_id OFFSET 0) p
 	), blocked AS MATERIALIZED (

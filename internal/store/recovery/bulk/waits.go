@@ -12,7 +12,7 @@ import (
 
 // waitingSteps selects the steps that wait for a signal. It reads all of jobs_unsealed.
 const waitingSteps = `SELECT id, root_id, parent_id, bulk_id, ` + signals.NameSQL + ` AS name FROM {s}.jobs
-	WHERE ` + signals.Waits + ` AND seal_by IS NOT NULL OFFSET 0`
+	WHERE ` + signals.Waits + ` OFFSET 0`
 
 // awaitingSQL defines awaiting: the jobs of bulk operation $1 that cannot end before a signal, each with the steps at or below
 // it. A blocked job counts if its tree has such a step. It climbs by jobs_pkey, and reads all blocked jobs (jobs_unsealed).
@@ -22,7 +22,7 @@ const awaitingSQL = `awaiting AS MATERIALIZED (
 			SELECT id AS step, name, id, parent_id, bulk_id FROM steps
 			UNION ALL
 			SELECT s.id, s.name, j.id, j.parent_id, j.bulk_id FROM (SELECT DISTINCT ON (root_id) * FROM steps ORDER BY root_id, id) s
-			JOIN {s}.jobs j USING (root_id) WHERE ` + jobsql.Blocked + ` AND j.closing IS NULL AND j.bulk_id = $1::bigint
+			JOIN {s}.jobs j USING (root_id) WHERE ` + jobsql.AllBlocked + ` AND j.bulk_id = $1::bigint
 			UNION
 			SELECT c.step, c.name, p.* FROM path c
 			CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs p WHERE p.id = c.parent_id OFFSET 0) p

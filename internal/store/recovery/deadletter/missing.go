@@ -22,7 +22,7 @@ type leftParent struct {
 var leftParentsSQL = `SELECT p.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
 	SELECT id, root_id, queue, state <> 'waiting', closing IS NOT DISTINCT FROM 'cancelled' AND ` + jobsql.MissingChild("j") + ` IS NOT NULL
 		OR (SELECT true FROM {s}.jobs c WHERE c.root_id = j.root_id AND c.closing IS NOT NULL
-			AND c.parent_id + 0 = j.id AND ` + jobsql.Blocked + ` IS TRUE LIMIT 1) IS TRUE
+			AND c.parent_id + 0 = j.id AND ` + jobsql.Blocked + ` LIMIT 1) IS TRUE
 	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) p`
 
 // eachLeftParent visits the parents that are live. The statement that removed their children cannot return their state, because

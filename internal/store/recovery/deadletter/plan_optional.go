@@ -23,7 +23,7 @@ type OptionalStep struct {
 // Few trees have such a step. The CASE and the last OFFSET keep the server from reading the root and the history of the others.
 var optionalSQL = sync.OnceValue(func() statement {
 	const steps = ` WHERE root_id = u.root_id AND parent_id BETWEEN u.root_id AND u.root_id AND `
-	const unblocked = jobsql.Blocked + ` IS NOT TRUE`
+	const unblocked = `NOT ` + jobsql.Blocked
 	return named(`WITH RECURSIVE ` + pickedSQL + `, above(id) AS (
 	SELECT unnest(ARRAY[id, parent_id]) FROM subtree UNION SELECT (SELECT parent_id FROM {s}.jobs WHERE id = above.id) FROM above
 )

@@ -40,9 +40,9 @@ const usedSQL = `WITH siblings AS MATERIALIZED (
 				(SELECT max(finished_at) FILTER (WHERE kind = '` + tree.SignalKind + `' AND state = 'completed' AND skipped IS NOT TRUE)
 				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id)) AS signalled_at,
 			(SELECT jsonb_object_agg(k.key, true) FROM (
-				SELECT meta, sealed, seal_by FROM {s}.jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
-				UNION ALL SELECT meta, sealed, seal_by FROM {s}.dead_jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
-				UNION ALL SELECT meta, sealed OR (skipped AND actor IS NULL), seal_by
+				SELECT meta, blocked_on FROM {s}.jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
+				UNION ALL SELECT meta, blocked_on FROM {s}.dead_jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
+				UNION ALL SELECT meta, CASE WHEN NOT skipped OR actor IS NOT NULL THEN blocked_on END
 				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id OFFSET 0
 			) d, unnest(` + jobsql.After + `) AS k(key) WHERE s.keyed AND NOT ` + jobsql.Blocked + `) AS inputs
 		FROM siblings s

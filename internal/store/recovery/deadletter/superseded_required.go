@@ -53,7 +53,7 @@ var workBelowSQL = `WITH RECURSIVE below AS (
 		UNION ALL
 		SELECT b.top, c.id, b.root_id, c.round > 0, CASE WHEN c.bulk_id = $2::bigint THEN 'earlier' ELSE c.work END, b.retried
 		FROM below b CROSS JOIN LATERAL (
-			SELECT id, round, bulk_id, CASE WHEN pending + dead = 0 AND (` + jobsql.Blocked + `) IS NOT TRUE THEN 'dead' END AS work
+			SELECT id, round, bulk_id, CASE WHEN pending + dead = 0 AND NOT ` + jobsql.Blocked + ` THEN 'dead' END AS work
 			FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id = b.id
 			UNION ALL SELECT id, round, bulk_id, CASE WHEN b.retried AND state <> 'waiting' AND closing IS NULL THEN 'live' END
 			FROM {s}.jobs WHERE root_id = b.root_id AND parent_id = b.id

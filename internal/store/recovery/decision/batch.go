@@ -68,7 +68,7 @@ func (b *batch) read(ctx context.Context, table string, ids []int64) error {
 		&e.id, &e.root, &e.parent, &e.pending, &e.dead, &e.kind, &e.producer, &e.blocked, &e.encrypted, &e.undecided, &e.onceOnly, &e.parentState,
 	}
 	return b.query(ctx, `SELECT d.id, root_id, coalesce(parent_id, 0), pending, dead, kind,
-		`+jobsql.IsProducer+`, `+jobsql.Blocked+` IS TRUE, `+jobsql.KeyOf("args")+` IS NOT NULL, `+deadletter.Undecided+`,
+		`+jobsql.IsProducer+`, `+jobsql.Blocked+`, `+jobsql.KeyOf("args")+` IS NOT NULL, `+deadletter.Undecided+`,
 		`+jobsql.HasOnceEffect("d")+`,
 		coalesce((SELECT state FROM {s}.jobs WHERE id = d.parent_id), (SELECT state FROM {s}.dead_jobs WHERE id = d.parent_id), '')`+each(table),
 		pgdb.ScanEach(targets, func() { b.entries = append(b.entries, e) }), ids)

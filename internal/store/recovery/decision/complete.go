@@ -50,7 +50,7 @@ var completeSQL = sync.OnceValue(func() string {
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, result)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
-		"effect": jobsql.NamedEffects, "round": jobsql.ShownRound, "seal_by": `CASE WHEN ` + jobsql.Blocked + ` THEN NULL ELSE seal_by END`,
+		"effect": jobsql.NamedEffects, "round": jobsql.ShownRound, "blocked_on": `NULL`,
 	}) + `, worker_id, app_version, 'completed', ` + latestKey + `, $4::text, result
 		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
 	), deleted_results AS (
@@ -118,7 +118,7 @@ func (b *batch) scheduledEntries() (jobs []gate.Job) {
 // completed. It uses the primary keys and the index of the results' keys. The lock on the parent protects its results.
 const dependenciesMetSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (
 	SELECT ` + jobsql.BlockedLeaf + ` AND NOT (` + jobsql.HasNeeds + `) AND ` + jobsql.Conditions + ` IS NULL
-		AND (SELECT closing IS NULL AND ` + jobsql.Blocked + ` IS NOT TRUE FROM {s}.jobs WHERE id = d.parent_id)
+		AND (SELECT closing IS NULL AND NOT ` + jobsql.Blocked + ` FROM {s}.jobs WHERE id = d.parent_id)
 		AND NOT EXISTS (SELECT FROM unnest(` + jobsql.After + `) AS a(key) WHERE (SELECT outcome FROM {s}.results
 			WHERE parent_id = d.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS DISTINCT FROM 'completed')
 	FROM {s}.dead_jobs d WHERE d.id = u.id)`

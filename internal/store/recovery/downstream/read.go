@@ -265,8 +265,8 @@ var jobsSQL = sync.OnceValue(func() string {
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (
 		` + from("jobs", `'pending' AS state, state <> 'running' AND (round = 0 OR (`+jobsql.BlockedBeforeStart+`) IS TRUE) AS unstarted,
 			false AS has_result`) + `
-		UNION ALL ` + from("dead_jobs", `'dead', `+jobsql.Blocked+` IS TRUE, false`) + `
-		UNION ALL ` + from("history", `state, `+jobsql.Blocked+` IS TRUE, result IS NOT NULL`) + ` OFFSET 0) j ORDER BY u.n, id`
+		UNION ALL ` + from("dead_jobs", `'dead', `+jobsql.Blocked+`, false`) + `
+		UNION ALL ` + from("history", `state, `+jobsql.Blocked+`, result IS NOT NULL`) + ` OFFSET 0) j ORDER BY u.n, id`
 })
 
 func (r *reader) readSteps(ctx context.Context, runs []*run) error {

@@ -34,6 +34,8 @@ type row struct {
 	Cancelled   int32             `json:"cancelled"`
 	Removed     int32             `json:"removed"`
 	SealMillis  int64             `json:"seal_ms,omitzero"`
+	Unsealed    bool              `json:"unsealed,omitzero"`
+	BlockedOn   string            `json:"blocked_on,omitzero"`
 	Checkpoint  bool              `json:"checkpoint,omitzero"`
 	ParentRuns  bool              `json:"parent_runs,omitzero"`
 	Meta        map[string]string `json:"meta,omitempty"` // entries to set
@@ -43,7 +45,7 @@ type row struct {
 // history_id and the primary keys, without locks.
 const sourceRows = `FROM json_to_recordset($1::text::json) AS n(old bigint, claim_seq bigint, id bigint, parent bigint, parent_round integer,
 		depth integer, round integer, pending integer, completed integer, cancelled integer, removed integer, seal_ms bigint,
-		checkpoint boolean, parent_runs boolean, meta json, key text)
+		unsealed boolean, blocked_on text, checkpoint boolean, parent_runs boolean, meta json, key text)
 	CROSS JOIN LATERAL (
 		SELECT ` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped FROM {s}.history WHERE id = n.old
 		UNION ALL SELECT ` + jobsql.JobColumns + `, app_version, 'cancelled', NULL,
@@ -119,10 +121,10 @@ var runSQL = sync.OnceValue(func() string {
 	return `WITH copied AS (
 		INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, state)
 		SELECT ` + newColumns(map[string]string{
-		"run_at": dueAt, "round": `n.round`, "sealed": `n.seal_ms IS NULL`,
+		"run_at": dueAt, "round": `n.round`, "sealed": `n.unsealed IS NULL`, "blocked_on": `n.blocked_on`,
 		"progress": `NULL`, "steps": `NULL`, "checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
 		"round_checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
-	}) + `, CASE WHEN n.pending > 0 OR n.seal_ms IS NOT NULL THEN 'waiting' WHEN ` + dueAt + ` > now() THEN 'scheduled' ELSE 'ready' END
+	}) + `, CASE WHEN n.pending > 0 OR n.unsealed THEN 'waiting' WHEN ` + dueAt + ` > now() THEN 'scheduled' ELSE 'ready' END
 		` + sourceRows + ` RETURNING 1
 	) SELECT count(*) FROM copied`
 })
@@ -186,6 +188,7 @@ func (j *job) row() row {
 	r := row{
 		Old: j.ID, ClaimSeq: j.claimSeq, ID: n.id, ParentRound: j.parentRound, Depth: j.depth, Round: n.round, Removed: n.removed,
 		SealMillis: n.openMillis, Checkpoint: n.keepsCheckpoint, Key: n.key, Meta: map[string]string{},
+		Unsealed: n.openMillis > 0 || n.blocked,
 	}
 	if n.after != "" {
 		r.Meta[reserved.After] = n.after
@@ -222,19 +225,20 @@ func (j *job) row() row {
 		if j.mustNotRun() { // every copy names the job that was dismissed
 			r.Meta[reserved.ReusedFrom] = cmp.Or(j.copyOf, j.ID).String()
 		}
-		if j.wasBlocked {
-			r.SealMillis = jobsql.BlockedFor.Milliseconds()
-		} else if !j.sealed {
+		if !j.sealed && !j.wasBlocked {
 			r.SealMillis = max(j.openMillis, 0)
 		}
 	case n.blocked:
-		r.Round, r.SealMillis = 1, jobsql.BlockedFor.Milliseconds()
+		r.Round, r.SealMillis, r.BlockedOn = 1, 0, jobsql.OnDependencies
 		if !j.hasInputs { // it was added to an open parent
 			r.Meta[reserved.After] = "[]"
 		}
 		if n.startsAsFinalizer {
 			r.Meta[reserved.OpenMillis] = strconv.FormatInt(n.openMillis, 10)
 		}
+	}
+	if j.Kind == tree.SignalKind && r.SealMillis == tree.MaxDuration.Milliseconds() { // it has no timeout
+		r.SealMillis = 0
 	}
 	return r
 }

@@ -64,7 +64,7 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> '` + reserved.OpenMillis + `')::bigint
 		WHEN NOT sealed AND isfinite(seal_by) THEN (1000 * extract(epoch FROM ` + jobsql.TimeToSeal + `))::bigint END, -1),
-	sealed, ` + jobsql.Blocked + ` IS TRUE, ` + jobsql.HasInputs + `,
+	sealed, ` + jobsql.Blocked + `, ` + jobsql.HasInputs + `,
 	` + jobsql.FannedOut + `, ` + jobsql.NeverRan + ` AND attempt + 1 < max_attempts AND on_lost <> 'dead_letter' AND once_ms IS NULL,
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, ` + jobsql.HasProducerKey + `,

@@ -6,7 +6,7 @@ const (
 	// liveBlocked lists the blocked jobs whose parent is not terminating, and whether that is blocked too.
 	liveBlocked = `(SELECT c.*, p.blocked AS parent_blocked FROM (
 			SELECT id, root_id, parent_id, ` + jobsql.After + ` AS keys, ` + jobsql.Watched + ` AS watched, ` + jobsql.AwaitsDecryption + ` AS encrypted
-			FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) c
+			FROM {s}.jobs WHERE ` + jobsql.AllBlocked + ` OFFSET 0) c
 		CROSS JOIN LATERAL (SELECT ` + jobsql.Blocked + ` AS blocked FROM {s}.jobs WHERE id = c.parent_id AND closing IS NULL OFFSET 0) p)`
 
 	// unfinishedSibling is true if the sibling of c with the key k.key is live or dead. It is a single EXISTS so that it can become

@@ -218,7 +218,7 @@ func signalFields(a *app.App, j *store.JobRow) []term.Field {
 	return []term.Field{
 		{"signal", human.OneLine(name, tree.MaxSignalNameBytes)},
 		{"prompt", app.Indent(prompt)},
-		{"times out", app.TextIf(waits && !j.Held && j.SealBy != nil && j.SealBy.Sub(j.CreatedAt) < tree.MaxDuration/2, human.Time(j.SealBy))},
+		{"times out", app.TextIf(waits && !j.Held && j.SealBy != nil, human.Time(j.SealBy))},
 		{"on timeout", app.TextIf(j.SkipOnTimeout, "skip")},
 		{"to answer", app.TextIf(waits, a.Invocation.Command("signal", "send", j.ID.String())+"\n"+
 			a.Invocation.Command("signal", "reject", j.ID.String()))},

@@ -60,7 +60,7 @@ WITH capacity AS MATERIALIZED (
 	FROM keyed j
 	LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed,
 		f.parked AND f.tree_parked IS NULL AND (f.limit_key IS NULL OR f.followed) AS parked_for_group FROM "coppice".jobs f WHERE f.id = (
-			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f ON true
@@ -73,7 +73,7 @@ WITH capacity AS MATERIALIZED (
 ), parked_heads AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
 	SELECT $1::text, array_agg(DISTINCT j.group_key), '{}' FROM examined j
-	WHERE CASE WHEN j.parked_for_group THEN (SELECT true FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 LIMIT 1) END HAVING count(*) > 0
+	WHERE CASE WHEN j.parked_for_group THEN (SELECT true FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0 LIMIT 1) END HAVING count(*) > 0
 ), limited AS MATERIALIZED (
 	SELECT l.key, l.rate, $8::boolean AND (l.rate IS NOT NULL
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)

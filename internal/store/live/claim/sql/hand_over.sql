@@ -5,7 +5,7 @@ WITH vacated AS MATERIALIZED (
 ), next AS MATERIALIZED (
 	SELECT v.*, ARRAY(
 		SELECT j.id FROM (SELECT f.id FROM (SELECT v.key AS group_key) j CROSS JOIN LATERAL (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
-			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f OFFSET 0) n

@@ -14,7 +14,7 @@ WITH taken AS MATERIALIZED (
 	FROM (SELECT DISTINCT group_key FROM taken, unnest(group_keys) AS group_key WHERE group_key IS NOT NULL) g
 	CROSS JOIN LATERAL (
 		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked FROM "coppice".jobs f WHERE f.id = (
-			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f) h
@@ -33,7 +33,7 @@ WITH taken AS MATERIALIZED (
 	CROSS JOIN LATERAL (
 		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
 			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
-			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1))

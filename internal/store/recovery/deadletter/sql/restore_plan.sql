@@ -22,7 +22,7 @@ WITH RECURSIVE picked AS (
 ), planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
-		p.once_ms, p.dedup_ms, p.parent_id, p.queue, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf, CASE WHEN p.max_attempts = 1 AND (p.reason = 'lost' OR (p.reason IN ('fail_fast', 'by_hand') AND p.attempt > 0 AND p.started_at IS NOT NULL)) THEN (starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
+		p.once_ms, p.dedup_ms, p.parent_id, p.queue, (blocked_on IS NOT NULL) AS blocked, (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf, CASE WHEN p.max_attempts = 1 AND (p.reason = 'lost' OR (p.reason IN ('fail_fast', 'by_hand') AND p.attempt > 0 AND p.started_at IS NOT NULL)) THEN (starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
 		(SELECT kind FROM "coppice".dead_jobs WHERE id = p.root_id), (SELECT kind FROM "coppice".history WHERE id = p.root_id LIMIT 1), ''), 'pipeline:')) ELSE false END AS lost,
 		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $9::text::jsonb) ->> p.id::text)::integer, 0)
@@ -30,7 +30,7 @@ WITH RECURSIVE picked AS (
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($10::bigint[]))) AS open,
 		CASE WHEN $11::boolean AND (SELECT true FROM "coppice".jobs g
 			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id
-			UNION ALL SELECT true FROM "coppice".jobs WHERE group_key = p.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AND id + 0 > p.id LIMIT 1)
+			UNION ALL SELECT true FROM "coppice".jobs WHERE group_key = p.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0 AND id + 0 > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.ctid = b.tid OFFSET 0) p

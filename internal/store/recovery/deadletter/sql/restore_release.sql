@@ -1,8 +1,8 @@
 WITH released AS (
 			UPDATE "coppice".jobs j SET held = false, hold_below = false, parked = false,
 		age_from = CASE WHEN kind = 'coppice.signal' THEN statement_timestamp() ELSE age_from END,
-		seal_by = CASE WHEN sealed THEN seal_by WHEN kind = 'coppice.signal' THEN statement_timestamp() + greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute')
-			ELSE greatest(seal_by, now() + least(greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute'), interval '1 day')) END
+		seal_by = CASE WHEN sealed OR seal_by IS NULL THEN seal_by WHEN kind = 'coppice.signal' THEN statement_timestamp() + CASE WHEN seal_by IS NOT NULL THEN greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute') END
+			ELSE greatest(seal_by, now() + least(CASE WHEN seal_by IS NOT NULL THEN greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute') END, interval '1 day')) END
 			FROM unnest($1::bigint[]) AS u(id) WHERE j.id = ANY (ARRAY[u.id])
 			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (

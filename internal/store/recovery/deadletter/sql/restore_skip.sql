@@ -9,21 +9,21 @@ WITH removed AS (
 	), dependents AS MATERIALIZED (SELECT jsonb_object_agg(key, n) AS counts FROM (
 	SELECT p.parent || ' ' || k.key AS key, count(*) AS n
 	FROM (SELECT DISTINCT root_id, parent_id FROM entries WHERE child_key IS NOT NULL) p(root, parent) CROSS JOIN LATERAL (
-		SELECT meta FROM "coppice".jobs WHERE (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = p.parent
-		UNION ALL SELECT meta FROM "coppice".dead_jobs WHERE root_id = p.root AND parent_id = p.parent AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z')
-		UNION ALL SELECT meta FROM "coppice".dismissed_jobs WHERE root_id = p.root AND parent_id = p.parent AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') OFFSET 0
+		SELECT meta FROM "coppice".jobs WHERE (blocked_on IS NOT NULL) AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = p.parent
+		UNION ALL SELECT meta FROM "coppice".dead_jobs WHERE root_id = p.root AND parent_id = p.parent AND (blocked_on IS NOT NULL)
+		UNION ALL SELECT meta FROM "coppice".dismissed_jobs WHERE root_id = p.root AND parent_id = p.parent AND (blocked_on IS NOT NULL) OFFSET 0
 	) c, unnest(ARRAY(SELECT json_array_elements_text(CASE WHEN (meta::text ~ '[{,] *"coppice[.]after": *"[[]') IS TRUE THEN (meta ->> 'coppice.after')::json END) COLLATE "C")) AS k(key) GROUP BY 1) g), dismissed AS (
 		INSERT INTO "coppice".dismissed_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
-	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, error,
 			dismissed_by, dismissed_why, counted_in_round, parent_started_at, dependents)
 		SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
-	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, error, $7::text, d.note, p.in_round, p.started, coalesce(((SELECT counts FROM dependents) ->> (d.parent_id || ' ' || d.child_key))::integer, 0)
 		FROM entries d LEFT JOIN LATERAL (SELECT round, started_at FROM "coppice".jobs p WHERE id = d.parent_id AND NOT CASE WHEN p.parent_id = p.root_id AND p.dead > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE
@@ -41,10 +41,10 @@ WITH removed AS (
 		INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
-	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, error, actor)
-		SELECT p.id, p.root_id, p.parent_id, p.claim_seq, p.run_at, p.created_at, p.started_at, p.age_from, p.stalled_at, p.deadline_at, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, CASE WHEN protected THEN 315360000000 ELSE p.keep_ms END, p.bulk_id, p.pending, p.completed, 0, p.cancelled + p.dead, p.removed, p.attempt, p.max_attempts, p.lost, p.snoozes, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.held, p.hold_below, p.queue, p.kind, p.on_dead, p.on_lost, p.closing, p.closing_by, p.closing_why, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, CASE WHEN strpos(meta::text, '"coppice.early.') > 0 THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END, p.once_ms, p.once_key, p.once_decided_at, p.once_repeat_at, p.skip_on_timeout, p.tree_limit, p.tree_level, p.checkpoint, p.round_checkpoint, p.steps, p.args,
+		SELECT p.id, p.root_id, p.parent_id, p.claim_seq, p.run_at, p.created_at, p.started_at, p.age_from, p.stalled_at, p.deadline_at, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, CASE WHEN protected THEN 315360000000 ELSE p.keep_ms END, p.bulk_id, p.pending, p.completed, 0, p.cancelled + p.dead, p.removed, p.attempt, p.max_attempts, p.lost, p.snoozes, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.blocked_on, p.held, p.hold_below, p.queue, p.kind, p.on_dead, p.on_lost, p.closing, p.closing_by, p.closing_why, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, CASE WHEN strpos(meta::text, '"coppice.early.') > 0 THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END, p.once_ms, p.once_key, p.once_decided_at, p.once_repeat_at, p.skip_on_timeout, p.tree_limit, p.tree_level, p.checkpoint, p.round_checkpoint, p.steps, p.args,
 			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN 'dismissed: ' ELSE '' END || note, $7::text
 		FROM removed p WHERE protected OR CASE WHEN keep_ms IS NULL
 			THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = p.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
