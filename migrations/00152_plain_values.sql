@@ -211,6 +211,10 @@ CREATE INDEX jobs_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs
 CREATE INDEX jobs_group_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key, root_id, id)
   WHERE group_key IS NOT NULL AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0;
 
+-- Only the beginning of its error showed that a cancelled job was dismissed.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD dismissed boolean;
+UPDATE "${COPPICE_SCHEMA:-coppice}".history SET dismissed = true WHERE state = 'cancelled' AND starts_with(error, 'dismissed: ');
+
 -- (end of: blocked jobs.)
 
 
@@ -955,6 +959,152 @@ BEGIN
     END LOOP;
   END CASE;
   RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_step(run "${COPPICE_SCHEMA:-coppice}".period_runs, job bigint, change "${COPPICE_SCHEMA:-coppice}".period_changes) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  j record;
+  source period_steps;
+BEGIN
+  SELECT * INTO j FROM (
+    SELECT 'pending' AS state, false AS by_operator, NULL::timestamptz AS started_at, NULL::timestamptz AS ended_at,
+      pending + completed + dead + cancelled + removed AS children, dead, NULL::bigint AS copy_of, false AS has_result,
+      false AS skipped_as_once FROM jobs WHERE id = job
+    UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL, false, false
+    FROM dead_jobs WHERE id = job
+    UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN dismissed THEN 'dismissed' ELSE state END,
+      state = 'completed' AND actor IS NOT NULL AND (skipped OR kind <> 'coppice.signal'), started_at, finished_at,
+      pending + completed + dead + cancelled + removed, dead,
+      substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint, result IS NOT NULL,
+      (skipped AND once_ms = 0) IS TRUE -- it may have become once-only after its run started
+    FROM history WHERE id = job
+    UNION ALL SELECT _outcome_without_history(run.root_id, job, change.left_as), change.by_operator IS TRUE, change.started_at,
+      CASE WHEN change.left_as IS NOT NULL THEN statement_timestamp() END, coalesce(change.children, 0), coalesce(change.dead, 0), NULL,
+      (SELECT value IS NOT NULL FROM results WHERE parent_id = run.root_id AND child_id = job), false
+    WHERE change.left_as IS DISTINCT FROM 'dead' -- deleting a dead letter does not change how the step ended
+  ) found_in LIMIT 1;
+  IF j.state IS NULL THEN
+    UPDATE period_steps SET state = 'ended' WHERE root_id = run.root_id AND job_id = job AND state IN ('pending', 'stalled');
+    RETURN;
+  ELSIF j.copy_of IS NOT NULL THEN
+    SELECT * INTO source FROM period_steps WHERE root_id = run.rerun_of AND job_id = j.copy_of AND state = j.state;
+    IF NOT FOUND AND j.state = 'completed' THEN -- a repair may take the result that stands from any run of the period
+      SELECT s.* INTO source FROM period_runs o
+      CROSS JOIN LATERAL (SELECT * FROM period_steps WHERE root_id = o.root_id AND job_id = j.copy_of AND state = j.state OFFSET 0) s
+      WHERE (o.schedule, o.starts_at, o.position, o.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+    END IF;
+    j.dead := greatest(j.dead, source.failed_children); -- the copy of a dead child is cancelled, but its work is still missing
+    IF FOUND AND j.state = 'completed' AND NOT j.has_result THEN -- the copy may be of a job that had expired
+      j.has_result := coalesce(source.has_result, NOT EXISTS (SELECT FROM history WHERE id = j.copy_of));
+      j.children := greatest(j.children, source.children);
+    END IF;
+  ELSIF j.children > 0 AND j.state <> 'pending' THEN -- its own start is only that of its roll-up
+    j.started_at := least(j.started_at, (SELECT min(started_at) FROM (
+      SELECT started_at FROM history WHERE root_id = run.root_id AND parent_id BETWEEN job AND job ORDER BY parent_id, id LIMIT 8) c));
+  END IF;
+  UPDATE period_steps SET state = j.state, by_operator = j.by_operator, reused = j.copy_of IS NOT NULL, children = j.children,
+    failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at),
+    has_result = j.has_result, once = once OR j.skipped_as_once, dependencies = coalesce(dependencies, source.dependencies),
+    conditions = coalesce(conditions, source.conditions), ran_in = CASE WHEN j.copy_of IS NOT NULL THEN source.ran_in
+      WHEN j.state = 'completed' OR (j.started_at IS NOT NULL AND j.state <> 'skipped') THEN run.root_id ELSE ran_in END
+  WHERE root_id = run.root_id AND job_id = job;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_run(run "${COPPICE_SCHEMA:-coppice}".period_runs, changes "${COPPICE_SCHEMA:-coppice}".period_changes[]) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  root bigint := run.root_id;
+  was period_runs;
+  change period_changes;
+  of_root period_changes;
+  takes_over boolean := false;
+  why text;
+  previous bigint;
+  current_root bigint;
+  stands period_runs;
+  lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
+BEGIN
+  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
+  WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
+  SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  run := was;
+  IF EXISTS (SELECT FROM unnest(changes) c WHERE c.event = 'retried' OR (c.event = 'started' AND run.rerun_of IS NOT NULL)) THEN
+    PERFORM _apply_once_steps(run);
+  END IF;
+  FOREACH change IN ARRAY changes LOOP
+    takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
+    run.operator_completed := run.operator_completed OR change.by_operator;
+    run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
+    IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
+      PERFORM _add_steps(run);
+      SELECT run.dismissed OR bool_or(dismissed) IS TRUE,
+        run.operator_completed OR bool_or(state = 'completed' AND actor IS NOT NULL AND NOT skipped AND kind <> 'coppice.signal') IS TRUE
+      INTO run.dismissed, run.operator_completed FROM history WHERE root_id = root AND parent_id IS NOT NULL AND run.rerun_of IS NOT NULL;
+    END IF;
+    IF change.event IN ('started', 'decided') THEN -- a dismissal outlasts its evidence, unless an operator removes that
+      run.dismissed := (SELECT true FROM dismissed_jobs WHERE root_id = root LIMIT 1) IS TRUE OR (run.dismissed
+        AND (SELECT bool_or(at >= now() AND action IN ('undismiss', 'delete')) FROM audit WHERE root_id = root) IS NOT TRUE);
+    END IF;
+    IF change.job_id <> root THEN
+      PERFORM _record_step(run, change.job_id, change);
+    ELSIF change.event = 'left' THEN
+      of_root := change;
+    END IF;
+  END LOOP;
+  run := _read_run(run, of_root);
+  IF 'stalled' IN (was.state, run.state) THEN
+    WITH RECURSIVE stalled AS (
+      (SELECT id, parent_id FROM jobs WHERE root_id = root AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL LIMIT 1000)
+      UNION SELECT p.* FROM stalled c CROSS JOIN LATERAL (SELECT id, parent_id FROM jobs WHERE id = c.parent_id OFFSET 0) p
+    ) UPDATE period_steps SET state = CASE state WHEN 'pending' THEN 'stalled' ELSE 'pending' END
+    WHERE root_id = root AND state = CASE WHEN job_id IN (SELECT id FROM stalled) THEN 'pending' ELSE 'stalled' END;
+  END IF;
+  IF run.state = 'dead' AND (SELECT true FROM dead_jobs WHERE id = root) IS NULL THEN
+    why := 'deleted';
+  END IF;
+  IF run IS DISTINCT FROM was THEN
+    UPDATE period_runs SET state = run.state, ended_at = run.ended_at, partial = run.partial, dismissed = run.dismissed,
+      operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
+  END IF;
+  current_root := previous;
+  IF previous = root AND (was.state, run.state) = ('running', 'cancelled') THEN
+    stands := _run_that_stands(run, of_root.started_at);
+  END IF;
+  IF stands.root_id IS NOT NULL THEN
+    current_root := stands.root_id;
+    UPDATE periods p SET state = stands.state, root_id = current_root, changed_at = now()
+    WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind);
+  ELSIF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
+    INSERT INTO periods AS p (schedule, starts_at, position, kind, value, tick, state, reason, root_id, expected)
+    SELECT name, run.starts_at, run.position, run.kind, run.value, run.tick, run.state, why, root,
+      run.kind <> 'tick' AND run.kind = _period_kind(params) FROM schedules WHERE name = run.schedule
+    ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
+      tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
+    WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND (p.state IN ('stalled', 'dead', 'cancelled')
+      OR (p.state = 'completed' AND p.root_id < root))); -- an older tree has stood in while this one was stalled
+    IF FOUND THEN
+      current_root := root;
+    END IF;
+  END IF;
+  IF previous <> current_root THEN
+    UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+  END IF;
+  IF current_root IS NOT NULL THEN
+    PERFORM _note_changed_inputs(run, current_root, previous);
+  END IF;
+  PERFORM _follow_needs(run, was.state, coalesce(stands.root_id, previous), changes);
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd

@@ -10,6 +10,7 @@ CREATE TABLE coppice.history (
   result      json,                           -- What its handler returned.
   skipped     boolean NOT NULL DEFAULT false, -- It completed without doing its work.
   app_version text,                           -- The application's version on the worker that ran it.
+  dismissed   boolean,                        -- True for a cancelled job that was a dismissed dead letter, and for a rerun's copy of one.
   CONSTRAINT history_parent CHECK (parent_id < id),
   CONSTRAINT history_state CHECK (state IN ('completed', 'cancelled'))
 ) PARTITION BY RANGE (finished_at);

@@ -157,7 +157,7 @@ BEGIN
       false AS skipped_as_once FROM jobs WHERE id = job
     UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL, false, false
     FROM dead_jobs WHERE id = job
-    UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN state = 'cancelled' AND starts_with(error, 'dismissed: ') THEN 'dismissed' ELSE state END,
+    UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN dismissed THEN 'dismissed' ELSE state END,
       state = 'completed' AND actor IS NOT NULL AND (skipped OR kind <> 'coppice.signal'), started_at, finished_at,
       pending + completed + dead + cancelled + removed, dead,
       substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint, result IS NOT NULL,
@@ -299,7 +299,7 @@ BEGIN
     run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
       PERFORM _add_steps(run);
-      SELECT run.dismissed OR bool_or(state = 'cancelled' AND starts_with(error, 'dismissed: ')) IS TRUE,
+      SELECT run.dismissed OR bool_or(dismissed) IS TRUE,
         run.operator_completed OR bool_or(state = 'completed' AND actor IS NOT NULL AND NOT skipped AND kind <> 'coppice.signal') IS TRUE
       INTO run.dismissed, run.operator_completed FROM history WHERE root_id = root AND parent_id IS NOT NULL AND run.rerun_of IS NOT NULL;
     END IF;

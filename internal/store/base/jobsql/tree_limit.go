@@ -16,3 +16,7 @@ const (
 	// UnparkTrees aggregates the limited trees of rows for an unpark request.
 	UnparkTrees = `array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL)`
 )
+
+// TreeOnlyKey is the limit_key of a job in a limited tree that has no limit of its own. It makes the job keyed, and is
+// not a valid key for users.
+const TreeOnlyKey = " "

@@ -8,7 +8,6 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -176,7 +175,7 @@ func anyOf(alternatives ...alternative) (either sq.Or) {
 
 func isDismissed(r row) sq.Sqlizer {
 	if r.table == History {
-		return sq.Expr(r.column("state") + ` = 'cancelled' AND starts_with(` + r.column("error") + `, ` + jobsql.DismissedPrefix + `)`)
+		return sq.Expr(r.column("dismissed") + ` IS TRUE`)
 	}
 	return constant(r.table == DismissedJobs)
 }

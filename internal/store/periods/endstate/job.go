@@ -16,7 +16,7 @@ const (
 	// deleted. Only jobs that an operator completed, and signal steps, complete with an actor. It uses the primary keys and history_id.
 	OfHistoryRow = `CASE WHEN j.state = 'cancelled' THEN coalesce((SELECT 'dismissed' FROM {s}.dismissed_jobs d
 			WHERE d.id = ANY (ARRAY[j.id, ` + jobsql.ReusedFrom + `]) LIMIT 1),
-			(SELECT 'dismissed' FROM (SELECT ` + jobsql.ReusedFrom + ` AS id) o WHERE starts_with(j.error, ` + jobsql.DismissedPrefix + `) AND o.id IS NOT NULL
+			(SELECT 'dismissed' FROM (SELECT ` + jobsql.ReusedFrom + ` AS id) o WHERE j.dismissed AND o.id IS NOT NULL
 				AND coalesce((SELECT true FROM {s}.jobs WHERE id = o.id), (SELECT true FROM {s}.dead_jobs WHERE id = o.id),
 					(SELECT true FROM {s}.history WHERE id = o.id LIMIT 1)) IS NULL), 'cancelled')
 		WHEN j.skipped THEN 'skipped'

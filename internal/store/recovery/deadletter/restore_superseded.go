@@ -259,12 +259,12 @@ var cancelSkippedSQL = sync.OnceValue(func() string {
 	), entries AS (
 		SELECT *, (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE AS counted FROM removed WHERE protected
 	), ` + StoreDismissedSQL(`$7::text`, `d.note`) + `, archived AS (
-		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, actor)
+		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, actor, dismissed)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta,
 		"keep_ms": `CASE WHEN protected THEN ` + DismissedKeepExpr + ` ELSE p.keep_ms END`,
 	}) + `,
-			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN ` + jobsql.DismissedPrefix + ` ELSE '' END || note, $7::text
+			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN 'dismissed: ' ELSE '' END || note, $7::text, nullif(protected, false)
 		FROM removed p WHERE protected OR CASE WHEN keep_ms IS NULL
 			THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = p.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 	), deleted_results AS (

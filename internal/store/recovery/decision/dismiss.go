@@ -30,10 +30,10 @@ var dismissSQL = sync.OnceValue(func() string {
 		DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id])
 		RETURNING d.*, (d.parent_id IN (SELECT unnest($2::bigint[]))) IS TRUE AS counted
 	), ` + deadletter.StoreDismissedSQL(`$4::text`, `$5::text`) + `, ended AS (
-		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, error)
+		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, error, dismissed)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": deadletter.DismissedKeepExpr,
-	}) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, ` + jobsql.DismissedPrefix + ` || $5::text FROM entries p
+	}) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, 'dismissed: ' || $5::text, true FROM entries p
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 	), ` + deadletter.LeaveParentsSQL("cancelled", `$2::bigint[], $3::integer[]`) + `

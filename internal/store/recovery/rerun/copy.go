@@ -47,11 +47,11 @@ const sourceRows = `FROM json_to_recordset($1::text::json) AS n(old bigint, clai
 		depth integer, round integer, pending integer, completed integer, cancelled integer, removed integer, seal_ms bigint,
 		unsealed boolean, blocked_on text, checkpoint boolean, parent_runs boolean, meta json, key text)
 	CROSS JOIN LATERAL (
-		SELECT ` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped FROM {s}.history WHERE id = n.old
+		SELECT ` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped, dismissed FROM {s}.history WHERE id = n.old
 		UNION ALL SELECT ` + jobsql.JobColumns + `, app_version, 'cancelled', NULL,
-			format('it died as job %s (%s), and was not repeated', id, reason), NULL, false
+			format('it died as job %s (%s), and was not repeated', id, reason), NULL, false, NULL
 		FROM {s}.dead_jobs WHERE id = n.old
-		UNION ALL SELECT ` + jobsql.JobColumns + `, NULL, 'cancelled', NULL, NULL, NULL, false FROM {s}.jobs WHERE id = n.old LIMIT 1) p
+		UNION ALL SELECT ` + jobsql.JobColumns + `, NULL, 'cancelled', NULL, NULL, NULL, false, NULL FROM {s}.jobs WHERE id = n.old LIMIT 1) p
 	CROSS JOIN (SELECT nullif((SELECT tree_limit FROM {s}.history WHERE id = $3::bigint
 		UNION ALL SELECT tree_limit FROM {s}.dead_jobs WHERE id = $3::bigint
 		UNION ALL SELECT tree_limit FROM {s}.jobs WHERE id = $3::bigint LIMIT 1), 0) AS max_running) t
@@ -96,12 +96,12 @@ var reuseSQL = sync.OnceValue(func() string { return reuseText(ownRetention) })
 // reuseText returns reuseSQL with an expression for keep_ms.
 func reuseText(retention string) string {
 	return `WITH copied AS (
-		INSERT INTO {s}.history (` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped, finished_at)
+		INSERT INTO {s}.history (` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped, dismissed, finished_at)
 		SELECT ` + newColumns(map[string]string{
 		"keep_ms": retention,
 		// Children that were purged from the history are still counted.
 		"completed": `greatest(` + jobsql.ChildCount + ` - n.cancelled - n.removed, 0)`,
-	}) + `, p.app_version, p.state, p.actor, p.error, p.result, p.skipped, statement_timestamp()
+	}) + `, p.app_version, p.state, p.actor, p.error, p.result, p.skipped, p.dismissed, statement_timestamp()
 		` + sourceRows + `
 		RETURNING id, parent_id, parent_round, kind, child_key, result, state,
 			skipped OR (state = 'cancelled' AND ` + jobsql.IsOptional + `) AS skipped
