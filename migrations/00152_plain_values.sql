@@ -178,27 +178,22 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD blocked_on text COLLATE "
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD blocked_on text COLLATE "C";
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD blocked_on text COLLATE "C";
 
--- A seal deadline after 2200 meant blocked. Up to 2210, a live job waited only for the decryption of its condition, or else for older workers to
--- stop. The end of this migration starts the latter. Reruns read from the history whether a job was blocked.
-UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET seal_by = NULL, blocked_on = CASE WHEN sealed THEN NULL
+-- A seal deadline after 2200 meant blocked, and one of 3,650 days that a signal step has no timeout. Up to 2210, a live job waited only for the
+-- decryption of its condition, or else for older workers to stop. The end of this migration starts the latter.
+UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET seal_by = NULL, blocked_on = CASE WHEN sealed OR seal_by < '2200-01-01Z' THEN NULL
   WHEN seal_by > '2210-01-01Z' OR closing IS NOT NULL THEN 'dependencies' WHEN waits_for IS NULL THEN 'upgrade' ELSE 'decryption' END
-WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
-UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
-WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
-UPDATE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
-WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
-UPDATE "${COPPICE_SCHEMA:-coppice}".history SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed THEN 'dependencies' END
-WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z';
-
--- A signal step without a timeout had one of 3,650 days.
-UPDATE "${COPPICE_SCHEMA:-coppice}".jobs SET seal_by = NULL
-WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
-UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET seal_by = NULL
-WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
-UPDATE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs SET seal_by = NULL
-WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
-UPDATE "${COPPICE_SCHEMA:-coppice}".history SET seal_by = NULL
-WHERE kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+  OR kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND isfinite(seal_by) AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed AND seal_by >= '2200-01-01Z' THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+  OR kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND isfinite(seal_by) AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+UPDATE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed AND seal_by >= '2200-01-01Z' THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+  OR kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND isfinite(seal_by) AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
+-- Reruns read from the history whether a job was blocked.
+UPDATE "${COPPICE_SCHEMA:-coppice}".history SET seal_by = NULL, blocked_on = CASE WHEN NOT sealed AND seal_by >= '2200-01-01Z' THEN 'dependencies' END
+WHERE seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+  OR kind = 'coppice.signal' AND skip_on_timeout IS NOT TRUE AND isfinite(seal_by) AND seal_by >= greatest(created_at, age_from) + interval '3649 days';
 
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs
   ADD CONSTRAINT jobs_blocked_on CHECK (blocked_on IS NULL OR NOT sealed AND seal_by IS NULL),
@@ -214,6 +209,9 @@ CREATE INDEX jobs_group_blocked ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key,
 -- Only the beginning of its error showed that a cancelled job was dismissed.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD dismissed boolean;
 UPDATE "${COPPICE_SCHEMA:-coppice}".history SET dismissed = true WHERE state = 'cancelled' AND starts_with(error, 'dismissed: ');
+-- A retention of 3,650 days kept its row from the purge.
+UPDATE "${COPPICE_SCHEMA:-coppice}".history h SET dismissed = true, keep_ms = d.keep_ms
+FROM "${COPPICE_SCHEMA:-coppice}".dismissed_jobs d WHERE h.id = d.id;
 
 -- (end of: blocked jobs.)
 

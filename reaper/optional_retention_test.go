@@ -123,6 +123,11 @@ func TestDismissedJobsAndTokensStayUntilARetentionIsSet(t *testing.T) {
 	k.Exec(`UPDATE coppice.history SET finished_at = now() - interval '30 days'`)
 	drainWith(t, k, reaper.Config{NoDefaultRetention: true})
 	require.Equal(t, "recent kept archive floor", k.QueryText(dismissed))
+	require.Equal(t, "recent kept archive floor", k.QueryText(`SELECT string_agg(queue, ' ' ORDER BY id) FROM coppice.history WHERE keep_ms IS NULL`),
+		"their rows in the history outlast its retention")
+	loss, err := retention.PreviewHistory(t.Context(), pgdb.Of(k.Store), "kept", time.Second)
+	require.NoError(t, err)
+	require.Zero(t, loss.Rows)
 }
 
 // dismissLongAgo dismisses all dead letters of a queue, and makes them expire.

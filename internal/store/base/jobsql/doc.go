@@ -7,7 +7,7 @@
 //   - actor.go, locker.go: who makes a change, and who blocks it.
 //   - read_job.go, read_errors.go, restore_numbers.go: the reads of one job.
 //   - bounds.go: the bounds of pages, search terms and batches.
-//   - meta_search.go, meta_rewrite.go, sentinels.go: state that is stored in metadata, or as a special value of a column.
+//   - meta_search.go, meta_rewrite.go: state that is stored in metadata.
 //   - bad_output.go: the errors for a result or a fan-out that cannot be stored.
 //   - redact.go: withholding the data of hidden queues.
 package jobsql

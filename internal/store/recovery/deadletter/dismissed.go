@@ -1,11 +1,6 @@
 package deadletter
 
-import (
-	"fmt"
-
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
-	"github.com/coppicehq/coppice/tree"
-)
+import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 
 // This file has the SQL that stores dead letters as dismissed. Package decision does that on an operator's word, and a retry does it
 // for the superseded dead letters that their queues protect.
@@ -19,9 +14,6 @@ const (
 // isProtected is true if the queue of dead letter d requires an archive, or has a floor that d has not passed. The history obeys
 // neither, but the purge of dismissed jobs obeys both. It uses queues_pkey.
 const isProtected = `(SELECT q.archive OR d.failed_at >= now() - q.dead_floor FROM {s}.queues q WHERE q.name = d.queue) IS TRUE`
-
-// DismissedKeepExpr is the keep_ms of a dismissed job's row in the history, which must last as long as the job.
-var DismissedKeepExpr = fmt.Sprint(tree.MaxDuration.Milliseconds())
 
 // DependentsSQL defines dependents, which counts the blocked children of the parents of the rows in entries, by the keys that they
 // depend on. It is one JSON object, because a join could become quadratic. It uses jobs_blocked, dead_jobs_tree and dismissed_jobs_tree.

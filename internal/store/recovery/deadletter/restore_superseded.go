@@ -262,7 +262,6 @@ var cancelSkippedSQL = sync.OnceValue(func() string {
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, actor, dismissed)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta,
-		"keep_ms": `CASE WHEN protected THEN ` + DismissedKeepExpr + ` ELSE p.keep_ms END`,
 	}) + `,
 			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN 'dismissed: ' ELSE '' END || note, $7::text, nullif(protected, false)
 		FROM removed p WHERE protected OR CASE WHEN keep_ms IS NULL

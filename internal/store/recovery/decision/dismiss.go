@@ -32,7 +32,7 @@ var dismissSQL = sync.OnceValue(func() string {
 	), ` + deadletter.StoreDismissedSQL(`$4::text`, `$5::text`) + `, ended AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, error, dismissed)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
-		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": deadletter.DismissedKeepExpr,
+		"meta": jobsql.EndedMeta, "bulk_id": `NULL`,
 	}) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, 'dismissed: ' || $5::text, true FROM entries p
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])

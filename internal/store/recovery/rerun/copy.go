@@ -66,9 +66,6 @@ const newMeta = `(SELECT ('{' || string_agg(to_json(key)::text || ':' || value::
 			AND (key <> '` + reserved.OpenMillis + `' OR p.meta ->> '` + reserved.FannedOut + `' IS DISTINCT FROM p.id::text)
 		UNION ALL SELECT * FROM json_each(n.meta)) e)`
 
-// ownRetention is the keep_ms that p was inserted with. A dismissal sets that aside.
-const ownRetention = `(SELECT CASE count(*) WHEN 0 THEN p.keep_ms ELSE min(d.keep_ms) END FROM {s}.dismissed_jobs d WHERE d.id = p.id)`
-
 // newColumns returns the values of jobsql.JobColumns for the successor of p in tree $2.
 func newColumns(overrides map[string]string) string {
 	all := map[string]string{
@@ -77,8 +74,7 @@ func newColumns(overrides map[string]string) string {
 		"deadline_at": `statement_timestamp() + ` + jobsql.GivenDeadline,
 		"seal_by":     `statement_timestamp() + n.seal_ms * interval '1 millisecond'`,
 		"pending":     `n.pending`, "completed": `n.completed`, "cancelled": `n.cancelled`, "removed": `n.removed`, "dead": `0`,
-		"keep_ms": ownRetention,
-		"meta":    newMeta, "stalled_at": `NULL`, "bulk_id": `NULL`, "restores": `0`, "held": `false`, "hold_below": `false`, "effect": `NULL`,
+		"meta": newMeta, "stalled_at": `NULL`, "bulk_id": `NULL`, "restores": `0`, "held": `false`, "hold_below": `false`, "effect": `NULL`,
 		"once_decided_at": `NULL`, "once_repeat_at": `NULL`,
 		"child_key": `nullif(coalesce(n.key, p.child_key), '')`,
 		// Jobs that ended before their tree got its limit lack these.
@@ -91,7 +87,7 @@ func newColumns(overrides map[string]string) string {
 
 // reuseSQL copies jobs to the history, and to the results of their parents if those run. They finish now, so that they are kept for
 // as long as the rest of the new tree. They keep the version that produced their results.
-var reuseSQL = sync.OnceValue(func() string { return reuseText(ownRetention) })
+var reuseSQL = sync.OnceValue(func() string { return reuseText(`p.keep_ms`) })
 
 // reuseText returns reuseSQL with an expression for keep_ms.
 func reuseText(retention string) string {

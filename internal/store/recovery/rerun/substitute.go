@@ -57,8 +57,9 @@ var (
 	// substituteSQL keeps no copy for longer than its queue says, so that the time that renew has added does not pass from tree to tree.
 	// It also uses queues_pkey.
 	substituteSQL = sync.OnceValue(func() string {
-		return reuseText(fmt.Sprintf(`(SELECT ms FROM `+ownRetention+` AS own(ms) WHERE ms <= coalesce(
-		(SELECT 1000 * extract(epoch FROM history_retention) FROM {s}.queues WHERE name = p.queue), %d))`, tree.DefaultHistoryRetention.Milliseconds()))
+		return reuseText(fmt.Sprintf(`CASE WHEN p.keep_ms <= coalesce(
+		(SELECT 1000 * extract(epoch FROM history_retention) FROM {s}.queues WHERE name = p.queue), %d)
+		THEN p.keep_ms END`, tree.DefaultHistoryRetention.Milliseconds()))
 	})
 
 	// finishedSQL reads the shapes of the jobs $1. It uses history_id, without locks.

@@ -57,8 +57,13 @@ const (
 			WHERE own.root_id = h.root_id AND coalesce((SELECT true FROM {s}.jobs WHERE id = other.root_id),
 				(SELECT true FROM {s}.dead_jobs WHERE id = other.root_id)) LIMIT 1) IS TRUE
 		OR ` + deadletter.AwaitsRerun + `)`
-	expiryJoin = `CROSS JOIN LATERAL (SELECT h.finished_at + coalesce(h.keep_ms * interval '1 millisecond',
-		(SELECT q.history_retention FROM {s}.queues q WHERE q.name = h.queue), {keep}) AS expiry OFFSET 0) p`
+	// isDismissed is true of the row h of a dismissed job, which is deleted with that job. A rerun's copy of it expires like any other
+	// row. Only these two cost the lookup in dismissed_jobs_pkey.
+	isDismissed = `CASE WHEN h.dismissed THEN (SELECT true FROM {s}.dismissed_jobs WHERE id = h.id) END`
+	// expiryJoin gives p.expiry. For a dismissed job, that is the latest time for the next walk.
+	expiryJoin = `CROSS JOIN LATERAL (SELECT CASE WHEN ` + isDismissed + ` THEN now() + ` + maxInterval + `
+		ELSE h.finished_at + coalesce(h.keep_ms * interval '1 millisecond',
+			(SELECT q.history_retention FROM {s}.queues q WHERE q.name = h.queue), {keep}) END AS expiry OFFSET 0) p`
 
 	// duePartitionsSQL lists the partitions due for a purge from the catalog, oldest first and the default partition
 	// last. Its columns are the fields of partition. detached means that a purge began a drop and did not finish;

@@ -30,7 +30,8 @@ const (
 			FROM pg_inherits WHERE inhparent = {history}
 		)
 		SELECT (scale * (SELECT count(*) FROM {s}.history h TABLESAMPLE SYSTEM ((SELECT 100 / scale FROM sample)) REPEATABLE (0)
-			WHERE h.queue = $3::text AND h.keep_ms IS NULL AND h.finished_at < ` + cutoff + ` AND ` + isHeld + ` IS NOT TRUE))::bigint, scale > 1
+			WHERE h.queue = $3::text AND h.keep_ms IS NULL AND h.finished_at < ` + cutoff + `
+				AND ` + isHeld + ` IS NOT TRUE AND ` + isDismissed + ` IS NOT TRUE))::bigint, scale > 1
 		FROM sample`
 
 	// heldLossSQL counts the expired children of trees that have dead letters, and completed over $2 microseconds ago. The purge spares

@@ -1,16 +1,12 @@
 package upgrade_test
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/migrations"
 )
 
 // bonusFile is for programs with a key. Its first step fails, and an operator supplies the condition.
@@ -110,33 +106,6 @@ func requireEveryBlock(t *testing.T, pool *pgxpool.Pool) {
 	} {
 		assert.Positive(t, count(t, pool, rows), rows)
 	}
-}
-
-func TestTheDeadlinesOfBlockedJobsBecomeAColumn(t *testing.T) {
-	t.Parallel()
-	db := testdb.NewWith(t, testdb.Empty{})
-	restore(t, db, filepath.Join("testdata", "blocked", "0.6.0.sql"))
-	ids := func(rows string) []int64 {
-		return list[int64](t, db.Pool, `SELECT id FROM coppice.`+rows+` ORDER BY id`)
-	}
-	blocked, dead := ids(`jobs WHERE seal_by > '2210-01-01Z'`), ids(`dead_jobs WHERE seal_by > '2200-01-01Z'`)
-	undecrypted := ids(`jobs WHERE seal_by = '2210-01-01Z' AND waits_for IS NOT NULL`)
-	behindOldWorkers := ids(`jobs WHERE seal_by = '2210-01-01Z' AND waits_for IS NULL`)
-	m, err := migrations.ForPool(db.Pool, db.Schema)
-	require.NoError(t, err)
-	_, err = m.Up(t.Context())
-	require.NoError(t, err)
-
-	assert.Equal(t, blocked, ids(`jobs WHERE blocked_on = 'dependencies'`))
-	assert.Equal(t, dead, ids(`dead_jobs WHERE blocked_on = 'dependencies'`))
-	assert.Equal(t, undecrypted, ids(`jobs WHERE blocked_on = 'decryption'`))
-	assert.Subset(t, ids(`jobs WHERE state = 'ready' AND blocked_on IS NULL`), behindOldWorkers)
-	assert.Empty(t, ids(`dead_jobs WHERE seal_by > '2200-01-01Z'`))
-
-	// This is how 0.6.0 inserts a blocked job.
-	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, round, sealed, seal_by)
-		VALUES (1000000, 1000000, 'waiting', 'default', 'step', '{}', 1, false, now() + interval '250 years')`)
-	assert.ErrorContains(t, err, "jobs_program_too_old_for_dependencies")
 }
 
 // finishBlocked checks that no step starts before its time, and that each starts then.

@@ -56,7 +56,8 @@ func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	t.Helper()
 	ctx := t.Context()
 	columns := columnsOf(t, db.Pool)
-	stored := rowsOf(t, db.Pool, columns)
+	started := behindOldWorkers(t, db.Pool)
+	stored, checkPlainValues := rowsOf(t, db.Pool, columns, started), expectPlainValues(t, db.Pool, started)
 	m, err := migrations.ForPool(db.Pool, db.Schema)
 	require.NoError(t, err)
 	released, err := m.Version(ctx)
@@ -65,7 +66,8 @@ func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
 	applied, err := m.Up(ctx)
 	require.NoError(t, err)
 	require.Len(t, applied, int(migrations.Latest()-released))
-	require.Equal(t, stored, rowsOf(t, db.Pool, columns))
+	require.Equal(t, stored, rowsOf(t, db.Pool, columns, started))
+	checkPlainValues()
 
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
@@ -126,6 +128,7 @@ func converted() []string {
 		bulks.pace bulks.tokens bulks.withheld_tokens bulks.needs_schema bulks.filter bulks.options
 		job_bulks.pace job_bulks.tokens job_bulks.withheld_tokens job_bulks.needs_schema
 		rerun_bulks.pace rerun_bulks.tokens rerun_bulks.withheld_tokens rerun_bulks.needs_schema
+		jobs.seal_by dead_jobs.seal_by dismissed_jobs.seal_by history.seal_by history.keep_ms
 		bulk_outcomes.created_before bulk_outcomes.awaiting_at
 		queues.dead_retention queues.archive_after passes.stores_retention passes.program_version archived_jobs workers.knows_run_leases
 	`)
@@ -145,12 +148,16 @@ func columnsOf(t *testing.T, pool *pgxpool.Pool) map[string]string {
 	return columns
 }
 
-// rowsOf returns the values and types of those columns, as text.
-func rowsOf(t *testing.T, pool *pgxpool.Pool, columns map[string]string) map[string][]string {
+// rowsOf returns the values and types of those columns, as text. It leaves out the live jobs that the migration starts.
+func rowsOf(t *testing.T, pool *pgxpool.Pool, columns map[string]string, started []int64) map[string][]string {
 	t.Helper()
 	rows := map[string][]string{}
 	for table, names := range columns {
-		rows[table] = list[string](t, pool, `SELECT ROW(`+names+`)::text FROM coppice.`+table+` ORDER BY 1`)
+		from, args := table, []any{}
+		if table == "jobs" {
+			from, args = `jobs WHERE id <> ALL ($1)`, []any{started}
+		}
+		rows[table] = list[string](t, pool, `SELECT ROW(`+names+`)::text FROM coppice.`+from+` ORDER BY 1`, args...)
 	}
 	return rows
 }
