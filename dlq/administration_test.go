@@ -101,8 +101,7 @@ func TestOperationsWorkInARenamedSchema(t *testing.T) {
 	useEveryTable(t, db.Pool, name)
 
 	execAt(t, db.URL, `INSERT INTO `+schema+`.dead_jobs (id, root_id, state, queue, kind, args, reason)
-		VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal');
-		UPDATE `+schema+`.dead_jobs SET queue = 'b'`)
+		VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal')`)
 	st, err := store.New(db.Pool, name)
 	require.NoError(t, err)
 	testcheck.AssertInvariants(t, st)

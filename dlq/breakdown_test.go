@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/causes"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -94,6 +95,7 @@ func TestVariantsCountWhatTheySelect(t *testing.T) {
 		f.die(40, "q", fmt.Sprint("k", kind), tree.ReasonFatal, func(int) string { return texts[r.IntN(2)] + " key" + texts[2+r.IntN(2)] })
 	}
 	f.exec(`UPDATE coppice.dead_jobs SET fingerprint = kind`)
+	f.exec(storetest.RecountDeadSQL)
 	checked := 0
 	for _, d := range f.breakdown(dlq.Filter{}).Details {
 		for _, p := range d.Varies {
@@ -192,6 +194,7 @@ func TestUnselectedVariantIsNamedAmongManyGroupsUnlessHidden(t *testing.T) {
 	plan.Unselected, plan.UnselectedIDs = 2, f.refuse(2, 402, "account_closed")
 	f.die(8_000, "noisy", "k", tree.ReasonFatal, func(int) string { return "the disk is full" })
 	f.exec(`UPDATE coppice.dead_jobs SET fingerprint = md5(id::text)`)
+	f.exec(storetest.RecountDeadSQL)
 	ctx := deadletter.ClassifyOnce(t.Context())
 	for range 2 {
 		shares, err := causes.Unselected(ctx, pgdb.Of(f.store), plan)

@@ -21,6 +21,7 @@ func TestAFilterExcludesCauses(t *testing.T) {
 		k.Exec(`UPDATE coppice.dead_jobs SET error = $2, fingerprint = $3 WHERE id = $1`, int64(ids[i]), text, tree.Fingerprint(text))
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET error = NULL, fingerprint = '' WHERE id = $1`, int64(ids[3]))
+	k.Exec(storetest.RecountDeadSQL)
 	all, err := letters.Causes(ctx, dlq.Filter{}, 0)
 	require.NoError(t, err)
 	require.Len(t, all.Causes, 4)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -57,6 +58,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 	check()
 	f.exec(`DELETE FROM coppice.dead_jobs WHERE id = 6`)
 	f.exec(`UPDATE coppice.dead_jobs SET queue = 'mail' WHERE id = 5`)
+	f.exec(storetest.RecountDeadSQL)
 	f.put(row{"id": 8, "reason": "lost", "fingerprint": "a"})
 	f.put(row{"id": 9, "fingerprint": "c"})
 	f.exec(`DELETE FROM coppice.dead_jobs WHERE id = 9`)

@@ -67,21 +67,38 @@ COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schem
 SET LOCAL check_function_bodies = off;
 
 -- Generated from schema/ by make generate: the triggers that change or go.
+DROP TRIGGER IF EXISTS tally_update ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".bulks;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_bulks;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".job_errors;
 DROP TRIGGER IF EXISTS keep_retained ON "${COPPICE_SCHEMA:-coppice}".audit;
+DROP TRIGGER IF EXISTS missing_repaired ON "${COPPICE_SCHEMA:-coppice}".jobs;
 DROP TRIGGER IF EXISTS dependent_sealed ON "${COPPICE_SCHEMA:-coppice}".jobs;
+DROP TRIGGER IF EXISTS failed_tree_detached ON "${COPPICE_SCHEMA:-coppice}".dead_jobs;
 DROP TRIGGER IF EXISTS require_archive ON "${COPPICE_SCHEMA:-coppice}".audit;
 DROP TRIGGER IF EXISTS set_archive_after ON "${COPPICE_SCHEMA:-coppice}".queues;
 DROP TRIGGER IF EXISTS keep_settings ON "${COPPICE_SCHEMA:-coppice}".queues;
 DROP TRIGGER IF EXISTS lock_for_rescue ON "${COPPICE_SCHEMA:-coppice}".jobs;
+DROP TRIGGER IF EXISTS undo_job_waits ON "${COPPICE_SCHEMA:-coppice}".failures;
+DROP TRIGGER IF EXISTS tree_rerun ON "${COPPICE_SCHEMA:-coppice}".audit;
 DROP TRIGGER IF EXISTS guard_schedule ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS note_outdated_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS refuse_leased_run ON "${COPPICE_SCHEMA:-coppice}".workers;
+DROP TRIGGER IF EXISTS run_dismissed ON "${COPPICE_SCHEMA:-coppice}".dismissed_jobs;
+DROP TRIGGER IF EXISTS run_undismissed ON "${COPPICE_SCHEMA:-coppice}".dismissed_jobs;
+DROP TRIGGER IF EXISTS follow_schedule ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS require_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
 DROP TRIGGER IF EXISTS note_older_schema ON "${COPPICE_SCHEMA:-coppice}".schedules;
+DROP TRIGGER IF EXISTS suspend_deadlines ON "${COPPICE_SCHEMA:-coppice}".schedule_waits;
+DROP TRIGGER IF EXISTS start_deadlines ON "${COPPICE_SCHEMA:-coppice}".schedule_waits;
+DROP TRIGGER IF EXISTS bulk_rerun ON "${COPPICE_SCHEMA:-coppice}".reruns;
 DROP TRIGGER IF EXISTS follow_older_scheduler ON "${COPPICE_SCHEMA:-coppice}".schedule_runs;
+DROP TRIGGER IF EXISTS repeat_planned ON "${COPPICE_SCHEMA:-coppice}".need_repeats;
+DROP TRIGGER IF EXISTS repeat_ended ON "${COPPICE_SCHEMA:-coppice}".need_repeats;
+DROP TRIGGER IF EXISTS run_forgotten ON "${COPPICE_SCHEMA:-coppice}".period_runs;
+DROP TRIGGER IF EXISTS repair_ended ON "${COPPICE_SCHEMA:-coppice}".rerun_bulks;
+DROP TRIGGER IF EXISTS repair_deleted ON "${COPPICE_SCHEMA:-coppice}".rerun_bulks;
+DROP TRIGGER IF EXISTS signal_before_needs ON "${COPPICE_SCHEMA:-coppice}".audit;
 -- End of the generated part.
 
 -- The remaining workers have died, or are frozen and may wake. Every renewal, claim and settle names the worker's id, so under a new
@@ -218,6 +235,10 @@ FROM "${COPPICE_SCHEMA:-coppice}".dismissed_jobs d WHERE h.id = d.id;
 
 -- Facts that statements record.
 
+-- Since migration 125, period_steps.conditions and period_steps.unrepaired say what these columns did.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps DROP COLUMN dead_dependencies, DROP COLUMN dead_conditions;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".need_edges DROP COLUMN unrepaired;
+
 -- (end of: facts that statements record.)
 
 
@@ -279,14 +300,19 @@ END $$$$;
 -- +goose StatementEnd
 
 -- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_dead_moved;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_retained;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_undone;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".set_archive_after;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".lock_for_rescue;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_older_bulk;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".guard_schedule;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._free_repeated_keys;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".require_schema;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".suspend_deadlines;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_values;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._cron_ticks;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_ticks;
@@ -294,6 +320,14 @@ DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_run;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_older_rerun;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._periods_of;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._examine_edges;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".hold_undo_job;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._link_rerun;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_rerun;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_unrepaired;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}"._apply_once_steps;
+DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_schedule;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_bulk_deaths() RETURNS trigger LANGUAGE plpgsql AS
@@ -501,6 +535,33 @@ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".free_repeated_keys(schema_name text, original bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  runs bigint[] := ARRAY(SELECT root_id FROM reruns WHERE original_id = original);
+BEGIN
+  IF NOT EXISTS (SELECT FROM kept_keys WHERE root_id = ANY (runs) AND fan_out_path IS NOT NULL) THEN
+    RETURN;
+  END IF;
+  WITH RECURSIVE reused (source, dedup_key) AS (
+    SELECT meta ->> 'coppice.reused_from', dedup_key FROM history WHERE root_id = new_root AND parent_id IS NOT NULL
+    UNION SELECT h.meta ->> 'coppice.reused_from', h.dedup_key FROM reused r
+    CROSS JOIN LATERAL (SELECT meta, dedup_key FROM history WHERE id = substring(r.source FROM '^[0-9]{1,18}$')::bigint LIMIT 1) h
+  ), marked AS ( -- a window, because a join could become quadratic
+    SELECT dedup_key, bool_or(is_reused) OVER (PARTITION BY job) AS stays FROM (
+      SELECT unnest(fan_out_path)::text, dedup_key, false FROM kept_keys WHERE root_id = ANY (runs)
+      UNION ALL SELECT source, dedup_key, true FROM reused) u (job, dedup_key, is_reused)
+  )
+  DELETE FROM kept_keys WHERE dedup_key = ANY (ARRAY(SELECT dedup_key FROM marked GROUP BY dedup_key HAVING NOT bool_or(stays)))
+    AND (root_id = ANY (runs) AND expires_at > clock_timestamp()) IS TRUE;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".free_repeated_keys TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unmet_dependents(schema_name text, parent bigint, keys text[], kinds text[], restored bigint[])
@@ -853,10 +914,60 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
-CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_undone(root bigint) RETURNS void
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._fail_tree(schema_name text, root bigint, root_meta json, how text, cause bigint) RETURNS void
 LANGUAGE plpgsql AS
 -- +goose ENVSUB OFF
 $$ DECLARE
+  reasons text[] := string_to_array(substring(root_meta::text FROM '[{,] *"coppice[.]on_failure_when": *"([a-z,]*)"'), ',');
+  undo boolean := strpos(root_meta::text, '"coppice.on_failure_undoes":') > 0;
+  job bigint;
+BEGIN
+  IF (how = ANY (reasons) OR undo AND how = 'dead' AND cause <> root AND 'stalled' = ANY (reasons)) IS NOT TRUE
+    OR undo AND EXISTS (SELECT FROM reruns WHERE root_id = root AND skips_undo)
+  THEN
+    RETURN;
+  END IF;
+  -- If a tree is cancelled because its dead job was removed, it never recovered, and this is still the same failure.
+  INSERT INTO failures AS f (root_id, reason, undoes) VALUES (root, how, undo) ON CONFLICT (root_id)
+  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL,
+    repaired_by = NULL, kind = NULL, args = NULL, created_at = NULL
+  WHERE f.retried OR f.recovery = 'completed' OR f.recovery = 'removed' AND strpos(root_meta::text, '"coppice.missing":') = 0;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  PERFORM _keep_params(root, kind, args, created_at) FROM (SELECT kind, args, created_at FROM jobs WHERE id = root
+    UNION ALL SELECT kind, args, created_at FROM dead_jobs WHERE id = root LIMIT 1) r;
+  BEGIN
+    IF root_meta ->> '' IS NULL THEN
+      RAISE 'it was given as metadata to an older release, which did not check its queues';
+    END IF;
+    job := (_insert_document((root_meta ->> 'coppice.on_failure') COLLATE "C", schema_name, true)).id;
+    UPDATE jobs SET meta = _encode_meta(jsonb_strip_nulls(jsonb_build_object('coppice.share', root_meta ->> 'coppice.share'))
+      || coalesce(meta::jsonb, '{}') || jsonb_build_object(
+      'coppice.failed_tree', root::text, 'coppice.failure_reason', how, 'coppice.failed_job', cause::text))::json
+    WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
+    UPDATE failures SET job_id = job WHERE root_id = root;
+    INSERT INTO failure_jobs (job_id, root_id, undoes) VALUES (job, root, undo);
+    IF undo THEN
+      PERFORM hold_undo_job(schema_name, root, job);
+      -- It may also reverse the once-only work that the tree has skipped (once_work_skipped).
+      UPDATE once_work SET undo_in = root, undo_at = clock_timestamp() WHERE skipped_in = root;
+    END IF;
+  EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded OR plpgsql_error THEN
+    UPDATE failures SET error = SQLERRM WHERE root_id = root;
+    RAISE WARNING 'the failure job of tree % cannot be inserted: %', root, SQLERRM;
+  END;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_undone(schema_name text, root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '800ms'
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   job bigint := (SELECT CASE WHEN undoes AND NOT retried THEN job_id END FROM failures WHERE root_id = root FOR UPDATE);
 BEGIN
   IF job IS NOT NULL AND (current_setting('coppice.allow_undone', true) IS DISTINCT FROM 'true'
@@ -868,6 +979,58 @@ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_undone TO PUBLIC;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".link_rerun(schema_name text, old_root bigint, new_root bigint, reuses boolean, undoes_reused boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '800ms'
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  source reruns;
+  other bigint;
+  began timestamptz;
+  failed bigint;
+  is_undo boolean;
+BEGIN
+  IF schema_name = '$user' THEN -- which no search_path can hold
+    RETURN;
+  END IF;
+  INSERT INTO reruns (root_id, original_id, work_id) VALUES (old_root, old_root, old_root) ON CONFLICT DO NOTHING;
+  SELECT * INTO source FROM reruns WHERE root_id = old_root;
+  PERFORM FROM reruns WHERE root_id = source.original_id FOR UPDATE;
+  INSERT INTO reruns (root_id, original_id, work_id, skips_undo)
+  VALUES (new_root, source.original_id, CASE WHEN reuses THEN source.work_id ELSE new_root END, reuses AND NOT undoes_reused)
+  ON CONFLICT DO NOTHING;
+  other := (SELECT original_id FROM reruns WHERE root_id = new_root);
+  IF other <> source.original_id THEN
+    UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
+  END IF;
+  other := least(other, source.original_id);
+  PERFORM free_repeated_keys(schema_name, other, new_root);
+  IF (SELECT tolerate_count > 0 FROM jobs WHERE id = new_root) THEN -- the old root may have tolerated its dead optional steps
+    UPDATE jobs SET tolerate_count = 0 WHERE id = new_root AND EXISTS (SELECT FROM (
+      SELECT meta FROM jobs WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root
+      UNION ALL SELECT meta FROM history WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root) step
+      WHERE strpos(step.meta::text, '"coppice.optional":') > 0);
+  END IF;
+  PERFORM record_rerun(schema_name, old_root, new_root);
+  began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
+    (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
+  UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;
+  INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT new_root, root_id, undoes FROM failure_jobs WHERE job_id = old_root
+  ON CONFLICT DO NOTHING RETURNING root_id INTO failed;
+  UPDATE failures f SET job_id = new_root
+  WHERE root_id = failed AND (SELECT r.original_id FROM reruns r WHERE r.root_id = f.job_id) = source.original_id
+  RETURNING undoes INTO is_undo;
+  IF is_undo THEN
+    PERFORM hold_undo_job(schema_name, failed, new_root);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".link_rerun TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -927,14 +1090,6 @@ BEGIN
     ELSIF NEW.stalled_at IS NULL THEN
       PERFORM _recover_tree(NEW.root_id, 'removed');
     END IF;
-  WHEN 'rerun' THEN
-    PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
-  WHEN 'bulk' THEN -- the step has locked this row of the original, so the latest run is its own
-    INSERT INTO rerun_outcomes (root_id, bulk_id) SELECT max(root_id), NEW.bulk_id FROM reruns WHERE original_id = NEW.original_id
-    ON CONFLICT DO NOTHING;
-  WHEN 'detached' THEN
-    PERFORM _refuse_undone(OLD.root_id);
-    INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
   WHEN 'restored' THEN -- a statement restores either all of its rows or none
     IF current_setting('coppice.completing', true) = 'true' THEN
       PERFORM _end_rerun(id, 'completed') FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.rerun_of":') > 0;
@@ -949,7 +1104,7 @@ BEGIN
       WHERE (SELECT true FROM failures ORDER BY root_id DESC LIMIT 1) AND (SELECT true FROM jobs WHERE id = (SELECT id FROM changed LIMIT 1))
       ORDER BY 1
     LOOP
-      PERFORM _refuse_undone(t.root_id);
+      PERFORM refuse_undone(schema_name, t.root_id);
       UPDATE failures SET retried = true WHERE root_id = t.root_id;
       IF NOT t.undoes AND current_setting('coppice.whole_trees', true) = 'true' THEN -- another branch may have stalled meanwhile
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
@@ -960,6 +1115,69 @@ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".suspend_deadlines(schema_name text, schedule text, root bigint) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  EXECUTE format($q$WITH limited AS MATERIALIZED (
+      SELECT id, deadline_at - created_at AS deadline FROM %1$I.jobs
+      WHERE id = ANY ($2 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $2 AND parent_id IS NOT NULL))
+        AND (isfinite(deadline_at) AND closing IS NULL) IS TRUE FOR UPDATE SKIP LOCKED
+    ), saved AS (
+      INSERT INTO %1$I.lifted_deadlines (job_id, deadline) SELECT id, deadline FROM limited ON CONFLICT DO NOTHING
+    ), lifted AS (
+      UPDATE %1$I.jobs SET deadline_at = NULL WHERE id = ANY (ARRAY(SELECT id FROM limited))
+    )
+    UPDATE %1$I.schedule_waits SET deadline_jobs = deadline_jobs || ARRAY(SELECT id FROM limited)
+    WHERE schedule = $1 COLLATE "C" AND root_id = $2 AND EXISTS (SELECT FROM limited)$q$, schema_name)
+  USING schedule, root;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".suspend_deadlines TO PUBLIC;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines(schema_name text, root bigint, deadline_jobs bigint[]) RETURNS void
+LANGUAGE plpgsql STRICT SET enable_seqscan = off SET jit = off AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  EXECUTE format($q$WITH locked AS MATERIALIZED (
+      SELECT id FROM %1$I.jobs WHERE id = ANY ($1 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $1 AND parent_id IS NOT NULL))
+      ORDER BY id FOR UPDATE
+    )
+    UPDATE %1$I.jobs j SET deadline_at = clock_timestamp() + (SELECT deadline FROM %1$I.lifted_deadlines WHERE job_id = j.id)
+    WHERE id = ANY (ARRAY(SELECT id FROM locked INTERSECT SELECT unnest($2)))$q$, schema_name)
+  USING root, deadline_jobs;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines TO PUBLIC;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".hold_undo_job(schema_name text, root bigint, job bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  its_schedule text;
+BEGIN
+  UPDATE schedule_waits SET root_id = job
+  WHERE ctid = ANY (ARRAY(SELECT ctid FROM schedule_waits WHERE schedule > '' AND root_id = root LIMIT 1 FOR UPDATE SKIP LOCKED))
+  RETURNING schedule INTO its_schedule;
+  IF NOT FOUND THEN
+    INSERT INTO schedule_waits (schedule, root_id) SELECT schedule, job FROM waiting_runs WHERE root_id = root AND idle
+    ON CONFLICT DO NOTHING RETURNING schedule INTO its_schedule;
+  END IF;
+  IF its_schedule IS NOT NULL THEN
+    UPDATE jobs SET held = true WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
+    PERFORM suspend_deadlines(schema_name, its_schedule, job);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".hold_undo_job TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_step(run "${COPPICE_SCHEMA:-coppice}".period_runs, job bigint, change "${COPPICE_SCHEMA:-coppice}".period_changes) RETURNS void
@@ -1039,7 +1257,7 @@ BEGIN
   END IF;
   run := was;
   IF EXISTS (SELECT FROM unnest(changes) c WHERE c.event = 'retried' OR (c.event = 'started' AND run.rerun_of IS NOT NULL)) THEN
-    PERFORM _apply_once_steps(run);
+    PERFORM apply_once_steps((current_schemas(false))[2], run);
   END IF;
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
@@ -1108,14 +1326,67 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
-CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._record_rerun(old_root bigint, new_root bigint) RETURNS void
-LANGUAGE plpgsql AS
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_runs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 -- +goose ENVSUB OFF
-$$ BEGIN
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+  root bigint := OLD.root_id;
+  job bigint;
+  what text := 'changed';
+  outcome text;
+  completing boolean := TG_TABLE_NAME = 'dead_jobs' AND (current_setting('coppice.completing', true) = 'true') IS TRUE;
+BEGIN
+  IF TG_TABLE_SCHEMA = '$user' THEN -- which no search_path can hold
+    RETURN NULL;
+  ELSIF NOT EXISTS (SELECT FROM period_runs WHERE root_id = root) THEN
+    INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, what FROM failure_jobs WHERE job_id = OLD.id AND undoes
+    ON CONFLICT DO NOTHING;
+    IF strpos(OLD.meta::text, '"coppice.needs":') > 0 THEN -- its schedule is gone, so it would wait forever
+      INSERT INTO need_checks (root_id) SELECT root_id FROM jobs WHERE id = OLD.id;
+    END IF;
+    RETURN NULL;
+  END IF;
+  job := coalesce((SELECT job_id FROM period_steps WHERE root_id = root AND job_id = OLD.id), root);
+  IF TG_OP = 'UPDATE' THEN
+    what := CASE WHEN NEW.dead < OLD.dead AND NEW.pending > OLD.pending THEN 'retried' ELSE what END;
+  ELSIF TG_TABLE_NAME = 'jobs' THEN
+    outcome := CASE WHEN (OLD.state = 'running' OR OLD.kind = 'coppice.signal') AND (OLD.closing IS NULL OR OLD.round > 0)
+      THEN 'completed' ELSE 'cancelled' END;
+  ELSIF EXISTS (SELECT FROM jobs WHERE id = OLD.id) THEN
+    what := 'retried';
+  ELSE
+    what := CASE WHEN completing THEN 'completed' ELSE what END;
+    outcome := CASE WHEN completing THEN 'completed' ELSE 'dead' END;
+  END IF;
+  IF outcome IS NOT NULL AND job = OLD.id THEN
+    INSERT INTO period_changes (root_id, job_id, event, by_operator, left_as, started_at, children, dead, partial)
+    VALUES (root, job, 'left', completing, outcome, OLD.started_at, OLD.pending + OLD.completed + OLD.dead + OLD.cancelled + OLD.removed,
+      OLD.dead, OLD.dead + OLD.cancelled + OLD.removed > 0)
+    ON CONFLICT ON CONSTRAINT period_changes_pkey DO UPDATE SET left_as = outcome, by_operator = completing;
+    RETURN NULL;
+  END IF;
+  INSERT INTO period_changes (root_id, job_id, event, by_operator) VALUES (root, job, what, completing) ON CONFLICT DO NOTHING;
+  IF FOUND AND what = 'retried' AND job = root THEN -- the retry may have reopened a step that had completed
+    INSERT INTO period_changes (root_id, job_id, event) SELECT root, s.job_id, what FROM period_steps s
+    WHERE s.root_id = root AND s.state IN ('completed', 'skipped') AND (SELECT true FROM jobs WHERE id = s.job_id) ON CONFLICT DO NOTHING;
+  END IF;
+  RETURN NULL;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".record_rerun(schema_name text, old_root bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
   WITH added AS (
     INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value, maybe_same)
     SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value, r.maybe_same
-    FROM period_runs r WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
+    FROM period_runs r WHERE r.root_id = old_root ON CONFLICT DO NOTHING RETURNING root_id
   ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
   IF NOT FOUND THEN
     UPDATE period_runs SET rerun_of = old_root -- the caller has recorded the new run itself
@@ -1129,6 +1400,7 @@ $$ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".record_rerun TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".block_for_needs(schema_name text, step bigint) RETURNS boolean
@@ -1180,6 +1452,80 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".release_needs(schema_name text, roots bigint[], doubtful bigint[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET enable_hashjoin = off SET enable_mergejoin = off AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  released bigint[] := ARRAY(SELECT job_id FROM need_steps WHERE root_id = ANY (doubtful) AND released_at IS NOT NULL);
+  steps bigint[];
+  unwanted bigint[]; -- those whose conditions are not known to be true
+BEGIN
+  IF EXISTS (SELECT FROM period_steps WHERE root_id = ANY (roots) AND unrepaired) THEN
+    PERFORM review_unrepaired(schema_name);
+  END IF;
+  steps := ARRAY(SELECT j.id FROM (
+      SELECT job_id, root_id FROM need_steps WHERE root_id = ANY (roots) AND released_at IS NULL AND resolved ORDER BY job_id + 0 OFFSET 0) s
+    CROSS JOIN LATERAL (SELECT id FROM jobs step WHERE id = s.job_id AND (closing IS NULL AND NOT EXISTS (
+        SELECT FROM json_array_elements_text((meta ->> 'coppice.after')::json) AS a(key) WHERE CASE WHEN (SELECT true FROM results
+          WHERE parent_id = s.root_id AND child_key >= a.key AND child_key <= a.key ORDER BY child_key LIMIT 1) IS NULL THEN coalesce( -- as in unblock
+            (SELECT strpos(coalesce(meta::text, ''), '"coppice.optional":') > 0 FROM dead_jobs
+              WHERE parent_id = s.root_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1),
+            (SELECT strpos(step.meta::text, '"coppice.optional":') > 0) AND (SELECT true FROM jobs
+              WHERE parent_id = s.root_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE END)) IS TRUE
+      FOR NO KEY UPDATE) j WHERE (SELECT closing IS NULL FROM jobs WHERE id = s.root_id));
+  unwanted := ARRAY(SELECT id FROM (SELECT id, parent_id, meta, pending, dead FROM jobs) j WHERE id = ANY (steps)
+    AND CASE WHEN strpos(meta::text, '"coppice.if":') > 0 AND pending + dead = 0 THEN conditions_hold(schema_name, parent_id, meta) IS NOT TRUE END);
+  IF unwanted <> '{}' THEN
+    PERFORM unblock(schema_name, unwanted, '{}');
+    steps := ARRAY(SELECT unnest(steps) EXCEPT SELECT unnest(unwanted) ORDER BY 1);
+  END IF;
+  UPDATE need_steps SET waiting_since = NULL, timeout_at = NULL
+  WHERE root_id = ANY (roots) AND waiting_since IS NOT NULL AND job_id NOT IN (SELECT unnest(steps));
+  PERFORM FROM (SELECT DISTINCT upstream, starts_at, position, kind FROM (
+      SELECT * FROM need_edges WHERE job_id = ANY (steps || released) OFFSET 0) e ORDER BY 1, 2, 3, 4) e
+    CROSS JOIN LATERAL (SELECT FROM periods p
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind) FOR SHARE) p;
+  IF released <> '{}' THEN
+    INSERT INTO need_checks (root_id, doubtful, due_at) SELECT root, true, now() + interval '200 milliseconds'
+    FROM unnest(recheck_needs(schema_name, ARRAY(SELECT e FROM need_edges e WHERE job_id = ANY (released)))) AS root;
+    INSERT INTO need_checks (root_id) SELECT DISTINCT root_id FROM need_steps WHERE job_id = ANY (released) AND released_at IS NULL;
+  END IF;
+  WITH decided AS MATERIALIZED ( -- the unmet edge with the shortest timeout; the latest period is the most likely to be unmet
+    SELECT u.id, w.* FROM unnest(steps) AS u(id) LEFT JOIN LATERAL (
+      SELECT true AS waits, e, (e).timeout_ms * interval '1 millisecond' AS timeout FROM (
+        SELECT e FROM need_edges e WHERE job_id = u.id AND waived_at IS NULL ORDER BY timeout_ms, number DESC OFFSET 0) ordered
+      WHERE NOT (need_state(schema_name, e)).met LIMIT 1) w ON true
+  ), watched AS ( -- a request can end without a change to any run, and only a downstream repair then adds a check
+    INSERT INTO need_checks (root_id, due_at) SELECT root_id, clock_timestamp() + interval '30 seconds' FROM (
+      SELECT DISTINCT (SELECT root_id FROM need_steps WHERE job_id = d.id) FROM decided d
+      WHERE CASE WHEN d.waits THEN EXISTS (SELECT FROM pending_requests(schema_name, d.e, true) WHERE source <> 'downstream') END) r
+    WHERE root_id NOT IN (SELECT root_id FROM need_checks WHERE due_at > statement_timestamp() AND root_id IS NOT NULL)
+  ), changed AS (
+    UPDATE need_steps s SET released_at = CASE WHEN d.waits IS NULL THEN clock_timestamp() END,
+      waiting_since = CASE WHEN d.waits THEN coalesce(s.waiting_since, now()) END, timeout_at = coalesce(s.waiting_since, now()) + d.timeout
+    FROM decided d WHERE s.job_id = ANY (ARRAY[d.id])
+      AND (d.waits IS NULL OR s.waiting_since IS NULL OR s.timeout_at IS DISTINCT FROM s.waiting_since + d.timeout)
+  ) SELECT array_agg(id) INTO steps FROM decided WHERE waits IS NULL;
+  IF steps IS NULL THEN
+    RETURN;
+  END IF;
+  UPDATE need_edges e SET outdated_at = NULL, outdated_by = NULL,
+    (used_root, used_at) = (SELECT n.root, n.ended FROM need_state(schema_name, e) n
+      WHERE n.met OR (n.ended IS NOT NULL AND ( -- a waiver lets it use work that meets no need
+        (n.newer AND e.used_at IS NULL) -- it has completed since the waiver; without this note, each recheck would block the step again
+        OR (outdated_need(schema_name, n.root, e.step)).job_id IS NOT NULL)))
+  WHERE job_id = ANY (steps);
+  setting := set_config('coppice.releasing', 'on', true);
+  PERFORM unblock(schema_name, steps, '{}');
+  setting := set_config('coppice.releasing', '', true);
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._add_need_steps(schema_name text, root bigint, source bigint) RETURNS boolean
 LANGUAGE plpgsql AS
 -- +goose ENVSUB OFF
@@ -1215,6 +1561,139 @@ BEGIN
     WHERE e.job_id = before.job_id;
   END LOOP;
   RETURN FOUND;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._follow_needs(run "${COPPICE_SCHEMA:-coppice}".period_runs, was text, previous bigint, changes "${COPPICE_SCHEMA:-coppice}".period_changes[]) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  schema_name text := (current_schemas(false))[2];
+  change period_changes;
+  started boolean := false;
+  retried boolean := false;
+  changed bigint[] := '{}';
+  is_undone boolean := false;
+  skipped record;
+  took_over boolean := false;
+  names text[];
+  edges need_edges[];
+BEGIN
+  FOREACH change IN ARRAY changes LOOP
+    started := started OR change.event = 'started';
+    retried := retried OR change.event = 'retried';
+    changed := changed || change.job_id;
+  END LOOP;
+  IF run.has_needs THEN
+    UPDATE need_steps SET waiting_since = NULL, timeout_at = NULL WHERE job_id = ANY (ARRAY(SELECT job_id FROM need_steps s
+      WHERE job_id = ANY (changed) AND waiting_since IS NOT NULL AND (SELECT true FROM jobs WHERE id = s.job_id) IS NULL FOR UPDATE SKIP LOCKED));
+    PERFORM block_for_needs(schema_name, job_id) FROM need_steps s WHERE root_id = run.root_id AND (started OR retried)
+      AND (started OR job_id = ANY (changed) OR (SELECT pending > 0 FROM jobs WHERE id = s.job_id) -- changed has only recorded steps
+        OR (SELECT true FROM period_steps WHERE root_id = s.root_id AND job_id = s.job_id) IS NULL);
+  ELSIF started AND _add_need_steps(schema_name, run.root_id, coalesce(run.rerun_of, previous)) THEN
+    run.has_needs := true;
+    UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
+  END IF;
+  IF run.has_needs THEN
+    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work. So does a
+    -- once-only step that was released, and then found its work done.
+    FOR skipped IN
+      SELECT s.job_id AS id, earlier.job_id FROM (
+        SELECT job_id, name, released_at FROM need_steps n WHERE root_id = run.root_id AND (started OR job_id = ANY (changed))
+          AND (SELECT state = 'skipped' AND (n.released_at IS NULL OR (once AND NOT started)) FROM period_steps
+            WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
+      CROSS JOIN LATERAL (SELECT n.* FROM period_runs r CROSS JOIN LATERAL (
+          SELECT * FROM need_steps WHERE root_id = r.root_id AND name = s.name AND released_at IS NOT NULL OFFSET 0) n
+        WHERE (r.schedule, r.starts_at, r.position, r.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND r.root_id <> run.root_id
+          AND (s.released_at IS NULL OR (SELECT state IN ('completed', 'skipped') FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id))
+        ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
+    LOOP
+      PERFORM _take_over_edges(skipped.id, skipped.job_id);
+      took_over := true;
+    END LOOP;
+    INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
+    -- Only the current run is judged, so each of its steps must have the edges of the work that stands. That work may be newer than
+    -- the run: an operator has completed a dead letter of another run, or a retry has made an older run current again.
+    IF previous <> run.root_id AND NOT started THEN
+      INSERT INTO need_checks (root_id, doubtful) SELECT p.root_id, true FROM periods p, standing_steps(schema_name, ARRAY[p.root_id], NULL) s
+      WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND CASE
+        WHEN (s.step).state NOT IN ('completed', 'skipped') OR (s.done).root_id = p.root_id THEN false
+        WHEN (s.done).job_id = ANY (changed) OR (p.root_id = run.root_id AND (s.done).ended_at > (s.step).ended_at)
+          THEN _take_over_edges((s.step).job_id, (s.done).job_id) END;
+    END IF;
+  END IF;
+  IF run.state IN ('dead', 'cancelled') THEN
+    is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
+  END IF;
+  IF is_undone <> run.undone THEN
+    UPDATE period_runs SET undone = is_undone WHERE root_id = run.root_id;
+    retried := true; -- for the steps that need it, the effect is the same
+  END IF;
+  IF started AND previous IS NULL AND run.kind IS NOT NULL THEN -- a releaser that is adding edges could not lock a new period
+    INSERT INTO need_checks (upstream, starts_at) SELECT run.schedule, run.starts_at
+    WHERE EXISTS (SELECT FROM need_steps WHERE job_id > 0) AND EXISTS (SELECT FROM period_steps WHERE root_id = run.root_id AND state <> 'pending');
+  END IF;
+  IF NOT EXISTS (SELECT FROM need_edges WHERE upstream = run.schedule AND starts_at = run.starts_at) THEN
+    RETURN;
+  ELSIF started OR retried OR run.state <> was THEN
+    edges := ARRAY(SELECT e FROM need_edges e WHERE upstream = run.schedule AND starts_at = run.starts_at AND position = run.position
+      AND (started OR retried OR previous IS DISTINCT FROM run.root_id OR step NOT IN (
+        SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id <> ALL (changed) EXCEPT
+        SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed))));
+  ELSE
+    names := ARRAY(SELECT name FROM period_steps WHERE root_id = run.root_id AND job_id = ANY (changed));
+    IF EXISTS (SELECT FROM unnest(changes) c WHERE c.by_operator) THEN -- the only change to the whole run that leaves its state as it was
+      names := names || ''::text;
+    END IF;
+    edges := ARRAY(SELECT e FROM need_edges e
+      WHERE upstream = run.schedule AND starts_at = run.starts_at AND step = ANY (names) AND position = run.position);
+  END IF;
+  IF edges <> '{}' THEN
+    PERFORM examine_edges(schema_name, edges, started OR retried);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".examine_edges(schema_name text, edges "${COPPICE_SCHEMA:-coppice}".need_edges[], withdrawn boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  WITH found_steps AS MATERIALIZED (
+    SELECT e, s.* FROM unnest(edges) e CROSS JOIN LATERAL (
+      SELECT root_id, released_at IS NOT NULL AS released FROM need_steps WHERE job_id = e.job_id OFFSET 0) s
+  ), noted AS (
+    INSERT INTO need_checks (root_id, doubtful) SELECT root_id, withdrawn OR bool_or(released) FROM found_steps GROUP BY root_id
+  ) SELECT array_agg(e) INTO edges FROM found_steps WHERE released;
+  IF edges IS NOT NULL THEN
+    PERFORM recheck_needs(schema_name, edges);
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".examine_edges TO PUBLIC;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+BEGIN
+  IF TG_TABLE_SCHEMA = '$user' THEN -- which no search_path can hold
+    RETURN NULL;
+  ELSIF TG_TABLE_NAME = 'schedules' THEN
+    INSERT INTO need_checks (upstream) SELECT coalesce(NEW.name, OLD.name) WHERE EXISTS (SELECT FROM need_steps WHERE job_id > 0);
+  ELSE
+    PERFORM examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM need_edges e WHERE job_id = NEW.id), true);
+  END IF;
+  RETURN NULL;
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
@@ -1265,6 +1744,35 @@ BEGIN
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".apply_once_steps(schema_name text, run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  names text[];
+BEGIN
+  IF schema_name = '$user' THEN -- which no search_path can hold
+    RETURN;
+  END IF;
+  names := once_steps(schema_name, run.schedule);
+  IF names = '{}' THEN
+    RETURN;
+  END IF;
+  WITH steps AS (
+    SELECT id, kind FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN run.root_id AND run.root_id
+      AND parent_round IS NULL AND coalesce(child_key, kind) = ANY (names)
+  ) UPDATE jobs SET once_ms = 0 WHERE id = ANY (ARRAY(SELECT id FROM jobs WHERE id = ANY (ARRAY(
+      SELECT run.root_id WHERE '' = ANY (names) UNION ALL SELECT id FROM steps
+      UNION ALL SELECT r.id FROM steps s CROSS JOIN LATERAL (
+        SELECT id FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN s.id AND s.id AND kind = s.kind OFFSET 0) r))
+    AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".apply_once_steps TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._read_job(

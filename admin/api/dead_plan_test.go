@@ -38,6 +38,7 @@ func TestPlanAndEditDeadLetters(t *testing.T) {
 	require.Equal(t, [3]int{2, 1, 0}, [3]int{plan.Jobs, plan.Skipped, len(plan.Warnings)})
 
 	f.Exec(`UPDATE coppice.dead_jobs SET kind = 'other' WHERE queue = 'private'`)
+	f.Exec(storetest.RecountDeadSQL)
 	canary := decode[view.Retry](f.post("/dead-letters/retry", object{"filter": all, "canary": object{"trees": 1}, "dry_run": true})).Canary
 	require.Equal(t, []string{"other"}, canary.MissedKinds)
 	require.Equal(t, "(hidden)", canary.Missed[0].Error)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,6 +17,7 @@ func TestARetryByFilterDecidesOnlyIfItIsAllowedTo(t *testing.T) {
 	f := newFixture(t).as(api.RoleOperator)
 	ids := f.InsertDead(f.Worker(), 2)
 	f.Exec(`UPDATE coppice.dead_jobs SET effect = 'charge', reason = 'effect_in_flight' WHERE id = $1`, int64(ids[0]))
+	f.Exec(storetest.RecountDeadSQL)
 	shortfall := func(body object) string {
 		id := f.retry(body).Bulk.ID
 		f.RunBulk(id)

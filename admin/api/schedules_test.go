@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/changes"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 // newSchedule returns a request for a schedule that has no ticks before 2090, unless more says otherwise.
@@ -46,7 +47,7 @@ func TestSchedules(t *testing.T) { //nolint:tparallel // the subtests share a da
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := f.in(t)
-			f.Exec(`DELETE FROM coppice.schedules; DELETE FROM coppice.schedule_runs; DELETE FROM coppice.jobs; DELETE FROM coppice.audit`)
+			f.Exec(storetest.DeleteSchedulesSQL + `DELETE FROM coppice.jobs; DELETE FROM coppice.audit`)
 			test(t, f)
 		})
 	}

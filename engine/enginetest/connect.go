@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 )
 
 // connect creates the client, on the application's pool or transaction, or else in a new schema.
@@ -84,7 +85,8 @@ func (e *Env) useTx(ctx context.Context, t testing.TB) (err error) {
 	return e.db.ExplainMissing(e.db.ExecTx(ctx, e.tx, `SET CONSTRAINTS {s}.write_completion_at_commit IMMEDIATE`))
 }
 
-// leaveSQL deletes an Env's worker $1, and its schedules $2. It scans these small tables, and locks the rows that it deletes.
+// leaveSQL deletes an Env's worker $1, and its schedules $2, whose names it returns. It scans these small tables, and locks the rows that
+// it deletes.
 const leaveSQL = `WITH worker AS (
 	DELETE FROM {s}.workers WHERE id = $1::bigint AND NOT EXISTS (SELECT FROM {s}.jobs WHERE worker_id = $1::bigint)
 ), gone AS (
@@ -92,9 +94,11 @@ const leaveSQL = `WITH worker AS (
 ), waiting AS (
 	DELETE FROM {s}.waiting_runs WHERE schedule IN (TABLE gone)
 ), waits AS (
-	DELETE FROM {s}.schedule_waits WHERE schedule IN (TABLE gone)
+	DELETE FROM {s}.schedule_waits WHERE schedule IN (TABLE gone) RETURNING {s}.start_deadlines({name}, root_id, deadline_jobs)
+), runs AS (
+	DELETE FROM {s}.schedule_runs WHERE schedule IN (TABLE gone)
 )
-DELETE FROM {s}.schedule_runs WHERE schedule IN (TABLE gone)`
+SELECT ARRAY(TABLE gone)`
 
 // leavePool removes what would affect the next test on the application's pool. It is not an error if the test has already closed
 // the pool or dropped the database.
@@ -109,6 +113,13 @@ func (e *Env) leavePool(ctx context.Context) {
 	}
 	if worker != 0 || len(schedules) > 0 {
 		o := pgdb.TxOptions{Plan: pgdb.FreePlan, LockWait: pgdb.BriefWait, PoolWait: pgdb.ShortPoolWait, Retry: pgdb.NoRetry}
-		_ = e.db.Batch(ctx, o, pgdb.Step{SQL: e.db.SQL(leaveSQL), Args: []any{worker, schedules}})
+		_ = e.db.Transact(ctx, o, func(tx pgx.Tx) error {
+			var gone []string
+			err := tx.QueryRow(ctx, e.db.SQL(leaveSQL), worker, schedules).Scan(&gone)
+			for _, name := range gone {
+				err = errors.Join(err, period.Forget(ctx, e.db, pgdb.PgxTx(tx), name))
+			}
+			return err
+		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -90,7 +91,8 @@ func TestARunWithARemovedStepGivesWay(t *testing.T) { //nolint:tparallel // the 
 func TestARunIsKnownByItsRecord(t *testing.T) { //nolint:tparallel // the scenarios share one database
 	testspeed.Slow(t)
 	t.Parallel()
-	const moveAndForget = `UPDATE coppice.jobs SET queue = 'other'; UPDATE coppice.dead_jobs SET queue = 'other'; DELETE FROM coppice.schedule_runs`
+	const moveAndForget = `UPDATE coppice.jobs SET queue = 'other'; UPDATE coppice.dead_jobs SET queue = 'other'; DELETE FROM coppice.schedule_runs;` +
+		storetest.RecountDeadSQL
 	scenarios(t, map[string]func(*fixture){
 		"a moved run outlives its deadline": func(f *fixture) {
 			f.create(schedule.Definition{Document: []byte(twoSteps)})

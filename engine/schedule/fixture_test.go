@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -44,7 +45,7 @@ func scenarios(t *testing.T, tests map[string]func(*fixture)) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			f := &fixture{t: t, db: db}
-			f.exec(`DELETE FROM coppice.schedules; DELETE FROM coppice.schedule_runs; DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs;
+			f.exec(storetest.DeleteSchedulesSQL + `DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs;
 				DELETE FROM coppice.results; DELETE FROM coppice.history; DELETE FROM coppice.audit; DELETE FROM coppice.queues`)
 			f.client = f.newClient(engine.ClientConfig{})
 			f.Scheduler = f.process("")

@@ -10,6 +10,9 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -74,9 +77,6 @@ func TestNothingBypassesANeed(t *testing.T) {
 				return storetest.ErrorOf(f.client.SendSignal(f.t.Context(), root, engine.Delivery{Name: "go", Actor: "ann"}))
 			}
 			require.ErrorContains(f.t, signal(), "waits for its needs")
-			_, err := f.db.Pool.Exec(f.t.Context(), `INSERT INTO coppice.audit (job_id, action, actor) VALUES ($1, 'signal', 'an older release')`,
-				int64(f.newest(tree.SignalKind)))
-			require.ErrorContains(f.t, err, "waits for its needs")
 			_, _ = f.client.Store().SealJob(f.t.Context(), f.newest("sum"), ann())
 			f.succeeds(f.client.Hold(f.t.Context(), root, engine.ScopeTree, ann()))
 			f.passTimeouts()
@@ -102,9 +102,15 @@ func TestNothingBypassesANeed(t *testing.T) {
 		"a planned repeat": func(f *feeds) {
 			f.firstNight(sumOfLoad)
 			f.complete("load")
-			f.exec(`INSERT INTO coppice.need_repeats SELECT 1, starts_at, 0, schedule, kind, 'load' FROM coppice.periods WHERE schedule = 's'`)
+			db, run := pgdb.Of(f.client.Store()), downstream.Run{Schedule: "s", Steps: []downstream.Step{{Name: "load"}}}
+			run.Period.Key = period.Key{Kind: period.ByDate, Start: march(1, 0)}
+			require.NoError(f.t, pgdb.Pipeline(f.t.Context(), db, pgdb.AdHoc(), func(tx pgdb.Tx) error {
+				return downstream.Mark(f.t.Context(), db, tx, 1, &downstream.Plan{Runs: []downstream.Run{run}})
+			}))
 			f.requireUnblocked()
-			f.exec(`DELETE FROM coppice.need_repeats`)
+			require.NoError(f.t, pgdb.Pipeline(f.t.Context(), db, pgdb.AdHoc(), func(tx pgdb.Tx) error {
+				return downstream.Withdraw(f.t.Context(), db, tx, 1)
+			}))
 			f.complete("sum")
 		},
 		"a repair": func(f *feeds) {

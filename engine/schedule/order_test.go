@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -71,6 +72,7 @@ func TestRetriedRunsGoByPeriod(t *testing.T) { //nolint:tparallel // the scenari
 		"in a canary": func(f *fixture) {
 			runs := f.failInOrder(document, 3, 2, 4, 1)
 			f.exec(`UPDATE coppice.dead_jobs SET kind = 'late' WHERE root_id = $1`, int64(runs[2]))
+			f.exec(storetest.RecountDeadSQL)
 			spec := dlq.BulkSpec{Kind: bulk.KindRetry, Filter: all, Canary: &dlq.Canary{Trees: 2, Share: 1}}
 			plan, err := dlq.New(f.client.Store()).PlanCanary(f.t.Context(), spec)
 			require.NoError(f.t, err)

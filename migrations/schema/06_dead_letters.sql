@@ -141,14 +141,6 @@ BEGIN
   RETURN NULL;
 END $$;
 
-CREATE FUNCTION coppice.tally_dead_moved() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-  EXECUTE format('INSERT INTO %I.dead_changes (n, queue, kind, reason, fingerprint)
-    VALUES (-1, $1, $2, $3, $4), (1, $5, $6, $7, $8)', TG_TABLE_SCHEMA)
-  USING OLD.queue, OLD.kind, OLD.reason, OLD.fingerprint, NEW.queue, NEW.kind, NEW.reason, NEW.fingerprint;
-  RETURN NULL;
-END $$;
-
 CREATE FUNCTION coppice.tally_dead_truncated() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   -- The lock waits for a fold that is running, and blocks no reader.
@@ -163,11 +155,6 @@ CREATE TRIGGER tally_insert AFTER INSERT ON coppice.dead_jobs REFERENCING NEW TA
 
 CREATE TRIGGER tally_delete AFTER DELETE ON coppice.dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.tally_dead();
-
--- A dead letter changes its group when an operator moves it to another queue or kind. That is rare, whereas settles update dead
--- parents all the time. The trigger is therefore for each row and for just these columns, so that settles do not fire it.
-CREATE TRIGGER tally_update AFTER UPDATE OF queue, kind, reason, fingerprint ON coppice.dead_jobs
-  FOR EACH ROW EXECUTE FUNCTION coppice.tally_dead_moved();
 
 CREATE TRIGGER tally_truncate AFTER TRUNCATE ON coppice.dead_jobs
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.tally_dead_truncated();

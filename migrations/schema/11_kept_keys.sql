@@ -70,9 +70,10 @@ CREATE TRIGGER keep_key AFTER DELETE ON coppice.jobs FOR EACH ROW
 -- Frees the keys that the fan-outs of a rerun would meet, in all runs of its original. So far, the new tree's history has only the
 -- reused jobs, whose keys and whose descendants' keys stay. It uses reruns_original, kept_keys_tree, history_tree and history_id.
 -- It locks only unexpired keys, for which no completion waits.
-CREATE FUNCTION coppice._free_repeated_keys(original bigint, new_root bigint) RETURNS void
-LANGUAGE plpgsql AS
+CREATE FUNCTION coppice.free_repeated_keys(schema_name text, original bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS
 $$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   runs bigint[] := ARRAY(SELECT root_id FROM reruns WHERE original_id = original);
 BEGIN
   IF NOT EXISTS (SELECT FROM kept_keys WHERE root_id = ANY (runs) AND fan_out_path IS NOT NULL) THEN
@@ -90,7 +91,7 @@ BEGIN
   DELETE FROM kept_keys WHERE dedup_key = ANY (ARRAY(SELECT dedup_key FROM marked GROUP BY dedup_key HAVING NOT bool_or(stays)))
     AND (root_id = ANY (runs) AND expires_at > clock_timestamp()) IS TRUE;
 END $$;
-REVOKE ALL ON FUNCTION coppice._free_repeated_keys FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION coppice.free_repeated_keys TO PUBLIC;
 
 -- Returns the completed jobs that still hold some of the keys (kept_keys_pkey). It takes no locks.
 CREATE FUNCTION coppice.completed_holders(keys text[], in_schema coppice.notify_flag DEFAULT true) RETURNS TABLE (dedup_key text, job_id bigint)

@@ -130,10 +130,6 @@ CREATE TRIGGER missing_child AFTER UPDATE OF cancelled ON coppice.jobs FOR EACH 
 CREATE TRIGGER missing_child_of_dead AFTER UPDATE OF cancelled ON coppice.dead_jobs FOR EACH ROW
   WHEN (NEW.cancelled > OLD.cancelled) EXECUTE FUNCTION coppice.cancel_without_child('counted');
 
--- A repair counts a pending child as removed.
-CREATE TRIGGER missing_repaired AFTER UPDATE OF removed ON coppice.jobs FOR EACH ROW
-  WHEN (NEW.removed > OLD.removed AND NEW.pending < OLD.pending) EXECUTE FUNCTION coppice.cancel_without_child('counted');
-
 -- A dead letter leaves without being restored or completed: it is deleted, purged, dismissed or skipped.
 CREATE TRIGGER missing_dead_child AFTER DELETE ON coppice.dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT WHEN (current_setting('coppice.completing', true) IS DISTINCT FROM 'true')

@@ -1,45 +1,50 @@
 -- Inserts the failure job of a tree in the transaction that fails it (docs/internals/failure-jobs.md), and keeps the records of failure
 -- jobs and reruns (docs/internals/end-states.md).
 
--- The latest failure of each tree with a failure job.
+-- The latest failure of each tree that has a failure job. One failure inserts one job: the tree must be retried, or recover, before it can
+-- insert another. The row outlasts the history of both trees.
 CREATE TABLE coppice.failures (
-  root_id     bigint NOT NULL,
-  due_at      timestamptz NOT NULL DEFAULT now() + interval '1 day', -- when a reaper next checks whether the tree is gone
-  undoes      boolean NOT NULL DEFAULT false,
-  retried     boolean NOT NULL DEFAULT false, -- the next failure inserts another job
-  reason      text COLLATE "C" NOT NULL, -- tree.FailureReason
-  job_id      bigint, -- NULL: the database rejected it
-  error       text, -- why
-  recovery    text COLLATE "C", -- How a stall ended without a retry: a dead job was 'completed' or 'removed'. The next failure inserts another job.
-  repaired_by bigint, -- the tree itself or another of its runs, which has completed since the failure
-  kind        text COLLATE "C", -- these three are the root's, if the tree is a run of a pipeline file
-  args        json,
-  created_at  timestamptz,
+  root_id     bigint NOT NULL, -- The tree that failed.
+  due_at      timestamptz NOT NULL DEFAULT now() + interval '1 day', -- When a reaper next checks whether the row is still needed.
+  undoes      boolean NOT NULL DEFAULT false, -- The failure job is an undo job: it reverses the tree's work.
+  retried     boolean NOT NULL DEFAULT false, -- The tree has been retried since this failure.
+  reason      text COLLATE "C" NOT NULL, -- How the tree failed: dead, stalled or cancelled (tree.FailureReason).
+  job_id      bigint, -- The failure job, or its latest rerun. NULL: the database rejected its insert.
+  error       text, -- Why the database rejected it.
+  recovery    text COLLATE "C", -- How a stall ended without a retry: a dead job was 'completed' or 'removed'. NULL: it has not.
+  repaired_by bigint, -- The tree that has completed the work since: this one, or another of its runs.
+  -- The root's kind, if the tree is a run of a pipeline file. With the next two, it identifies the other runs of the same work.
+  kind        text COLLATE "C",
+  args        json, -- The root's args, which are the run's params.
+  created_at  timestamptz, -- When the root was inserted.
   CONSTRAINT failures_pkey PRIMARY KEY (root_id)
 );
 
 CREATE INDEX failures_due ON coppice.failures (due_at);
 
--- Every failure job of the trees in failures, including reruns and detached parts of one.
+-- Every failure job of the trees in failures, including the earlier ones, their reruns and the parts detached from them.
 CREATE TABLE coppice.failure_jobs (
-  job_id    bigint NOT NULL,
-  root_id   bigint NOT NULL, -- the tree that failed
-  undoes    boolean NOT NULL,
-  completed boolean NOT NULL DEFAULT false, -- with all of its descendants; recorded only if it undoes the work
+  job_id    bigint NOT NULL, -- The root of the failure job.
+  root_id   bigint NOT NULL, -- The tree that failed.
+  undoes    boolean NOT NULL, -- It is an undo job.
+  completed boolean NOT NULL DEFAULT false, -- It has completed with all of its descendants. Recorded only for an undo job.
   CONSTRAINT failure_jobs_pkey PRIMARY KEY (job_id)
 );
 
 CREATE INDEX failure_jobs_tree ON coppice.failure_jobs (root_id, job_id);
 
--- Every tree that is a rerun or has one.
+-- Every tree that is a rerun or has one. Suppose that tree 1 is rerun from its root as 2, and 2 from one of its steps as 3. All three have the
+-- original 1. Only 3 reuses results, so their work_id is 1, 2 and 2.
 CREATE TABLE coppice.reruns (
-  root_id     bigint NOT NULL,
-  original_id bigint NOT NULL, -- the tree to which the chain of reruns goes back
-  work_id     bigint NOT NULL, -- the same, for the chain of reruns that reuse results
-  due_at      timestamptz NOT NULL DEFAULT now() + interval '1 day', -- when a reaper next checks whether the row is needed
-  skips_undo  boolean NOT NULL DEFAULT false, -- a failure does not start the tree's undo job
-  bulk_id     bigint, -- In the row of an original, the last bulk operation that repeated one of its runs. That row lasts as long as any run is stored.
-  original_at timestamptz, -- When the original was inserted, which must outlast its history. NULL: that was not recorded.
+  root_id     bigint NOT NULL, -- The tree.
+  original_id bigint NOT NULL, -- The first tree of its chain of reruns. The trees that share it are the runs of that original.
+  -- The first tree of its chain of reruns that reuse results. An undo job reverses the work of all the trees that share it.
+  work_id     bigint NOT NULL,
+  due_at      timestamptz NOT NULL DEFAULT now() + interval '1 day', -- When a reaper next checks whether the row is still needed.
+  skips_undo  boolean NOT NULL DEFAULT false, -- A failure does not start its undo job, which would also reverse the reused work.
+  -- In the row of an original: the last bulk operation that repeated one of its runs. That row lasts as long as any run is stored.
+  bulk_id     bigint,
+  original_at timestamptz, -- When the original was inserted, which its history may no longer tell. NULL: it is not known.
   CONSTRAINT reruns_pkey PRIMARY KEY (root_id)
 );
 
@@ -47,12 +52,12 @@ CREATE INDEX reruns_original ON coppice.reruns (original_id, root_id);
 
 CREATE INDEX reruns_due ON coppice.reruns (due_at);
 
--- A row lasts as long as its bulk operation, or its tree's row in reruns.
+-- How each rerun has ended, for the report of a bulk rerun. A row lasts as long as its bulk operation, or its tree's row in reruns.
 CREATE TABLE coppice.rerun_outcomes (
-  root_id bigint NOT NULL, -- the new tree
-  bulk_id bigint, -- the operation that inserted it; NULL: none
-  due_at  timestamptz NOT NULL DEFAULT now() + interval '1 day', -- when a reaper next checks whether the row is needed
-  outcome text, -- how its root last ended: completed, dead, cancelled or unknown; NULL: it has not ended
+  root_id bigint NOT NULL, -- The new tree.
+  bulk_id bigint, -- The bulk operation that inserted it. NULL: none did.
+  due_at  timestamptz NOT NULL DEFAULT now() + interval '1 day', -- When a reaper next checks whether the row is still needed.
+  outcome text, -- How its root last ended: completed, dead, cancelled or unknown. NULL: it has not ended.
   CONSTRAINT rerun_outcomes_pkey PRIMARY KEY (root_id)
 );
 
@@ -175,7 +180,9 @@ BEGIN
     WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
     UPDATE failures SET job_id = job WHERE root_id = root;
     INSERT INTO failure_jobs (job_id, root_id, undoes) VALUES (job, root, undo);
-    IF undo THEN -- it may also reverse the once-only work that the tree has skipped (once_work_skipped)
+    IF undo THEN
+      PERFORM hold_undo_job(schema_name, root, job);
+      -- It may also reverse the once-only work that the tree has skipped (once_work_skipped).
       UPDATE once_work SET undo_in = root, undo_at = clock_timestamp() WHERE skipped_in = root;
     END IF;
   EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded OR plpgsql_error THEN
@@ -212,11 +219,14 @@ BEGIN
 END $$;
 REVOKE ALL ON FUNCTION coppice._stall_tree FROM PUBLIC;
 
--- Refuses to retry a tree whose work was undone, unless the transaction allows it and the undo job has ended. It locks the tree's
--- row of failures, and uses the primary keys.
-CREATE FUNCTION coppice._refuse_undone(root bigint) RETURNS void
-LANGUAGE plpgsql AS
+-- Refuses to retry or detach part of a tree whose work was undone, unless the transaction allows it and the undo job has ended. The
+-- caller has checked that without a lock, and an undo job may have started since. It locks the tree's row of failures, with the timeout
+-- of follow_failures, and uses the primary keys.
+CREATE FUNCTION coppice.refuse_undone(schema_name text, root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '800ms'
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   job bigint := (SELECT CASE WHEN undoes AND NOT retried THEN job_id END FROM failures WHERE root_id = root FOR UPDATE);
 BEGIN
   IF job IS NOT NULL AND (current_setting('coppice.allow_undone', true) IS DISTINCT FROM 'true'
@@ -226,7 +236,7 @@ BEGIN
       'when it has ended, the tree can be retried with --allow-undone', job, root);
   END IF;
 END $$;
-REVOKE ALL ON FUNCTION coppice._refuse_undone FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION coppice.refuse_undone TO PUBLIC;
 
 -- Records that the stall of a tree has ended without a retry, unless the whole tree is ending. It locks the tree's row of failures,
 -- and uses the primary keys.
@@ -262,49 +272,55 @@ BEGIN
 END $$;
 REVOKE ALL ON FUNCTION coppice._end_undo FROM PUBLIC;
 
--- Records the rerun that an audit row of the old tree describes. If a new tree replaces several, their runs are merged. The rerun of
--- a failure job takes that job's place. It locks the original's row of reruns, and uses the primary keys and reruns_original.
-CREATE FUNCTION coppice._link_rerun(old_root bigint, from_job bigint, detail json) RETURNS void
-LANGUAGE plpgsql AS
+-- Records that new_root is a rerun of old_root. reuses: it keeps some of that tree's results, and so shares its work. If a new tree
+-- replaces several, their runs are merged. The rerun of a failure job takes that job's place. It locks the original's row of reruns,
+-- with the timeout of follow_failures, and uses the primary keys and reruns_original.
+CREATE FUNCTION coppice.link_rerun(schema_name text, old_root bigint, new_root bigint, reuses boolean, undoes_reused boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '800ms'
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
-  new_root bigint := detail ->> 'to';
-  reuses boolean := (from_job <> old_root AND detail ->> 'reused' <> '0') IS TRUE;
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   source reruns;
   other bigint;
   began timestamptz;
   failed bigint;
+  is_undo boolean;
 BEGIN
-  IF new_root IS NULL THEN -- the audit row of the new tree
+  IF schema_name = '$user' THEN -- which no search_path can hold
     RETURN;
   END IF;
   INSERT INTO reruns (root_id, original_id, work_id) VALUES (old_root, old_root, old_root) ON CONFLICT DO NOTHING;
   SELECT * INTO source FROM reruns WHERE root_id = old_root;
   PERFORM FROM reruns WHERE root_id = source.original_id FOR UPDATE;
   INSERT INTO reruns (root_id, original_id, work_id, skips_undo)
-  VALUES (new_root, source.original_id, CASE WHEN reuses THEN source.work_id ELSE new_root END, reuses AND detail -> 'undo_reused' IS NULL)
+  VALUES (new_root, source.original_id, CASE WHEN reuses THEN source.work_id ELSE new_root END, reuses AND NOT undoes_reused)
   ON CONFLICT DO NOTHING;
   other := (SELECT original_id FROM reruns WHERE root_id = new_root);
   IF other <> source.original_id THEN
     UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
   END IF;
   other := least(other, source.original_id);
-  PERFORM _free_repeated_keys(other, new_root);
+  PERFORM free_repeated_keys(schema_name, other, new_root);
   IF (SELECT tolerate_count > 0 FROM jobs WHERE id = new_root) THEN -- the old root may have tolerated its dead optional steps
     UPDATE jobs SET tolerate_count = 0 WHERE id = new_root AND EXISTS (SELECT FROM (
       SELECT meta FROM jobs WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root
       UNION ALL SELECT meta FROM history WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root) step
       WHERE strpos(step.meta::text, '"coppice.optional":') > 0);
   END IF;
-  PERFORM _record_rerun(old_root, new_root);
+  PERFORM record_rerun(schema_name, old_root, new_root);
   began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
     (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
   UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;
   INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT new_root, root_id, undoes FROM failure_jobs WHERE job_id = old_root
   ON CONFLICT DO NOTHING RETURNING root_id INTO failed;
   UPDATE failures f SET job_id = new_root
-  WHERE root_id = failed AND (SELECT r.original_id FROM reruns r WHERE r.root_id = f.job_id) = source.original_id;
+  WHERE root_id = failed AND (SELECT r.original_id FROM reruns r WHERE r.root_id = f.job_id) = source.original_id
+  RETURNING undoes INTO is_undo;
+  IF is_undo THEN
+    PERFORM hold_undo_job(schema_name, failed, new_root);
+  END IF;
 END $$;
-REVOKE ALL ON FUNCTION coppice._link_rerun FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION coppice.link_rerun TO PUBLIC;
 
 -- Records how the root of a rerun has ended, which outlasts its history. It locks the tree's row of rerun_outcomes, and uses the
 -- primary keys.
@@ -375,14 +391,6 @@ BEGIN
     ELSIF NEW.stalled_at IS NULL THEN
       PERFORM _recover_tree(NEW.root_id, 'removed');
     END IF;
-  WHEN 'rerun' THEN
-    PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
-  WHEN 'bulk' THEN -- the step has locked this row of the original, so the latest run is its own
-    INSERT INTO rerun_outcomes (root_id, bulk_id) SELECT max(root_id), NEW.bulk_id FROM reruns WHERE original_id = NEW.original_id
-    ON CONFLICT DO NOTHING;
-  WHEN 'detached' THEN
-    PERFORM _refuse_undone(OLD.root_id);
-    INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
   WHEN 'restored' THEN -- a statement restores either all of its rows or none
     IF current_setting('coppice.completing', true) = 'true' THEN
       PERFORM _end_rerun(id, 'completed') FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.rerun_of":') > 0;
@@ -397,7 +405,7 @@ BEGIN
       WHERE (SELECT true FROM failures ORDER BY root_id DESC LIMIT 1) AND (SELECT true FROM jobs WHERE id = (SELECT id FROM changed LIMIT 1))
       ORDER BY 1
     LOOP
-      PERFORM _refuse_undone(t.root_id);
+      PERFORM refuse_undone(schema_name, t.root_id);
       UPDATE failures SET retried = true WHERE root_id = t.root_id;
       IF NOT t.undoes AND current_setting('coppice.whole_trees', true) = 'true' THEN -- another branch may have stalled meanwhile
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
@@ -418,17 +426,9 @@ CREATE TRIGGER failed_tree_left AFTER DELETE ON coppice.jobs FOR EACH ROW
       OR strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 END)
   EXECUTE FUNCTION coppice.follow_failures('left');
 
--- A bulk operation has rerun a tree. Lists the new tree in rerun_outcomes.
-CREATE TRIGGER bulk_rerun AFTER UPDATE OF bulk_id ON coppice.reruns FOR EACH ROW
-  EXECUTE FUNCTION coppice.follow_failures('bulk');
-
 -- A stalled parent loses a dead child without a restore. Records the recovery, so that the next failure inserts another job.
 CREATE TRIGGER failed_tree_recovered AFTER UPDATE OF stalled_at ON coppice.jobs FOR EACH ROW
   WHEN (NEW.dead < OLD.dead AND OLD.stalled_at IS NOT NULL AND NEW.pending = OLD.pending) EXECUTE FUNCTION coppice.follow_failures('recovered');
-
--- A rerun is audited. Records it for the trees' end states.
-CREATE TRIGGER tree_rerun AFTER INSERT ON coppice.audit FOR EACH ROW
-  WHEN (NEW.action = 'rerun') EXECUTE FUNCTION coppice.follow_failures('rerun');
 
 -- Like failed_tree_died, when a stalled job is sealed, since its share of dead children is known only now.
 CREATE TRIGGER failed_tree_sealed AFTER UPDATE OF sealed ON coppice.jobs FOR EACH ROW
@@ -443,7 +443,3 @@ CREATE TRIGGER failed_tree_died AFTER INSERT ON coppice.dead_jobs REFERENCING NE
 -- of an undo job that an operator completes.
 CREATE TRIGGER failed_tree_restored AFTER DELETE ON coppice.dead_jobs REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_failures('restored');
-
--- A dead letter is detached. Refuses an undone tree in the same way.
-CREATE TRIGGER failed_tree_detached AFTER UPDATE OF root_id ON coppice.dead_jobs FOR EACH ROW
-  WHEN (NEW.root_id = NEW.id AND OLD.root_id <> OLD.id) EXECUTE FUNCTION coppice.follow_failures('detached');

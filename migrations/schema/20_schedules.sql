@@ -104,31 +104,10 @@ CREATE TABLE coppice.waiting_runs (
 
 CREATE INDEX waiting_runs_schedule ON coppice.waiting_runs (schedule);
 
--- Holds the new undo job of a run that was ended while it waited for its turn. The wait passes to that job. The undo job
--- of a run that had given up its turn to wait for needs gets a new wait.
--- A wait that is already locked is being released. It reads schedule_waits_pkey, and uses jobs_pkey and jobs_tree.
-CREATE FUNCTION coppice.hold_undo_job() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
-$$ BEGIN
-  EXECUTE format($q$WITH passed AS (
-      UPDATE %1$I.schedule_waits SET root_id = $2
-      WHERE ctid = ANY (ARRAY(SELECT ctid FROM %1$I.schedule_waits WHERE schedule > '' AND root_id = $1 FOR UPDATE SKIP LOCKED)) RETURNING 1
-    ), added AS (
-      INSERT INTO %1$I.schedule_waits (schedule, root_id) SELECT schedule, $2 FROM %1$I.waiting_runs
-      WHERE root_id = $1 AND idle AND NOT EXISTS (SELECT FROM passed) ON CONFLICT DO NOTHING RETURNING 1
-    )
-    UPDATE %1$I.jobs SET held = true
-    WHERE id = ANY ($2 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $2 AND parent_id IS NOT NULL))
-      AND EXISTS (TABLE passed UNION ALL TABLE added)$q$, TG_TABLE_SCHEMA)
-  USING NEW.root_id, NEW.job_id;
-  RETURN NULL;
-END $$;
-
-CREATE TRIGGER undo_job_waits AFTER UPDATE OF job_id ON coppice.failures FOR EACH ROW
-  WHEN (NEW.undoes AND NEW.job_id IS NOT NULL) EXECUTE FUNCTION coppice.hold_undo_job();
-
--- Sets the deadlines of a run aside while it waits for its turn, so that no reaper cancels it. The transaction has
--- inserted or locked the jobs. It uses the primary keys and jobs_tree.
-CREATE FUNCTION coppice.suspend_deadlines() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
+-- Sets the deadlines of a run aside while it waits for its turn, so that no reaper cancels it. Whoever adds a row to schedule_waits calls
+-- it afterward. The transaction has inserted or locked the jobs. It uses the primary keys and jobs_tree.
+CREATE FUNCTION coppice.suspend_deadlines(schema_name text, schedule text, root bigint) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ BEGIN
   EXECUTE format($q$WITH limited AS MATERIALIZED (
       SELECT id, deadline_at - created_at AS deadline FROM %1$I.jobs
@@ -139,27 +118,46 @@ $$ BEGIN
     ), lifted AS (
       UPDATE %1$I.jobs SET deadline_at = NULL WHERE id = ANY (ARRAY(SELECT id FROM limited))
     )
-    UPDATE %1$I.schedule_waits SET deadline_jobs = ARRAY(SELECT id FROM limited)
-    WHERE schedule = $1 AND root_id = $2 AND EXISTS (SELECT FROM limited)$q$, TG_TABLE_SCHEMA)
-  USING NEW.schedule, NEW.root_id;
-  RETURN NULL;
+    UPDATE %1$I.schedule_waits SET deadline_jobs = deadline_jobs || ARRAY(SELECT id FROM limited)
+    WHERE schedule = $1 COLLATE "C" AND root_id = $2 AND EXISTS (SELECT FROM limited)$q$, schema_name)
+  USING schedule, root;
 END $$;
+GRANT EXECUTE ON FUNCTION coppice.suspend_deadlines TO PUBLIC;
 
--- Starts those deadlines when the wait ends, however it ends. It locks the whole tree by ascending id, because the release that
--- follows does so too. It uses the primary keys and jobs_tree.
-CREATE FUNCTION coppice.start_deadlines() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
+-- Starts those deadlines when the wait ends, however it ends: whoever deletes a row of schedule_waits calls it. It locks the whole tree
+-- by ascending id, because the release that follows does so too. It uses the primary keys and jobs_tree.
+CREATE FUNCTION coppice.start_deadlines(schema_name text, root bigint, deadline_jobs bigint[]) RETURNS void
+LANGUAGE plpgsql STRICT SET enable_seqscan = off SET jit = off AS
 $$ BEGIN
   EXECUTE format($q$WITH locked AS MATERIALIZED (
       SELECT id FROM %1$I.jobs WHERE id = ANY ($1 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $1 AND parent_id IS NOT NULL))
       ORDER BY id FOR UPDATE
     )
     UPDATE %1$I.jobs j SET deadline_at = clock_timestamp() + (SELECT deadline FROM %1$I.lifted_deadlines WHERE job_id = j.id)
-    WHERE id = ANY (ARRAY(SELECT id FROM locked INTERSECT SELECT unnest($2)))$q$, TG_TABLE_SCHEMA)
-  USING OLD.root_id, OLD.deadline_jobs;
-  RETURN NULL;
+    WHERE id = ANY (ARRAY(SELECT id FROM locked INTERSECT SELECT unnest($2)))$q$, schema_name)
+  USING root, deadline_jobs;
 END $$;
+GRANT EXECUTE ON FUNCTION coppice.start_deadlines TO PUBLIC;
 
-CREATE TRIGGER suspend_deadlines AFTER INSERT OR UPDATE OF root_id ON coppice.schedule_waits FOR EACH ROW
-  EXECUTE FUNCTION coppice.suspend_deadlines();
-CREATE TRIGGER start_deadlines AFTER DELETE ON coppice.schedule_waits FOR EACH ROW
-  WHEN (OLD.deadline_jobs IS NOT NULL) EXECUTE FUNCTION coppice.start_deadlines();
+-- Holds the new undo job of a run that was ended while it waited for its turn. The wait passes to that job. The undo job of a run that
+-- had given up its turn to wait for needs gets a new wait. A wait that is already locked is being released. It reads schedule_waits_pkey,
+-- and uses jobs_pkey and jobs_tree.
+CREATE FUNCTION coppice.hold_undo_job(schema_name text, root bigint, job bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  its_schedule text;
+BEGIN
+  UPDATE schedule_waits SET root_id = job
+  WHERE ctid = ANY (ARRAY(SELECT ctid FROM schedule_waits WHERE schedule > '' AND root_id = root LIMIT 1 FOR UPDATE SKIP LOCKED))
+  RETURNING schedule INTO its_schedule;
+  IF NOT FOUND THEN
+    INSERT INTO schedule_waits (schedule, root_id) SELECT schedule, job FROM waiting_runs WHERE root_id = root AND idle
+    ON CONFLICT DO NOTHING RETURNING schedule INTO its_schedule;
+  END IF;
+  IF its_schedule IS NOT NULL THEN
+    UPDATE jobs SET held = true WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
+    PERFORM suspend_deadlines(schema_name, its_schedule, job);
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION coppice.hold_undo_job TO PUBLIC;

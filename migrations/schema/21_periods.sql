@@ -1,23 +1,24 @@
 -- Keeps the records of periods true (docs/internals/schedules.md, The record of a period). The triggers run as the schema's owner, so
 -- that a role needs no privilege on the records to end a job.
 
--- One row for each period of a schedule. If several ticks share a value, each has a position among them.
+-- One row for each period of a schedule. A period is the work of one tick, named by the value of the schedule's date or time param, such as
+-- 2026-03-02. It may have several runs, of which one is current. The row outlasts their history.
 CREATE TABLE coppice.periods (
-  starts_at    timestamptz NOT NULL, -- of a date, its midnight in UTC
-  tick         timestamptz NOT NULL,
-  changed_at   timestamptz NOT NULL DEFAULT now(), -- the retention counts from here
-  root_id      bigint, -- its current tree; NULL: none has started
-  given_up_at  timestamptz,
-  position     integer NOT NULL,
-  expected     boolean NOT NULL, -- the schedule has a param of this kind, so the period can be missing
-  missing      boolean NOT NULL DEFAULT false, -- set by a trigger
-  schedule     text COLLATE "C" NOT NULL,
-  kind         text COLLATE "C" NOT NULL, -- date, time or tick
-  value        text COLLATE "C" NOT NULL,
-  state        text COLLATE "C" NOT NULL, -- that of its tree, or queued or skipped
-  reason       text COLLATE "C", -- why it was skipped; deleted, if its dead root is gone
-  given_up_by  text,
-  given_up_why text,
+  starts_at    timestamptz NOT NULL, -- The value as a time. For a date, its midnight in UTC.
+  tick         timestamptz NOT NULL, -- The tick whose work it is.
+  changed_at   timestamptz NOT NULL DEFAULT now(), -- When it last changed. Its retention counts from here.
+  root_id      bigint, -- Its current run, in period_runs. NULL: none has started.
+  given_up_at  timestamptz, -- When an operator gave it up, so that it is not missing. A completion clears this.
+  position     integer NOT NULL, -- Which of the ticks that share the value it is, from 0.
+  expected     boolean NOT NULL, -- The schedule still has a date or time param, so the period can be missing.
+  missing      boolean NOT NULL DEFAULT false, -- Its work is due and was not done. The trigger set_missing derives this.
+  schedule     text COLLATE "C" NOT NULL, -- The schedule's name.
+  kind         text COLLATE "C" NOT NULL, -- What the value is: a date, a time, or the tick if the schedule has no such param.
+  value        text COLLATE "C" NOT NULL, -- As the param has it, or the tick in RFC 3339.
+  state        text COLLATE "C" NOT NULL, -- That of its current run, or else queued or skipped.
+  reason       text COLLATE "C", -- Why it was skipped (schedule.SkipReason), or 'deleted' if its dead root is gone.
+  given_up_by  text, -- Who gave it up.
+  given_up_why text, -- The reason that they gave.
   CONSTRAINT periods_pkey PRIMARY KEY (schedule, starts_at, position, kind)
 );
 
@@ -27,30 +28,34 @@ CREATE INDEX periods_queued ON coppice.periods (schedule, tick) WHERE state = 'q
 
 CREATE INDEX periods_changed ON coppice.periods (changed_at);
 
--- The trees of schedules. A run whose params are not those of any period has none.
+-- One row for each run of a schedule. schedule, starts_at, position and kind are the key of its period. A run whose params are not those of
+-- any period has none, and the last three are then NULL.
 CREATE TABLE coppice.period_runs (
-  root_id            bigint NOT NULL,
-  tick               timestamptz NOT NULL,
-  started_at         timestamptz NOT NULL DEFAULT now(),
-  ended_at           timestamptz,
-  due_at             timestamptz DEFAULT now() + interval '1 day', -- when a reaper next checks whether it is needed; NULL: never
-  rerun_of           bigint,
-  starts_at          timestamptz,
-  position           integer,
-  partial            boolean NOT NULL DEFAULT false, -- it completed without some of its jobs
-  dismissed          boolean NOT NULL DEFAULT false, -- one of its jobs is
-  operator_completed boolean NOT NULL DEFAULT false, -- one of its jobs is
-  undo_failed        boolean NOT NULL DEFAULT false,
-  schedule           text COLLATE "C" NOT NULL,
-  cause              text COLLATE "C" NOT NULL,
-  state              text COLLATE "C" NOT NULL DEFAULT 'running',
-  kind               text COLLATE "C",
-  value              text COLLATE "C",
-  has_needs          boolean NOT NULL DEFAULT false, -- named_value is the period param of a run that has no period, because its other params differ.
-  named_value        text COLLATE "C",
-  undone             boolean NOT NULL DEFAULT false, -- An undo job has started, so the steps of the run meet no need.
-  other_children     boolean NOT NULL DEFAULT false, -- other_children: the root died or was cancelled with children that period_steps lacks, such as those of its own fan-out.
-  maybe_same         boolean, -- maybe_same: the run neither supersedes nor is superseded. NULL: an older release recorded it, or a program without the keys.
+  root_id            bigint NOT NULL, -- The run's tree.
+  tick               timestamptz NOT NULL, -- The tick that it was started for.
+  started_at         timestamptz NOT NULL DEFAULT now(), -- When the tree was inserted.
+  ended_at           timestamptz, -- When its root ended. NULL: it is live.
+  due_at             timestamptz DEFAULT now() + interval '1 day', -- When a reaper next checks whether the row is still needed. NULL: never.
+  rerun_of           bigint, -- The tree that it is a rerun of, if any.
+  starts_at          timestamptz, -- As in periods.
+  position           integer, -- As in periods.
+  partial            boolean NOT NULL DEFAULT false, -- It completed without some of its jobs.
+  dismissed          boolean NOT NULL DEFAULT false, -- An operator has dismissed one of its jobs.
+  operator_completed boolean NOT NULL DEFAULT false, -- An operator has completed one of its jobs.
+  undo_failed        boolean NOT NULL DEFAULT false, -- Its undo job has ended without completing.
+  schedule           text COLLATE "C" NOT NULL, -- The schedule's name.
+  cause              text COLLATE "C" NOT NULL, -- What started it: tick, backfill, trigger or insert. A rerun inherits this.
+  state              text COLLATE "C" NOT NULL DEFAULT 'running', -- running, stalled, dead, cancelled or completed; ended if the outcome is unknown.
+  kind               text COLLATE "C", -- As in periods.
+  value              text COLLATE "C", -- As in periods.
+  has_needs          boolean NOT NULL DEFAULT false, -- It has rows in need_steps.
+  named_value        text COLLATE "C", -- For a run without a period: its date or time param. It has no period because its other params differ.
+  undone             boolean NOT NULL DEFAULT false, -- Its undo job has started, so its steps meet no need.
+  -- Its root died or was cancelled with children that period_steps lacks, such as those of its own fan-out. They may have done work.
+  other_children     boolean NOT NULL DEFAULT false,
+  -- It only may be the work of the period that it names, so it neither supersedes another run nor is superseded. NULL: period.MaybeSame derives
+  -- this from the schedule's definition.
+  maybe_same         boolean,
   CONSTRAINT period_runs_pkey PRIMARY KEY (root_id)
 );
 
@@ -58,48 +63,51 @@ CREATE INDEX period_runs_period ON coppice.period_runs (schedule, starts_at, pos
 
 CREATE INDEX period_runs_due ON coppice.period_runs (due_at) WHERE due_at IS NOT NULL;
 
--- The children that the root of a run was inserted with. The lock on the run protects them.
+-- The steps of each run: the first 1,000 children that its root was inserted with. A step's inputs are the siblings that it names in "after"
+-- or "if". The lock on the run protects these rows.
 CREATE TABLE coppice.period_steps (
-  root_id           bigint NOT NULL,
-  job_id            bigint NOT NULL,
-  started_at        timestamptz,
-  ended_at          timestamptz,
-  children          integer NOT NULL DEFAULT 0,
-  failed_children   integer NOT NULL DEFAULT 0,
-  by_operator       boolean NOT NULL DEFAULT false,
-  reused            boolean NOT NULL DEFAULT false,
-  name              text COLLATE "C" NOT NULL, -- its key, or else its kind
-  state             text COLLATE "C" NOT NULL,
-  has_result        boolean, -- Once its job has expired, only a step without a result can be reused by the steps after it. NULL: it is not known.
-  dependencies      text, -- The keys of the steps that it comes after, as a JSON list.
-  dead_dependencies text[], -- Those of a step's dependencies and conditions that are optional, and have died at some time.
-  dead_conditions   text[],
-  ran_in            bigint, -- the run in which its work started, for a copy, that of its original
-  conditions        text[], -- the steps in its "if"
-  outdated_by       text[], -- its inputs in the same run that have changed since its work began
-  outdated_at       timestamptz,
-  accepted_inputs   text[], -- those for which an operator has accepted that
-  accepted_at       timestamptz,
-  accepted_run      bigint, -- the current run at that time, whose later work is accepted too
-  unrepaired        boolean NOT NULL DEFAULT false, -- its repair was cut short
-  once              boolean NOT NULL DEFAULT false,
+  root_id         bigint NOT NULL, -- The run.
+  job_id          bigint NOT NULL, -- The step's job.
+  started_at      timestamptz, -- When its work began. A reused step has the times of the job that did the work.
+  ended_at        timestamptz, -- When it ended.
+  children        integer NOT NULL DEFAULT 0, -- How many children it has, such as the rows of a fan-out.
+  failed_children integer NOT NULL DEFAULT 0, -- How many of them are dead.
+  by_operator     boolean NOT NULL DEFAULT false, -- An operator completed or skipped it.
+  reused          boolean NOT NULL DEFAULT false, -- It is a copy of a step of an earlier run.
+  name            text COLLATE "C" NOT NULL, -- Its key, or else its kind.
+  -- pending while it is live, stalled, dead, dismissed, cancelled, skipped or completed; ended if the outcome is unknown.
+  state           text COLLATE "C" NOT NULL,
+  has_result      boolean, -- It returned a result. Once its job has expired, a rerun can reuse only a step without one. NULL: it is not known.
+  dependencies    text, -- The keys in its "after", as a JSON list.
+  ran_in          bigint, -- The run in which its work began. For a reused step, that of the step that it copies.
+  conditions      text[], -- The keys in its "if".
+  outdated_by     text[], -- The inputs that have changed since its work began.
+  outdated_at     timestamptz, -- Since when it has such inputs.
+  accepted_inputs text[], -- The inputs whose change an operator has accepted.
+  accepted_at     timestamptz, -- When. A later change outdates the step again.
+  accepted_run    bigint, -- The run that was unfinished at that time. What it changes later is accepted too.
+  unrepaired      boolean NOT NULL DEFAULT false, -- A repair was to repeat it and did not, so it meets no need.
+  once            boolean NOT NULL DEFAULT false, -- It is once-only.
   CONSTRAINT period_steps_pkey PRIMARY KEY (root_id, job_id)
 );
 
 CREATE INDEX period_steps_noted ON coppice.period_steps (root_id) WHERE outdated_at IS NOT NULL OR unrepaired;
 
--- What an open transaction has done to runs. Its commit applies and deletes the rows.
+-- What an open transaction has done to runs. At its commit, record_periods applies and deletes the rows. The last five columns describe a job
+-- that has left, in case its queue keeps no history.
 CREATE TABLE coppice.period_changes (
-  xact        bigint NOT NULL DEFAULT pg_current_xact_id()::text::bigint,
-  root_id     bigint NOT NULL,
-  job_id      bigint NOT NULL, -- a step, or else the root
-  by_operator boolean NOT NULL DEFAULT false,
-  event       text COLLATE "C" NOT NULL, -- started, retried, decided, completed, changed or left
-  left_as     text COLLATE "C", -- this and the rest describe a job that left, in case it keeps no history
-  started_at  timestamptz,
-  children    integer,
-  dead        integer,
-  partial     boolean,
+  xact        bigint NOT NULL DEFAULT pg_current_xact_id()::text::bigint, -- The transaction.
+  root_id     bigint NOT NULL, -- The run.
+  job_id      bigint NOT NULL, -- The step that changed, or the root for the whole run.
+  by_operator boolean NOT NULL DEFAULT false, -- An operator completed the job.
+  -- started: the run was inserted. retried: dead letters were restored. decided: a dismissal was made, undone or deleted. completed: an operator
+  -- completed a job below a step. left: the step or root has ended. changed: anything else.
+  event       text COLLATE "C" NOT NULL,
+  left_as     text COLLATE "C", -- How the job ended: completed, cancelled or dead.
+  started_at  timestamptz, -- When it started.
+  children    integer, -- How many children it had.
+  dead        integer, -- How many of them were dead.
+  partial     boolean, -- Some of them did not complete.
   CONSTRAINT period_changes_pkey PRIMARY KEY (xact, root_id, job_id, event)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000, vacuum_truncate = false);
 
@@ -291,7 +299,7 @@ BEGIN
   END IF;
   run := was;
   IF EXISTS (SELECT FROM unnest(changes) c WHERE c.event = 'retried' OR (c.event = 'started' AND run.rerun_of IS NOT NULL)) THEN
-    PERFORM _apply_once_steps(run);
+    PERFORM apply_once_steps((current_schemas(false))[2], run);
   END IF;
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
@@ -395,46 +403,38 @@ CREATE FUNCTION coppice.follow_runs() RETURNS trigger LANGUAGE plpgsql SECURITY 
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
-  root bigint := coalesce(OLD.root_id, NEW.root_id);
+  root bigint := OLD.root_id;
   job bigint;
-  j record;
   what text := 'changed';
   outcome text;
   completing boolean := TG_TABLE_NAME = 'dead_jobs' AND (current_setting('coppice.completing', true) = 'true') IS TRUE;
 BEGIN
   IF TG_TABLE_SCHEMA = '$user' THEN -- which no search_path can hold
     RETURN NULL;
-  ELSIF TG_OP = 'INSERT' THEN
-    j := NEW;
-  ELSE
-    j := OLD;
-  END IF;
-  IF NOT EXISTS (SELECT FROM period_runs WHERE root_id = root) THEN
-    INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, what FROM failure_jobs WHERE job_id = j.id AND undoes
+  ELSIF NOT EXISTS (SELECT FROM period_runs WHERE root_id = root) THEN
+    INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, what FROM failure_jobs WHERE job_id = OLD.id AND undoes
     ON CONFLICT DO NOTHING;
-    IF strpos(j.meta::text, '"coppice.needs":') > 0 THEN -- its schedule is gone, so it would wait forever
-      INSERT INTO need_checks (root_id) SELECT root_id FROM jobs WHERE id = j.id;
+    IF strpos(OLD.meta::text, '"coppice.needs":') > 0 THEN -- its schedule is gone, so it would wait forever
+      INSERT INTO need_checks (root_id) SELECT root_id FROM jobs WHERE id = OLD.id;
     END IF;
     RETURN NULL;
   END IF;
-  job := coalesce((SELECT job_id FROM period_steps WHERE root_id = root AND job_id = j.id), root);
-  IF TG_TABLE_NAME = 'dismissed_jobs' THEN
-    what := 'decided';
-  ELSIF TG_OP = 'UPDATE' THEN
+  job := coalesce((SELECT job_id FROM period_steps WHERE root_id = root AND job_id = OLD.id), root);
+  IF TG_OP = 'UPDATE' THEN
     what := CASE WHEN NEW.dead < OLD.dead AND NEW.pending > OLD.pending THEN 'retried' ELSE what END;
   ELSIF TG_TABLE_NAME = 'jobs' THEN
-    outcome := CASE WHEN (j.state = 'running' OR j.kind = 'coppice.signal') AND (j.closing IS NULL OR j.round > 0)
+    outcome := CASE WHEN (OLD.state = 'running' OR OLD.kind = 'coppice.signal') AND (OLD.closing IS NULL OR OLD.round > 0)
       THEN 'completed' ELSE 'cancelled' END;
-  ELSIF EXISTS (SELECT FROM jobs WHERE id = j.id) THEN
+  ELSIF EXISTS (SELECT FROM jobs WHERE id = OLD.id) THEN
     what := 'retried';
   ELSE
     what := CASE WHEN completing THEN 'completed' ELSE what END;
     outcome := CASE WHEN completing THEN 'completed' ELSE 'dead' END;
   END IF;
-  IF outcome IS NOT NULL AND job = j.id THEN
+  IF outcome IS NOT NULL AND job = OLD.id THEN
     INSERT INTO period_changes (root_id, job_id, event, by_operator, left_as, started_at, children, dead, partial)
-    VALUES (root, job, 'left', completing, outcome, j.started_at, j.pending + j.completed + j.dead + j.cancelled + j.removed, j.dead,
-      j.dead + j.cancelled + j.removed > 0)
+    VALUES (root, job, 'left', completing, outcome, OLD.started_at, OLD.pending + OLD.completed + OLD.dead + OLD.cancelled + OLD.removed,
+      OLD.dead, OLD.dead + OLD.cancelled + OLD.removed > 0)
     ON CONFLICT ON CONSTRAINT period_changes_pkey DO UPDATE SET left_as = outcome, by_operator = completing;
     RETURN NULL;
   END IF;
@@ -464,20 +464,16 @@ CREATE TRIGGER run_restored AFTER DELETE ON coppice.dead_jobs FOR EACH ROW
     AND (OLD.parent_id IS NULL OR (OLD.parent_round IS NULL AND OLD.parent_id = OLD.root_id) OR current_setting('coppice.completing', true) = 'true'))
   EXECUTE FUNCTION coppice.follow_runs();
 
-CREATE TRIGGER run_dismissed AFTER INSERT ON coppice.dismissed_jobs FOR EACH ROW
-  WHEN (strpos(NEW.meta::text, '"coppice.schedule":') > 0) EXECUTE FUNCTION coppice.follow_runs();
-
-CREATE TRIGGER run_undismissed AFTER DELETE ON coppice.dismissed_jobs FOR EACH ROW
-  WHEN (strpos(OLD.meta::text, '"coppice.schedule":') > 0) EXECUTE FUNCTION coppice.follow_runs();
-
--- Makes the rerun that an audit row describes a run of the same period. It uses period_runs_pkey, and locks only new rows.
-CREATE FUNCTION coppice._record_rerun(old_root bigint, new_root bigint) RETURNS void
-LANGUAGE plpgsql AS
-$$ BEGIN
+-- Makes a rerun a run of the same period as the old tree. It uses period_runs_pkey, and locks only new rows.
+CREATE FUNCTION coppice.record_rerun(schema_name text, old_root bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
   WITH added AS (
     INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value, maybe_same)
     SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value, r.maybe_same
-    FROM period_runs r WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
+    FROM period_runs r WHERE r.root_id = old_root ON CONFLICT DO NOTHING RETURNING root_id
   ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
   IF NOT FOUND THEN
     UPDATE period_runs SET rerun_of = old_root -- the caller has recorded the new run itself
@@ -489,40 +485,4 @@ $$ BEGIN
     END IF;
   END IF;
 END $$;
-REVOKE ALL ON FUNCTION coppice._record_rerun FROM PUBLIC;
-
--- Deletes the records of a schedule with it. If its periods become another kind, only covered can tell which ticks have run.
--- Without a date or time param, no period is expected. A step that becomes once-only is so in the unfinished runs too. It locks the
--- periods in order, and then the runs.
-CREATE FUNCTION coppice.follow_schedule() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-  SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
-$$ DECLARE
-  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
-  new_kind text;
-BEGIN
-  IF TG_TABLE_SCHEMA = '$user' THEN -- which no search_path can hold
-    RETURN NULL;
-  END IF;
-  IF strpos(NEW.job::text, '"once":') > 0 AND NEW.job::text <> OLD.job::text THEN
-    PERFORM _apply_once_steps(r) FROM period_runs r WHERE schedule = NEW.name AND state IN ('running', 'stalled');
-  END IF;
-  new_kind := _period_kind(NEW.params);
-  IF TG_OP = 'UPDATE' AND new_kind = _period_kind(OLD.params) THEN
-    RETURN NULL;
-  END IF;
-  PERFORM FROM periods p WHERE p.schedule = OLD.name ORDER BY p.starts_at, p.position, p.kind FOR UPDATE;
-  IF TG_OP = 'UPDATE' THEN
-    UPDATE periods SET expected = NOT expected WHERE schedule = OLD.name AND kind <> 'tick' AND expected <> (new_kind <> 'tick');
-    UPDATE schedules SET covered_before = covered WHERE name = OLD.name;
-  ELSE
-    PERFORM FROM period_runs WHERE schedule = OLD.name ORDER BY root_id FOR UPDATE;
-    DELETE FROM periods WHERE schedule = OLD.name;
-    WITH runs AS (DELETE FROM period_runs WHERE schedule = OLD.name RETURNING root_id)
-    DELETE FROM period_steps WHERE root_id = ANY (ARRAY(SELECT root_id FROM runs));
-  END IF;
-  RETURN NULL;
-END $$;
-REVOKE ALL ON FUNCTION coppice.follow_schedule FROM PUBLIC;
-
-CREATE TRIGGER follow_schedule AFTER DELETE OR UPDATE OF params ON coppice.schedules FOR EACH ROW
-  EXECUTE FUNCTION coppice.follow_schedule();
+GRANT EXECUTE ON FUNCTION coppice.record_rerun TO PUBLIC;

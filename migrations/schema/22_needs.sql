@@ -1,16 +1,17 @@
 -- Keeps a step blocked until the steps that it needs have completed (docs/internals/needs.md). Only release_needs waits for locks.
 
--- The steps that have needs. They are deleted with their run.
+-- The steps that have needs. A releaser first resolves the needs to periods, in need_edges, and releases the step once all are met. The rows
+-- are deleted with their run.
 CREATE TABLE coppice.need_steps (
-  job_id        bigint NOT NULL,
-  root_id       bigint NOT NULL,
-  waiting_since timestamptz, -- set while it is live, and waits for nothing but an unmet need
-  timeout_at    timestamptz,
-  released_at   timestamptz,
-  resolved      boolean NOT NULL DEFAULT false, -- its edges are up to date
-  resolved_for  text COLLATE "C", -- the value of its period then
-  name          text COLLATE "C" NOT NULL, -- its key, or else its kind
-  declared      text NOT NULL, -- its needs, as in its metadata
+  job_id        bigint NOT NULL, -- The step's job.
+  root_id       bigint NOT NULL, -- Its run, in period_runs.
+  waiting_since timestamptz, -- Since when it has waited for nothing but an unmet need. NULL: it does not.
+  timeout_at    timestamptz, -- When that wait times out. NULL: never.
+  released_at   timestamptz, -- When its needs were found to be met. NULL: it may not start.
+  resolved      boolean NOT NULL DEFAULT false, -- Its rows in need_edges are up to date.
+  resolved_for  text COLLATE "C", -- The value of its run's period when they were written.
+  name          text COLLATE "C" NOT NULL, -- Its key, or else its kind.
+  declared      text NOT NULL, -- Its needs, as the JSON list in its metadata.
   CONSTRAINT need_steps_pkey PRIMARY KEY (job_id)
 );
 
@@ -20,29 +21,29 @@ CREATE INDEX need_steps_waiting ON coppice.need_steps (root_id) WHERE waiting_si
 
 CREATE INDEX need_steps_timeout ON coppice.need_steps (timeout_at) WHERE timeout_at IS NOT NULL;
 
--- One row for each need of a step and each period that it covers. A need without a period has one row, with a problem.
+-- One row for each need of a step and each period that it covers: a daily step that needs an hourly one has 24. upstream, starts_at, position
+-- and kind are the key of the needed period, which may have no row yet. A need that resolves to no period has one row, with a problem.
 CREATE TABLE coppice.need_edges (
-  job_id      bigint NOT NULL,
-  number      integer NOT NULL,
-  need        integer NOT NULL, -- its index among the declared needs
-  starts_at   timestamptz,
-  tick        timestamptz,
-  timeout_ms  bigint,
-  used_root   bigint, -- the tree that met the need when the step was released
-  used_at     timestamptz, -- when it had done so
-  outdated_at timestamptz, -- it counts only while the step is released
-  outdated_by bigint, -- the tree that ran the needed step again
-  waived_at   timestamptz,
-  position    integer,
-  own         boolean NOT NULL DEFAULT false, -- upstream is the step's own schedule
-  upstream    text COLLATE "C" NOT NULL,
-  step        text COLLATE "C" NOT NULL, -- empty: the whole run
-  kind        text COLLATE "C",
-  value       text COLLATE "C",
-  problem     text,
-  waived_by   text,
-  waived_why  text,
-  unrepaired  boolean NOT NULL DEFAULT false, -- With outdated_at: a bulk operation was to repeat the step, and did not.
+  job_id      bigint NOT NULL, -- The step that has the need, in need_steps.
+  number      integer NOT NULL, -- Numbers the step's edges.
+  need        integer NOT NULL, -- The index of the need in need_steps.declared. Negative: 0.5.0 stored it for an input that is no need.
+  starts_at   timestamptz, -- As in periods.
+  tick        timestamptz, -- The tick of the needed period.
+  timeout_ms  bigint, -- How long the step waits for this need. NULL: forever.
+  used_root   bigint, -- The run that met the need when the step was released.
+  used_at     timestamptz, -- When that run had finished the needed work.
+  outdated_at timestamptz, -- Since when that work has changed. It counts only while the step is released.
+  outdated_by bigint, -- The run that changed it.
+  waived_at   timestamptz, -- When an operator waived the need, or accepted the change.
+  position    integer, -- As in periods.
+  own         boolean NOT NULL DEFAULT false, -- The needed schedule is the step's own.
+  upstream    text COLLATE "C" NOT NULL, -- The needed schedule.
+  step        text COLLATE "C" NOT NULL, -- The needed step. Empty: the whole run.
+  kind        text COLLATE "C", -- As in periods.
+  value       text COLLATE "C", -- As in periods.
+  problem     text, -- Why the need has no period. NULL: it has one.
+  waived_by   text, -- Who waived it.
+  waived_why  text, -- The reason that they gave.
   CONSTRAINT need_edges_pkey PRIMARY KEY (job_id, number)
 );
 
@@ -50,28 +51,29 @@ CREATE INDEX need_edges_upstream ON coppice.need_edges (upstream, starts_at, ste
 
 CREATE INDEX need_edges_outdated ON coppice.need_edges (job_id) WHERE outdated_at IS NOT NULL;
 
--- The steps that a bulk operation is still going to repeat. They meet no need.
+-- The steps that a repair is still going to repeat. They meet no need. schedule, starts_at, position and kind are the key of their period. The
+-- repair deletes the rows as it goes, and the rest when it ends.
 CREATE TABLE coppice.need_repeats (
-  bulk_id   bigint NOT NULL,
+  bulk_id   bigint NOT NULL, -- The repair, in rerun_bulks.
   starts_at timestamptz NOT NULL,
   position  integer NOT NULL,
   schedule  text COLLATE "C" NOT NULL,
   kind      text COLLATE "C" NOT NULL,
-  step      text COLLATE "C" NOT NULL, -- empty: all steps
+  step      text COLLATE "C" NOT NULL, -- The step's name. Empty: all steps.
   CONSTRAINT need_repeats_pkey PRIMARY KEY (schedule, starts_at, position, kind, step, bulk_id)
 );
 
 CREATE INDEX need_repeats_bulk ON coppice.need_repeats (bulk_id);
 
--- What a releaser must examine: a run, or the runs that need a period of upstream. Without a period, its definition has changed.
--- Writers only add rows, so they never wait for each other.
+-- What a releaser must examine. A row names either a run, or in upstream a schedule that runs may need. Writers only add rows, so they never
+-- wait for each other.
 CREATE TABLE coppice.need_checks (
-  due_at    timestamptz NOT NULL DEFAULT now(),
-  id        uuid NOT NULL DEFAULT gen_random_uuid(),
-  root_id   bigint,
-  starts_at timestamptz,
-  doubtful  boolean NOT NULL DEFAULT false, -- released steps may have lost a need
-  upstream  text COLLATE "C",
+  due_at    timestamptz NOT NULL DEFAULT now(), -- When to examine it.
+  id        uuid NOT NULL DEFAULT gen_random_uuid(), -- Only makes the key unique.
+  root_id   bigint, -- The run to examine.
+  starts_at timestamptz, -- With upstream: the period that has changed. NULL: the schedule's definition has.
+  doubtful  boolean NOT NULL DEFAULT false, -- Steps that are already released may have lost a need, so they are examined too.
+  upstream  text COLLATE "C", -- The schedule whose dependent runs are to be examined.
   CONSTRAINT need_checks_pkey PRIMARY KEY (due_at, id)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000, vacuum_truncate = false);
 
@@ -171,7 +173,7 @@ BEGIN
       SELECT true AS waits, e, (e).timeout_ms * interval '1 millisecond' AS timeout FROM (
         SELECT e FROM need_edges e WHERE job_id = u.id AND waived_at IS NULL ORDER BY timeout_ms, number DESC OFFSET 0) ordered
       WHERE NOT (need_state(schema_name, e)).met LIMIT 1) w ON true
-  ), watched AS ( -- a request can end without a change to any run, and only a downstream repair then has a trigger
+  ), watched AS ( -- a request can end without a change to any run, and only a downstream repair then adds a check
     INSERT INTO need_checks (root_id, due_at) SELECT root_id, clock_timestamp() + interval '30 seconds' FROM (
       SELECT DISTINCT (SELECT root_id FROM need_steps WHERE job_id = d.id) FROM decided d
       WHERE CASE WHEN d.waits THEN EXISTS (SELECT FROM pending_requests(schema_name, d.e, true) WHERE source <> 'downstream') END) r
@@ -339,15 +341,18 @@ BEGIN
       WHERE upstream = run.schedule AND starts_at = run.starts_at AND step = ANY (names) AND position = run.position);
   END IF;
   IF edges <> '{}' THEN
-    PERFORM _examine_edges(schema_name, edges, started OR retried);
+    PERFORM examine_edges(schema_name, edges, started OR retried);
   END IF;
 END $$;
 REVOKE ALL ON FUNCTION coppice._follow_needs FROM PUBLIC;
 
 -- Has the releaser examine the runs of some edges. Released steps are rechecked at once, so that none starts in the meantime.
-CREATE FUNCTION coppice._examine_edges(schema_name text, edges coppice.need_edges[], withdrawn boolean) RETURNS void
-LANGUAGE plpgsql AS
-$$ BEGIN
+CREATE FUNCTION coppice.examine_edges(schema_name text, edges coppice.need_edges[], withdrawn boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
   WITH found_steps AS MATERIALIZED (
     SELECT e, s.* FROM unnest(edges) e CROSS JOIN LATERAL (
       SELECT root_id, released_at IS NOT NULL AS released FROM need_steps WHERE job_id = e.job_id OFFSET 0) s
@@ -358,10 +363,10 @@ $$ BEGIN
     PERFORM recheck_needs(schema_name, edges);
   END IF;
 END $$;
-REVOKE ALL ON FUNCTION coppice._examine_edges FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION coppice.examine_edges TO PUBLIC;
 
--- Follows what else can change a need: a definition, a planned repeat, the deletion of a run's record, and an attempt that ends while
--- the needed step runs again. A check that names the upstream schedule also reaches the edges that a releaser has not committed yet.
+-- Follows what else can change a need: a definition, and an attempt that ends while the needed step runs again. A check that names the
+-- upstream schedule also reaches the edges that a releaser has not committed yet.
 CREATE FUNCTION coppice.follow_needs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
@@ -371,24 +376,8 @@ BEGIN
     RETURN NULL;
   ELSIF TG_TABLE_NAME = 'schedules' THEN
     INSERT INTO need_checks (upstream) SELECT coalesce(NEW.name, OLD.name) WHERE EXISTS (SELECT FROM need_steps WHERE job_id > 0);
-  ELSIF TG_TABLE_NAME = 'need_repeats' THEN
-    INSERT INTO need_checks (upstream, starts_at, doubtful) SELECT DISTINCT schedule, starts_at, TG_OP = 'INSERT' FROM changed;
-    IF TG_OP = 'INSERT' THEN
-      PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM (SELECT DISTINCT schedule, starts_at FROM changed) r CROSS JOIN LATERAL (
-        SELECT e FROM need_edges e WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM jobs WHERE id = e.job_id) OFFSET 0) x), true);
-    ELSIF NOT EXISTS (SELECT FROM period_changes WHERE xact = pg_current_xact_id()::text::bigint AND event = 'started') THEN -- no new tree
-      PERFORM _note_unrepaired(ARRAY(SELECT ROW(c.*)::need_repeats FROM changed c));
-    END IF;
-  ELSIF TG_TABLE_NAME = 'audit' THEN -- a signal completes even a blocked step, and its dependents would start
-    IF (SELECT released_at IS NULL FROM need_steps WHERE job_id = NEW.job_id) THEN
-      RAISE object_not_in_prerequisite_state USING MESSAGE = format('job %s takes no signal yet: it waits for its needs', NEW.job_id);
-    END IF;
-  ELSIF TG_TABLE_NAME = 'period_runs' THEN
-    WITH steps AS (DELETE FROM need_steps WHERE root_id = OLD.root_id RETURNING job_id)
-    DELETE FROM need_edges WHERE job_id = ANY (ARRAY(SELECT job_id FROM steps));
-    INSERT INTO need_checks (root_id) SELECT id FROM jobs WHERE id = OLD.root_id;
   ELSE
-    PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM need_edges e WHERE job_id = NEW.id), true);
+    PERFORM examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM need_edges e WHERE job_id = NEW.id), true);
   END IF;
   RETURN NULL;
 END $$;
@@ -397,22 +386,6 @@ REVOKE ALL ON FUNCTION coppice.follow_needs FROM PUBLIC;
 -- Has the needs of waiting steps resolved again.
 CREATE CONSTRAINT TRIGGER upstream_defined AFTER INSERT OR DELETE OR UPDATE OF cron, params ON coppice.schedules INITIALLY DEFERRED FOR EACH ROW
   EXECUTE FUNCTION coppice.follow_needs();
-
--- Blocks the steps that have not begun.
-CREATE TRIGGER repeat_planned AFTER INSERT ON coppice.need_repeats REFERENCING NEW TABLE AS changed
-  FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_needs();
-
--- Has the steps that repeat_planned blocked examined again.
-CREATE TRIGGER repeat_ended AFTER DELETE ON coppice.need_repeats REFERENCING OLD TABLE AS changed
-  FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_needs();
-
--- Refuses a signal for a step that is not released.
-CREATE TRIGGER signal_before_needs AFTER INSERT ON coppice.audit FOR EACH ROW
-  WHEN (NEW.action = 'signal') EXECUTE FUNCTION coppice.follow_needs();
-
--- Deletes the run's edges.
-CREATE TRIGGER run_forgotten AFTER DELETE ON coppice.period_runs FOR EACH ROW
-  WHEN (OLD.has_needs) EXECUTE FUNCTION coppice.follow_needs();
 
 -- An attempt ends. Blocks the step if it has lost a need.
 CREATE TRIGGER attempt_with_needs AFTER UPDATE OF snoozes, lost ON coppice.jobs FOR EACH ROW

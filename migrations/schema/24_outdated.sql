@@ -6,7 +6,7 @@
 --
 --  1. An input in the step's own run has changed: _changed_inputs decides, and _note_changed_inputs stores the answer.
 --  2. A needed step has changed: need_state decides, and recheck_needs stores the answer.
---  3. Outdated work still meets needs, unless its repair was cut short: _note_unrepaired marks what such a repair leaves behind,
+--  3. Outdated work still meets needs, unless its repair was cut short: package downstream marks what such a repair leaves behind,
 --     review_unrepaired takes back the marks of steps that are not outdated, and outdated_need explains the rest.
 
 -- Reports whether a step began without the result of its input, although both ran in one tree. That happens when an
@@ -216,20 +216,6 @@ BEGIN
   RETURN ARRAY(SELECT DISTINCT root_id FROM need_steps WHERE job_id = ANY (skipped));
 END $$;
 GRANT EXECUTE ON FUNCTION coppice.recheck_needs TO PUBLIC;
-
--- Notes the steps that an operation will not repeat after all. They meet no need until review_unrepaired finds that they are not
--- outdated. It uses the primary keys, and skips locked rows.
-CREATE FUNCTION coppice._note_unrepaired(repeats coppice.need_repeats[]) RETURNS void
-LANGUAGE plpgsql AS
-$$ BEGIN
-  WITH noted AS (
-    UPDATE period_steps SET unrepaired = true WHERE ctid = ANY (ARRAY(SELECT s.ctid FROM unnest(repeats) r CROSS JOIN LATERAL (
-      SELECT ctid FROM period_steps WHERE root_id = (
-          SELECT root_id FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind))
-        AND r.step IN ('', name) FOR UPDATE SKIP LOCKED) s)) RETURNING root_id
-  ) INSERT INTO need_checks (root_id) SELECT DISTINCT root_id FROM noted;
-END $$;
-REVOKE ALL ON FUNCTION coppice._note_unrepaired FROM PUBLIC;
 
 -- Lets the steps that a repair left behind meet needs again, unless they are still outdated: an input has changed, or is itself such a
 -- step. The caller has the releasers' lock. It uses period_steps_noted, need_edges_upstream and the primary keys.

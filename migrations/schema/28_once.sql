@@ -71,11 +71,17 @@ GRANT EXECUTE ON FUNCTION coppice.once_steps TO PUBLIC;
 -- A rerun or a retry takes its jobs from an old tree, which may be from before the file said "once". Whoever adds that word means last
 -- week's payments too, so this makes those steps and their rows once-only. It skips locked jobs: a rerun or retry has just written those
 -- that matter, and a new definition cannot overtake a claim. It uses jobs_pkey and jobs_tree.
-CREATE FUNCTION coppice._apply_once_steps(run coppice.period_runs) RETURNS void
-LANGUAGE plpgsql AS
+CREATE FUNCTION coppice.apply_once_steps(schema_name text, run coppice.period_runs) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
-  names text[] := once_steps((current_schemas(false))[2], run.schedule);
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  names text[];
 BEGIN
+  IF schema_name = '$user' THEN -- which no search_path can hold
+    RETURN;
+  END IF;
+  names := once_steps(schema_name, run.schedule);
   IF names = '{}' THEN
     RETURN;
   END IF;
@@ -88,4 +94,4 @@ BEGIN
         SELECT id FROM jobs WHERE root_id = run.root_id AND parent_id BETWEEN s.id AND s.id AND kind = s.kind OFFSET 0) r))
     AND (once_ms IS NULL AND state <> 'running') IS TRUE FOR NO KEY UPDATE SKIP LOCKED));
 END $$;
-REVOKE ALL ON FUNCTION coppice._apply_once_steps FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION coppice.apply_once_steps TO PUBLIC;

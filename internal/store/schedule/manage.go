@@ -172,6 +172,9 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by storetype.By) err
 	if err := s.db.ExecTx(ctx, s.tx, redefineSQL, p.args()...); err != nil {
 		return err
 	}
+	if err := period.FollowDefinition(ctx, s.db, s.tx, s.Name, period.KindOf(s.Params), period.KindOf(p.def.Params)); err != nil {
+		return err
+	}
 	s.UpdatedAt = s.clock
 	switch {
 	case !sameTicks(p.def, s.Definition):
@@ -214,6 +217,9 @@ func Delete(ctx context.Context, db *pgdb.DB, name string, by storetype.By) erro
 			return err
 		}
 		if err := s.db.ExecTx(ctx, s.tx, deleteSQL, name); err != nil {
+			return err
+		}
+		if err := period.Forget(ctx, db, s.tx, name); err != nil {
 			return err
 		}
 		return s.audit(ctx, by, "schedule_delete", "kind", s.Kind, "before", settingsOf(s.Definition))

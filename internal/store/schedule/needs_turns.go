@@ -162,11 +162,7 @@ func (t *turnChanges) compare(was, r examinedRun) {
 	}
 }
 
-const (
-	// endWaitsSQL uses schedule_waits_pkey. The schedules are locked.
-	endWaitsSQL = `DELETE FROM {s}.schedule_waits WHERE schedule = ANY ($2::text[]) AND root_id = ANY ($1::bigint[])`
-	idleReason  = "it waits for needs, and takes a turn once they are met"
-)
+const idleReason = "it waits for needs, and takes a turn once they are met"
 
 // liftHolds ends the waits for a turn of runs that have become idle. None of their jobs can start.
 func (t *turnChanges) liftHolds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {

@@ -31,11 +31,22 @@ const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedul
 const cancellingRunIsNext = `EXISTS (SELECT FROM {s}.schedule_runs WHERE schedule = $1::text AND state = 'queued' AND on_overlap = 'cancel'
 	AND (SELECT NOT ` + jobsql.ScheduleOverdue + ` FROM {s}.schedules WHERE name = $1::text))`
 
+const (
+	// startDeadlines is what every delete from schedule_waits must return. It locks the jobs of a run whose deadlines were set aside.
+	startDeadlines = `{s}.start_deadlines({name}, root_id, deadline_jobs)`
+	// endWaitsSQL ends the waits of the runs $1 of the locked schedules $2. It uses schedule_waits_pkey.
+	endWaitsSQL = `DELETE FROM {s}.schedule_waits WHERE schedule = ANY ($2::text[]) AND root_id = ANY ($1::bigint[]) RETURNING ` + startDeadlines
+	// suspendDeadlines must end every statement that inserts into schedule_waits. That returns the new rows as waiting, and the jobs that
+	// it holds as held. The function changes these jobs too, so the count makes the statement finish with them first. It skips locked jobs.
+	suspendDeadlines = `SELECT {s}.suspend_deadlines({name}, schedule, root_id) FROM waiting WHERE (SELECT count(*) FROM held) >= 0`
+)
+
 var (
 	// forgetWaitsSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey. It lists
 	// them first, so that it spares a wait that passes to an undo job meanwhile.
 	forgetWaitsSQL = `DELETE FROM {s}.schedule_waits WHERE schedule = $1::text AND root_id = ANY (ARRAY(
-		SELECT root_id FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held") + `))`
+		SELECT root_id FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held") + `))
+		RETURNING ` + startDeadlines
 
 	// nextTurnSQL ends the wait of the run of the earliest period if none is in progress, and of all if the schedule allows overlap
 	// or is gone. The runs $2 give way, and so come last. A held job keeps its place in its group, so a run must also start if
@@ -56,7 +67,7 @@ var (
 			OR NOT EXISTS (SELECT FROM active a WHERE ` + hasJob("a.job_id", "j.state = 'running'") + `) AND w.root_id IN (
 				SELECT (SELECT f.root_id ` + jobsql.FromGroupHead + `) FROM active a CROSS JOIN LATERAL ` + members("a.job_id") + `
 				WHERE j.group_key IS NOT NULL AND j.state = 'ready'))
-		RETURNING w.root_id`
+		RETURNING w.root_id, ` + startDeadlines
 	})
 
 	// releaseRunSQL releases the runs $1 for the reason $2, as control.Release does, and returns the queues to wake. It locks their jobs
@@ -97,7 +108,10 @@ func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
 			return err
 		}
 		rows, _ := tx.Query(ctx, db.SQL(nextTurnSQL()), schedule, last) // CollectRows returns the error
-		roots, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+		roots, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (root int64, err error) {
+			err = row.Scan(&root, nil)
+			return root, err
+		})
 		if err != nil || len(roots) == 0 {
 			return err
 		}

@@ -164,25 +164,27 @@ var recordTurnsSQL = `WITH u AS (
 				AND (u.name, u.tick) NOT IN (SELECT schedule, scheduled_at FROM known WHERE cause = 'tick') THEN u.cause ELSE 'trigger' END
 		FROM u JOIN {s}.schedules s ON s.name = u.name WHERE u.root NOT IN (SELECT job_id FROM known WHERE started_at IS NOT NULL) ORDER BY u.root
 	), started AS (
-		DELETE FROM {s}.schedule_waits w USING u WHERE w.schedule = u.name AND w.root_id = u.tree AND NOT u.waits
+		DELETE FROM {s}.schedule_waits w USING u WHERE w.schedule = u.name AND w.root_id = u.tree AND NOT u.waits RETURNING ` + startDeadlines + `
 	), resumed AS (
 		UPDATE {s}.waiting_runs SET idle = false WHERE root_id = ANY ($1::bigint[]) AND idle
 	), waiting AS (
-		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT name, tree FROM u WHERE waits ON CONFLICT DO NOTHING
+		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT name, tree FROM u WHERE waits ON CONFLICT DO NOTHING RETURNING *
 	), held AS (
 		UPDATE {s}.jobs SET held = true, hold_below = hold_below OR held
 		WHERE id = ANY (ARRAY(SELECT id FROM {s}.jobs WHERE id = ANY (ARRAY(
 			SELECT j.id FROM u CROSS JOIN LATERAL ` + members("u.root") + ` WHERE u.waits AND (NOT j.held OR j.state = 'waiting'
 				AND (SELECT continue_on_failure FROM {s}.schedules WHERE name = u.name)
 				AND NOT EXISTS (SELECT FROM {s}.schedule_waits w WHERE w.schedule = u.name AND w.root_id = u.tree)))) FOR UPDATE SKIP LOCKED))
+		RETURNING id
 	), audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT tree, tree, 'hold', (SELECT queue FROM {s}.jobs WHERE id = u.tree), 'coppice',
 			format('runs of schedule %s do not overlap; this one is released when its turn comes', name), '{"scope": "tree"}'
 		FROM u WHERE waits
-	)
-	UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true
-	WHERE name = ANY (ARRAY(SELECT name FROM u WHERE waits)) AND removed_at IS NULL`
+	), woken AS (
+		UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true
+		WHERE name = ANY (ARRAY(SELECT name FROM u WHERE waits)) AND removed_at IS NULL
+	) ` + suspendDeadlines
 
 // RecordTurns writes the result of [Turns.Assign], after the jobs have been restored.
 func RecordTurns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, runs []RestoredRun) error {

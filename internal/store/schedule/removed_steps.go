@@ -56,14 +56,16 @@ func listGivingWay(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string
 // giveWaySQL makes the runs $2 of the locked schedule $1 wait for their turn, unless they do. As in recordTurnsSQL, it skips locked
 // jobs, and keeps an operator's hold. It uses the primary keys and jobs_tree.
 var giveWaySQL = `WITH waiting AS (
-		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT $1::text, unnest($2::bigint[]) ON CONFLICT DO NOTHING RETURNING root_id
+		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT $1::text, unnest($2::bigint[]) ON CONFLICT DO NOTHING RETURNING *
 	), held AS (
 		UPDATE {s}.jobs SET held = true, hold_below = hold_below OR held WHERE id = ANY (ARRAY(SELECT id FROM {s}.jobs
 			WHERE id = ANY (ARRAY(SELECT j.id FROM waiting w CROSS JOIN LATERAL ` + members("w.root_id") + `)) FOR UPDATE SKIP LOCKED))
-	)
-	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-	SELECT root_id, root_id, 'hold', (SELECT queue FROM {s}.jobs WHERE id = w.root_id), 'coppice',
-		format('it needs a step that schedule %s no longer has, so other runs go first', $1::text), '{"scope": "tree"}' FROM waiting w`
+		RETURNING id
+	), audited AS (
+		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+		SELECT root_id, root_id, 'hold', (SELECT queue FROM {s}.jobs WHERE id = w.root_id), 'coppice',
+			format('it needs a step that schedule %s no longer has, so other runs go first', $1::text), '{"scope": "tree"}' FROM waiting w
+	) ` + suspendDeadlines
 
 // markGivingWay finds the runs that give way. They then no longer count as in progress.
 func (s *step) markGivingWay(ctx context.Context) error {

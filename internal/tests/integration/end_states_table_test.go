@@ -52,7 +52,7 @@ func (c *tableCase) start(child bool, options ...tree.Option) {
 		job = job.With(tree.OnDead(tree.Proceed)).Add(keyed("child"))
 	}
 	root := storetest.Tree(job, keyed("other")).With(tree.OnDead(tree.Fail)).With(options...)
-	c.Exec(`DELETE FROM coppice.schedules; DELETE FROM coppice.schedule_runs`)
+	c.Exec(storetest.DeleteSchedulesSQL)
 	definition := schedule.Definition{Name: "s", Cron: "0 0 29 2 *", Overlap: schedule.OverlapAllow, Job: root}
 	c.must(c.scheduler.Create(c.T.Context(), definition, storetest.Actor()))
 	c.backfill()

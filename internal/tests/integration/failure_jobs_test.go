@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -165,13 +166,9 @@ func TestAnUndoJobWaitsForTheTreeAndGuardsItsRetry(t *testing.T) {
 	requireFailures(k, w, tree.Failure{Tree: ids[0], Reason: tree.FailureDead, Job: ids[2]})
 	require.Equal(t, []deadletter.Refusal{{ID: ids[2], Because: deadletter.RefusedUndone, Ancestor: undo}},
 		refusals(deadletter.RestoreOptions{}, ids[2]))
-	for _, olderRelease := range []string{
-		`WITH d AS (DELETE FROM coppice.dead_jobs RETURNING *)
-			INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT id, root_id, 'ready', queue, kind, args FROM d`,
-		`UPDATE coppice.dead_jobs SET root_id = id, parent_id = NULL`,
-	} {
-		require.ErrorContains(t, storetest.ErrorOf(k.Pool().Exec(t.Context(), olderRelease)), "--allow-undone")
-	}
+	const unchecked = `WITH d AS (DELETE FROM coppice.dead_jobs RETURNING *)
+		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT id, root_id, 'ready', queue, kind, args FROM d`
+	require.ErrorContains(t, storetest.ErrorOf(k.Pool().Exec(t.Context(), unchecked)), "--allow-undone")
 
 	single := k.InsertDead(w, 1, tree.UndoOnFailure(failureJob()))[0]
 	k.CompleteNext(w, "failure", 1)
@@ -182,6 +179,29 @@ func TestAnUndoJobWaitsForTheTreeAndGuardsItsRetry(t *testing.T) {
 	spec.Options = allow
 	k.RunBulk(k.MustStartBulk(spec).ID)
 	k.RequireState(tree.Ready, ids[2], ids[4], single)
+}
+
+func TestADetachFailsIfAnUndoJobStartsAfterItsCheck(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.Tree(keyed("part").With(tree.OnDead(tree.Proceed)).Add(keyed("orphan")), keyed("rest")).
+		With(tree.UndoOnFailure(failureJob(), tree.FailureCancelled)))
+	orphan := k.KillWithError(w, "orphan", "down")
+	k.CompleteNext(w, "part", 1)
+
+	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(orphan))
+	done := make(chan error, 1)
+	go func() {
+		o := deadletter.RestoreOptions{Detach: true}
+		done <- storetest.ErrorOf(deadletter.Restore(t.Context(), pgdb.Of(k.Store), []tree.ID{orphan}, o, storetest.Actor()))
+	}()
+	k.WaitBlocked(1)
+	k.MustCancel(ids[0], engine.ScopeTree)
+	requireReady(k, "failure")
+	commit()
+	require.ErrorContains(t, <-done, "--allow-undone")
+	k.RequireState(tree.Dead, orphan)
 }
 
 func TestARejectedFailureJobDoesNotPreventTheOutcome(t *testing.T) {

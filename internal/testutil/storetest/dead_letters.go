@@ -113,3 +113,11 @@ func (f *Tables) Fingerprint(where string) (found string) {
 	require.NoError(f.t, f.Pool().QueryRow(f.t.Context(), f.SQL(`SELECT fingerprint FROM {s}.dead_jobs WHERE `+where)).Scan(&found))
 	return found
 }
+
+// RecountDeadSQL corrects the tallies. It must follow a test's own update of the queue, kind, reason or fingerprint of dead letters.
+const RecountDeadSQL = `INSERT INTO coppice.dead_changes (n, queue, kind, reason, fingerprint)
+	SELECT sum(n), queue, kind, reason, fingerprint FROM (
+		SELECT 1 AS n, queue, kind, reason, fingerprint FROM coppice.dead_jobs
+		UNION ALL SELECT -n, queue, kind, reason, fingerprint FROM coppice.dead_tallies
+		UNION ALL SELECT -n, queue, kind, reason, fingerprint FROM coppice.dead_changes) c
+	GROUP BY queue, kind, reason, fingerprint HAVING sum(n) <> 0`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -45,6 +46,8 @@ func testRecurredCause(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	id := s.insertDead(t, anyJob{"recurring", "{}"}, engine.By{Actor: "test", Reason: "the printer is out of paper"})
 	_, err := s.Client.Store().Pool().Exec(t.Context(), `UPDATE coppice.dead_jobs SET restores = 1, reason = 'fatal' WHERE id = $1`, int64(id))
+	require.NoError(t, err)
+	_, err = s.Client.Store().Pool().Exec(t.Context(), storetest.RecountDeadSQL)
 	require.NoError(t, err)
 	b.visit("/")
 	b.see("recurred after a retry")

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 func TestACommandChangesNothingIfMoreMatchThanWereConfirmed(t *testing.T) {
@@ -15,11 +17,13 @@ func TestACommandChangesNothingIfMoreMatchThanWereConfirmed(t *testing.T) {
 		f.insert("jobs", row{"id": 10 + id, "round": 1})
 	}
 	f.exec(`UPDATE coppice.dead_jobs SET queue = 'mail', failed_at = now() - interval '2 days'`)
+	f.exec(storetest.RecountDeadSQL)
 	f.run("queue", "retention", "mail", "--dead", "1d", "-y").ok()
 	match := func(where string) {
 		for _, table := range []string{"jobs", "dead_jobs"} {
 			f.exec(`UPDATE coppice.` + table + ` SET kind = CASE WHEN ` + where + ` THEN 'a' ELSE 'b' END`)
 		}
+		f.exec(storetest.RecountDeadSQL)
 	}
 	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { match("true") }
 	for _, line := range []string{"dlq retry", "dlq delete", "dlq edit --priority 3", "dlq unkeep", "job cancel", "tree hold"} {
@@ -40,6 +44,7 @@ func TestACommandChangesNothingIfAnotherJobTakesThePlaceOfAConfirmedOne(t *testi
 		for _, table := range []string{"jobs", "dead_jobs"} {
 			f.exec(`UPDATE coppice.` + table + ` SET kind = CASE WHEN id IN (` + ids + `) THEN 'a' ELSE 'b' END`)
 		}
+		f.exec(storetest.RecountDeadSQL)
 	}
 	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { match("2, 12") }
 	for _, line := range []string{"dlq retry", "dlq delete", "dlq dismiss --why old", "dlq edit --priority 3", "job cancel", "job edit --priority 3"} {

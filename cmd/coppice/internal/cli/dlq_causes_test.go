@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -70,6 +71,7 @@ func TestCausesShowThreeVariantsUnderWhatTheyShare(t *testing.T) {
 	f.addEvidence(60)
 	f.exec(`UPDATE {s}.dead_jobs SET fingerprint = '0123456789abcdef',
 		error = format('charge "%s": declined', (ARRAY['acme', 'globex', 'initech', 'hooli', 'umbrella'])[1 + id % 5])`)
+	f.exec(storetest.RecountDeadSQL)
 	cause := readJSON[view.DeadCauses](f.run("dlq", "causes", "--json")).Causes[0]
 	require.Equal(t, `charge "…": declined`, cause.Common)
 	require.NotContains(t, cause.Headline, "…", "it is that of the sample")

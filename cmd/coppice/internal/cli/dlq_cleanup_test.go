@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -28,6 +29,7 @@ func TestAMistypedVariantGetsAWarning(t *testing.T) {
 	f.addEvidence(60)
 	f.exec(`UPDATE {s}.dead_jobs SET fingerprint = '0123456789abcdef',
 		error = format('refused: {"detail":"%s"}', CASE WHEN id <= 5 THEN 'closed' ELSE 'offline' END)`)
+	f.exec(storetest.RecountDeadSQL)
 	id := regexp.MustCompile(`(\S+) +5 +closed`).FindStringSubmatch(f.run("dlq", "causes").ok())[1]
 	require.NotContains(t, f.run("dlq", "retry", "--exclude-cause", id, "--dry-run").err, "warning")
 	f.run("dlq", "export", "--cause", id).fails(exitOK, "exported: 5\n")
@@ -41,6 +43,7 @@ func TestAFingerprintPrefixSelectsDismissedEntries(t *testing.T) {
 	f := newFixture(t)
 	f.addEvidence(1)
 	f.exec(`UPDATE {s}.dead_jobs SET fingerprint = '0123456789abcdef'`)
+	f.exec(storetest.RecountDeadSQL)
 	f.run("dlq", "dismiss", "1", "--why", "closed", "--yes").ok()
 	require.Contains(t, f.run("dlq", "undismiss", "--fingerprint", "012345", "--yes").ok(), "1 dead letter undismissed")
 }

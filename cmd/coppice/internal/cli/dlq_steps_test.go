@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -19,6 +20,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 	f := newFixture(t)
 	f.addDeadTrees()
 	f.exec(`UPDATE {s}.dead_jobs SET effect = 'charge card', reason = 'effect_in_flight', steps = '{"reserve" : 7}' WHERE id = 12`)
+	f.exec(storetest.RecountDeadSQL)
 	shown := f.run("dlq", "show", "12").ok()
 	require.Regexp(t, `(?m)^current step +charge card$`, shown)
 	require.Contains(t, shown, "coppice dlq edit 12 --step-done 'charge card'\n")

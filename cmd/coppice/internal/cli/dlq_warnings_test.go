@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 func TestARetryPlanWarnsOfAMinorityUnlikeTheCompletedJobs(t *testing.T) {
@@ -30,6 +31,7 @@ func TestCompareCoversManyKinds(t *testing.T) {
 	f := newFixture(t)
 	f.addCompared(`json_build_object('dry', dead), NULL, NULL`)
 	f.exec(`UPDATE {s}.dead_jobs SET kind = 'k' || id / 2 % 12; UPDATE {s}.history SET kind = 'k' || id / 2 % 12`)
+	f.exec(storetest.RecountDeadSQL)
 	kinds := readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json")).Kinds
 	require.Len(t, kinds, 12)
 	for _, k := range kinds {

@@ -176,7 +176,7 @@ func TestDoctorGivesUpOnALockThatBlocksWrites(t *testing.T) {
 func TestDoctorSuggestsStatementsThatUndoAdministrativeMistakes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, mistake, want string }{
-		{"disabled trigger", `ALTER TABLE {s}.dead_jobs DISABLE TRIGGER tally_update`, "trigger: .*tally_update.* is disabled"},
+		{"disabled trigger", `ALTER TABLE {s}.dead_jobs DISABLE TRIGGER tally_truncate`, "trigger: .*tally_truncate.* is disabled"},
 		{"replica trigger", `ALTER TABLE {s}.dead_jobs ENABLE REPLICA TRIGGER tally_delete`, "trigger: .*tally_delete.* only"},
 		{"replica session", `ALTER DATABASE {db} SET session_replication_role = replica`, "setting: session_replication_role is replica"},
 		{"read-only primary", `ALTER DATABASE {db} SET default_transaction_read_only = on`, "setting: default_transaction_read_only is on"},

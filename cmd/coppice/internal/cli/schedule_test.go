@@ -40,7 +40,7 @@ func TestScheduleCommands(t *testing.T) { //nolint:tparallel // the subtests sha
 	} {
 		t.Run(name, func(t *testing.T) {
 			f.t = t
-			f.exec(`DELETE FROM {s}.schedules; DELETE FROM {s}.schedule_runs; DELETE FROM {s}.jobs`)
+			f.exec(storetest.DeleteSchedulesSQL + `DELETE FROM {s}.jobs`)
 			test(t, f)
 		})
 	}

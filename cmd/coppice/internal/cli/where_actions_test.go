@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -137,6 +138,7 @@ func TestWhereAppliesToSummariesAndExports(t *testing.T) {
 	f := newFixture(t)
 	f.resetToSites("dead_jobs")
 	f.exec(`UPDATE {s}.dead_jobs SET error = 'refused', fingerprint = 'f'`)
+	f.exec(storetest.RecountDeadSQL)
 	run := func(line string) result { return f.run(strings.Fields(line + " --where args.site!=8")...) }
 
 	causes := readJSON[view.DeadCauses](run("dlq causes --json"))

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 func TestRetriedRowsGetTheResultOfARepairedOptionalStep(t *testing.T) {
@@ -95,6 +97,7 @@ func TestRerunDoesNotWarnOfAnInterruptedRowThatItLeavesOut(t *testing.T) {
 	root := d.insertRun()
 	d.serveFile()
 	d.exec("UPDATE {s}.dead_jobs SET reason = 'lost'")
+	d.exec(storetest.RecountDeadSQL)
 	assert.Contains(t, d.run("tree", "rerun", root, "--from", "pay", "--dry-run").ok(), "partly done")
 	assert.NotContains(t, d.run("tree", "rerun", root, "--from", "last", "--dry-run").ok(), "partly done")
 }

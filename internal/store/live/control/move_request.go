@@ -103,10 +103,21 @@ func (r MoveRequest) Check(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 	return err
 }
 
+// moveTalliesSQL counts the dead letters in moved out of their old groups, and into their new ones. It uses dead_jobs_pkey, and locks
+// only new rows.
+const moveTalliesSQL = `tallied AS (
+		INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint)
+		SELECT sum(g.n), g.queue, g.kind, d.reason, d.fingerprint FROM moved m
+		CROSS JOIN LATERAL (SELECT reason, fingerprint FROM {s}.dead_jobs WHERE id = m.id OFFSET 0) d
+		CROSS JOIN LATERAL (VALUES (-1, m.old_queue, m.old_kind), (1, m.queue, m.kind)) AS g(n, queue, kind)
+		GROUP BY g.queue, g.kind, d.reason, d.fingerprint
+	), `
+
 // Apply moves the jobs, which tx must have locked, and audits each. It returns those that changed, and the queues to wake.
 //
 // A parked job is unparked, so that a claim of its new queue decides again. Both queues get an unpark request, since the job may
-// have been given capacity that others wait for. A trigger moves the tallies. Errors: [ErrMoveRefused], [payload.ErrDecrypt].
+// have been given capacity that others wait for. Dead letters move to the tallies of their new groups.
+// Errors: [ErrMoveRefused], [payload.ErrDecrypt].
 func (r MoveRequest) Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By, bulk int64) (moved []int64, wake []string, err error) {
 	if err = r.refuse(ctx, db, tx); err == nil {
 		err = r.reencrypt(ctx, db, tx, true)
@@ -123,12 +134,16 @@ func (r MoveRequest) Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by stor
 	read := pgdb.ScanEach([]any{&id, &queue}, func() {
 		moved, queues[queue], queues[cmp.Or(r.To.Queue, queue)] = append(moved, id), true, true
 	})
+	var tallies string
+	if r.Table == "dead_jobs" {
+		tallies = moveTalliesSQL
+	}
 	err = r.query(ctx, db, tx, `WITH p AS MATERIALIZED (SELECT p.id, p.queue, p.kind`+r.from()+`), moved AS (
 			UPDATE {s}.`+r.Table+` j SET queue = coalesce($2::text, j.queue), kind = coalesce($3::text, j.kind), restores = 0, parked = false,
 				unparked_at = CASE WHEN j.parked THEN clock_timestamp() ELSE j.unparked_at END
 			FROM p WHERE j.id = ANY (ARRAY[p.id])
 			RETURNING j.id, j.root_id, j.state, j.queue, j.kind, j.group_key, j.limit_key, j.tree_limit, p.queue AS old_queue, p.kind AS old_kind
-		), unpark_requests AS (
+		), `+tallies+`unpark_requests AS (
 			INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 			SELECT q.name, `+jobsql.UnparkKeys+` FROM moved, unnest(ARRAY[queue, old_queue]) AS q(name)
 			WHERE state = 'ready' AND (group_key IS NOT NULL OR limit_key IS NOT NULL) GROUP BY q.name

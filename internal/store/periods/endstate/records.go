@@ -196,13 +196,16 @@ type Replacement struct {
 	Allow            tree.Allow
 }
 
-// supersedeSQL audits the rerun of tree $1 from job $3 as tree $2, for both trees. The trigger tree_rerun then writes the table
-// reruns, as it does for older releases. It locks the row of the original there.
-const supersedeSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-	SELECT root, job, 'rerun', $4::text, $5::text, $6::text,
-		json_strip_nulls(json_build_object(link, other, 'jobs', $7::integer, 'reused', $8::integer, 'undo_reused', nullif($9::boolean, false),
-			'allow', string_to_array(nullif($10::text, ''), ', ')))
-	FROM (VALUES ($1::bigint, $3::bigint, 'to', $2::bigint), ($2::bigint, $2::bigint, 'from', $1::bigint)) AS r(root, job, link, other)`
+// supersedeSQL audits the rerun of tree $1 from job $3 as tree $2, for both trees, and records it in the table reruns. It locks the row
+// of the original there. A rerun from the root does all the work again, whatever it copies.
+const supersedeSQL = `WITH audited AS (
+		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+		SELECT root, job, 'rerun', $4::text, $5::text, $6::text,
+			json_strip_nulls(json_build_object(link, other, 'jobs', $7::integer, 'reused', $8::integer, 'undo_reused', nullif($9::boolean, false),
+				'allow', string_to_array(nullif($10::text, ''), ', ')))
+		FROM (VALUES ($1::bigint, $3::bigint, 'to', $2::bigint), ($2::bigint, $2::bigint, 'from', $1::bigint)) AS r(root, job, link, other)
+	)
+	SELECT {s}.link_rerun({name}, $1::bigint, $2::bigint, $3::bigint <> $1::bigint AND $8::integer > 0, $9::boolean)`
 
 // Supersede records that a new tree takes the place of an old one, and of all its other runs.
 func Supersede(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Replacement, by storetype.By) error {

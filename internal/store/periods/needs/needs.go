@@ -1,5 +1,5 @@
-// Package needs releases the steps that need steps of other runs (docs/internals/needs.md). checks.go takes the runs that triggers
-// have noted, resolve.go gives their steps edges, release.go starts or ends the steps, and waive.go and accept.go have the operator's
+// Package needs releases the steps that need steps of other runs (docs/internals/needs.md). checks.go takes the runs that
+// need_checks lists, resolve.go gives their steps edges, release.go starts or ends the steps, and waive.go and accept.go have the operator's
 // decisions. skipped.go extends a need of the previous period over skipped steps, and timetables.go reads which periods a schedule has.
 package needs
 

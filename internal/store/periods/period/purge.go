@@ -100,11 +100,23 @@ const purgeRunsSQL = `WITH due AS MATERIALIZED (
 	), postponed AS (
 		UPDATE {s}.period_runs r SET due_at = CASE WHEN NOT c.stays THEN now() + interval '1 day' END FROM checked c
 		WHERE r.root_id = ANY (ARRAY[c.root_id]) AND c.needed
-	), deleted AS (
-		DELETE FROM {s}.period_runs WHERE root_id = ANY (ARRAY(SELECT root_id FROM checked WHERE NOT needed))
+	), forgotten AS (
+		SELECT root_id FROM checked WHERE NOT needed
+	), ` + deleteRunsSQL + ` SELECT count(*) FROM due`
+
+// deleteRunsSQL deletes the locked runs in forgotten, with their steps and edges. A live run with needs would then wait forever, so it
+// gets a check, at which a releaser cancels the steps that wait. It uses the primary keys and need_steps_run.
+const deleteRunsSQL = `deleted AS (
+		DELETE FROM {s}.period_runs WHERE root_id = ANY (ARRAY(TABLE forgotten)) RETURNING root_id, has_needs
 	), steps AS (
-		DELETE FROM {s}.period_steps WHERE root_id = ANY (ARRAY(SELECT root_id FROM checked WHERE NOT needed))
-	) SELECT count(*) FROM due`
+		DELETE FROM {s}.period_steps WHERE root_id = ANY (ARRAY(TABLE forgotten))
+	), needing AS (
+		DELETE FROM {s}.need_steps WHERE root_id = ANY (ARRAY(SELECT root_id FROM deleted WHERE has_needs)) RETURNING job_id
+	), edges AS (
+		DELETE FROM {s}.need_edges WHERE job_id = ANY (ARRAY(TABLE needing))
+	), checks AS (
+		INSERT INTO {s}.need_checks (root_id) SELECT root_id FROM deleted d WHERE has_needs AND (SELECT true FROM {s}.jobs WHERE id = d.root_id)
+	)`
 
 // Purge deletes a batch of the periods that have not changed for keep, unless that is zero, and of those beyond [MaxRecords]. It
 // reports whether another call may find more. The periods of the spared runs, and those that they need, do not expire by age.

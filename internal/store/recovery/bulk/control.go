@@ -211,13 +211,15 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by storetype.By, acti
 			}
 		}
 		args := append([]any{int64(id), action, by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(lifted)}, more...)
+		var isRerun bool
 		for _, onTable := range []string{text, forJobBulks(text), forRerunBulks(text)} {
+			isRerun = onTable == forRerunBulks(text)
 			if err = tx.QueryRow(ctx, db.SQL(onTable), args...).Scan(&changed, &exists); err != nil || exists {
 				break
 			}
 		}
 		if err == nil && changed && action == "bulk_cancel" {
-			err = dropLists(ctx, db, tx, deleteEntriesSQL, int64(id))
+			err = dropRest(ctx, db, tx, id, isRerun)
 		}
 		return err
 	})

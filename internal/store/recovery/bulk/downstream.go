@@ -280,7 +280,15 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 	if err := dropLists(ctx, db, tx, deleteListSQL, int64(b.ID), list); err != nil {
 		return err
 	}
-	return downstream.Unmark(ctx, db, pgdb.PgxTx(tx), int64(b.ID), run)
+	return downstream.Unmark(ctx, db, pgdb.PgxTx(tx), int64(b.ID), run, err == nil)
+}
+
+// dropRest removes what an operation that ends has not reached.
+func dropRest(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, isRerun bool) error {
+	if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil || !isRerun {
+		return err
+	}
+	return downstream.Withdraw(ctx, db, pgdb.PgxTx(tx), int64(id))
 }
 
 // dropLists runs a statement that deletes entries of any operation, and lifts the holds that a repair has in their trees.

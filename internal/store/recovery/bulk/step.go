@@ -155,7 +155,7 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, 
 		return err
 	}
 	if out.Over {
-		if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil {
+		if err := dropRest(ctx, db, tx, id, b.Rerun != nil); err != nil {
 			return err
 		}
 	}

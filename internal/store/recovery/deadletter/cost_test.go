@@ -55,6 +55,7 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			k.CompleteNext(w, "mid", 1)
 			old := k.InsertDeadTree(w, 3)
 			k.Exec(`UPDATE coppice.dead_jobs SET queue = 'old', failed_at = now() - interval '1 day' WHERE root_id = $1`, int64(old[0]))
+			k.Exec(storetest.RecountDeadSQL)
 			k.MustSetDeadRetention("old", time.Hour)
 
 			k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;

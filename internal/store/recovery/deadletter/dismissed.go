@@ -28,6 +28,14 @@ const DependentsSQL = `dependents AS MATERIALIZED (SELECT jsonb_object_agg(key, 
 // DependentsOfD looks up job d in dependents.
 const DependentsOfD = `coalesce(((SELECT counts FROM dependents) ->> (d.parent_id || ' ' || d.child_key))::integer, 0)`
 
+// NoteDismissalsSQL notes, for the records of periods, that the rows of entries enter or leave dismissed_jobs. A job that is no step
+// stands for its whole run. It uses the primary keys, and locks only new rows.
+const NoteDismissalsSQL = `noted AS (
+		INSERT INTO {s}.period_changes (root_id, job_id, event)
+		SELECT e.root_id, coalesce((SELECT job_id FROM {s}.period_steps WHERE root_id = e.root_id AND job_id = e.id), e.root_id), 'decided'
+		FROM entries e WHERE ` + jobsql.MayHaveSchedule + ` AND (SELECT true FROM {s}.period_runs WHERE root_id = e.root_id) ON CONFLICT DO NOTHING
+	)`
+
 // StoreDismissedSQL copies the rows d of entries to dismissed_jobs, and saves the results of their children. entries has the columns of
 // dead_jobs, and counted, which is true if the job's parent remains. A tolerated row is not counted as cancelled, so it cannot return
 // while its step is live. It uses the primary keys; all jobs are locked.
@@ -35,7 +43,7 @@ func StoreDismissedSQL(actor, reason string) string {
 	counting := func(table string) string {
 		return `SELECT round, started_at FROM {s}.` + table + ` p WHERE id = d.parent_id AND NOT ` + jobsql.ToleratesDeadRows()
 	}
-	return DependentsSQL + `, dismissed AS (
+	return DependentsSQL + `, ` + NoteDismissalsSQL + `, dismissed AS (
 		INSERT INTO {s}.dismissed_jobs (` + jobsql.JobColumns + `, ` + DeadColumns + `,
 			dismissed_by, dismissed_why, counted_in_round, parent_started_at, dependents)
 		SELECT ` + jobsql.JobColumns + `, ` + DeadColumns + `, ` + actor + `, ` + reason + `, p.in_round, p.started, ` + DependentsOfD + `

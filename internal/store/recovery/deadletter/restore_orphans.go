@@ -111,6 +111,15 @@ var keepTicksSQL = `WITH runs AS MATERIALIZED (
 	UPDATE {s}.dead_jobs d SET meta = (r.tick || coalesce(d.meta::jsonb, '{}'))::json
 	FROM (SELECT unnest(ids) AS id, tick FROM runs WHERE tick <> '{}') r WHERE d.id = ANY (ARRAY[r.id])`
 
+// followFailuresSQL follows the detaching of the orphans $1 from the trees $2. A part of a failure job remains a failure job of the
+// same tree, and a tree whose work was undone is refused. It uses the primary keys, and locks rows of failures in ascending order.
+const followFailuresSQL = `WITH parts AS (
+		INSERT INTO {s}.failure_jobs (job_id, root_id, undoes) SELECT u.id, f.root_id, f.undoes FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root)
+		CROSS JOIN LATERAL (SELECT * FROM {s}.failure_jobs WHERE job_id = u.root OFFSET 0) f
+	)
+	SELECT {s}.refuse_undone({name}, u.root) FROM (SELECT DISTINCT unnest($2::bigint[]) ORDER BY 1) AS u(root)
+	WHERE (SELECT true FROM {s}.failures WHERE root_id = u.root)`
+
 // detach turns orphans into roots.
 func (r *restorer) detach(ctx context.Context) error {
 	if len(r.rs.detached) == 0 {
@@ -126,10 +135,13 @@ func (r *restorer) detach(ctx context.Context) error {
 		return err
 	}
 	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(detachSQL), []any{orphans, r.by.Actor, pgdb.OrNull(r.by.Reason)}, pgdb.ScanTxRow(&r.out.Detached))
-	if err == nil && r.out.Detached != len(orphans) {
-		err = pgdb.ErrTreeChanged
+	if err != nil {
+		return err
 	}
-	return err
+	if r.out.Detached != len(orphans) {
+		return pgdb.ErrTreeChanged
+	}
+	return r.db.ExecTx(ctx, r.tx, followFailuresSQL, orphans, pgdb.Column(orphans, func(id int64) int64 { return r.rs.dead[id].root }))
 }
 
 var (

@@ -32,6 +32,7 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 		meta = '{"m": "1"}',
 		checkpoint = '{"c": 1}', steps = '{"s": 1}', kept = true, dropped_key = 'k' WHERE id = $1`, int64(singles[0]))
 	k.Exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))
+	k.Exec(storetest.RecountDeadSQL)
 	root := k.InsertDeadTree(w, 1)[0]
 	s, r := k.WithRecorder()
 	try := func(o deadletter.RestoreOptions, ids []tree.ID) (got *deadletter.Restored, rows string) {

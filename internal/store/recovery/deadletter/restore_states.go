@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// declareOptionsSQL passes options to the trigger failed_tree_restored, until the transaction ends.
+// declareOptionsSQL passes options to the trigger failed_tree_restored and to refuse_undone, until the transaction ends.
 const declareOptionsSQL = `SELECT set_config('coppice.allow_undone', $1::text, true), set_config('coppice.whole_trees', $2::text, true)`
 
 // namesEntries reports whether a filter is a list of ids. With All, ids only bound its matches.

@@ -250,6 +250,7 @@ func TestAPurgeRechecksEachEntryUnderItsLock(t *testing.T) {
 		require.Len(t, listed, 4)
 		require.NoError(t, storetest.ErrorOf(deadletter.KeepDead(t.Context(), db, ids[:1], true, storetest.Actor())))
 		k.Exec(`UPDATE coppice.dead_jobs SET queue = 'forever' WHERE id = $1`, int64(ids[1]))
+		k.Exec(storetest.RecountDeadSQL)
 		k.MustRestore(deadletter.RestoreOptions{}, ids[2])
 		k.Kill(w, tree.DefaultQueue, 1)
 		return remove(listed, nil)

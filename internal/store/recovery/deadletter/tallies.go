@@ -18,10 +18,8 @@ import (
 //     the same transaction. No writer updates a shared row, so jobs that die together neither wait nor deadlock.
 //   - dead_tallies has one row per group. Reapers move the changes into it with [FoldTallies].
 //
-// Triggers do the counting so that no statement can omit it, including one typed into psql. Those for INSERT and DELETE
-// run once per statement, on transition tables. A dead letter changes its group only when an operator moves it, so the UPDATE
-// trigger runs per row and only for the four columns: settles, which often update dead parents, do not fire it.
-// TRUNCATE empties both tables.
+// Many statements insert and delete dead letters, so triggers count those, once per statement. A dead letter changes its group
+// only when an operator moves it, and that statement adds the changes itself. TRUNCATE empties both tables.
 
 // foldBatchSize is how many changes one transaction of a fold adds up.
 const foldBatchSize = 20_000

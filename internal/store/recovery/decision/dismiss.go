@@ -82,8 +82,9 @@ const deleteSQL = `WITH u AS (SELECT unnest($1::bigint[]) AS id),
 	ended AS (DELETE FROM {s}.history h USING u WHERE h.id = ANY (ARRAY[u.id])),
 	errors AS (DELETE FROM {s}.job_errors e USING u WHERE e.job_id = ANY (ARRAY[u.id])),
 	logs AS (DELETE FROM {s}.job_logs l USING u WHERE l.job_id = ANY (ARRAY[u.id])),
-	saved AS (DELETE FROM {s}.dismissed_results r USING u WHERE r.parent_id = ANY (ARRAY[u.id]))
-	DELETE FROM {s}.dismissed_jobs d USING u WHERE d.id = ANY (ARRAY[u.id])`
+	saved AS (DELETE FROM {s}.dismissed_results r USING u WHERE r.parent_id = ANY (ARRAY[u.id])),
+	entries AS (DELETE FROM {s}.dismissed_jobs d USING u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.id, d.root_id, d.meta),
+	` + deadletter.NoteDismissalsSQL + ` SELECT`
 
 // Delete permanently removes dismissed jobs. Their trees do not change.
 func Delete(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Result, error) {

@@ -36,7 +36,7 @@ var sinceSQL = `WITH entries AS MATERIALIZED (
 // death. It uses the primary keys and history_id; all jobs are locked.
 var returnSQL = `WITH entries AS (
 		DELETE FROM {s}.dismissed_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
-	), ended AS (
+	), ` + deadletter.NoteDismissalsSQL + `, ended AS (
 		DELETE FROM {s}.history h USING entries g WHERE h.id = ANY (ARRAY[g.id])
 	), saved_results AS (
 		DELETE FROM {s}.dismissed_results r USING entries g WHERE r.parent_id = ANY (ARRAY[g.id]) RETURNING r.*

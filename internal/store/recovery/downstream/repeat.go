@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -24,16 +25,41 @@ type Operation struct {
 	By        storetype.By
 }
 
-// These statements use the primary key of need_repeats. The operation's row protects its marks.
+// The operation's row protects its marks in need_repeats.
 const (
-	markSQL = `INSERT INTO {s}.need_repeats (schedule, starts_at, position, kind, step, bulk_id)
-		SELECT *, $6::bigint FROM unnest($1::text[], $2::timestamptz[], $3::integer[], $4::text[], $5::text[]) ON CONFLICT DO NOTHING`
-	unmarkSQL = `DELETE FROM {s}.need_repeats
-		WHERE (schedule, starts_at, position, kind) = ($1::text, $2::timestamptz, $3::integer, $4::text) AND bulk_id = $5::bigint`
+	// markSQL marks steps for operation $6. Its checks also reach the edges that a releaser has not committed yet. It locks only new rows.
+	markSQL = `WITH marked AS (
+			INSERT INTO {s}.need_repeats (schedule, starts_at, position, kind, step, bulk_id)
+			SELECT *, $6::bigint FROM unnest($1::text[], $2::timestamptz[], $3::integer[], $4::text[], $5::text[])
+			ON CONFLICT DO NOTHING RETURNING schedule, starts_at
+		)
+		INSERT INTO {s}.need_checks (upstream, starts_at, doubtful) SELECT DISTINCT schedule, starts_at, true FROM marked`
+	// blockUsersSQL blocks the steps that need a period which operation $1 has marked, and have not begun. It uses need_repeats_bulk,
+	// need_edges_upstream and jobs_pkey, and skips locked rows.
+	blockUsersSQL = `SELECT {s}.examine_edges({name}, array_agg(e), true)
+		FROM (SELECT DISTINCT schedule, starts_at FROM {s}.need_repeats WHERE bulk_id = $1::bigint) r CROSS JOIN LATERAL (
+			SELECT e FROM {s}.need_edges e
+			WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM {s}.jobs WHERE id = e.job_id) OFFSET 0) x
+		HAVING count(*) > 0`
 )
 
-// Mark makes the steps of a plan count as not completed, so that whatever needs them waits, in any order of the new trees. A trigger
-// removes the marks that are left when the operation ends.
+// unmarkSQL removes the marks of operation $1 that meet a condition, and has the steps that wait for them examined again. Unless the
+// marked steps were repeated ($2), they meet no need until review_unrepaired finds that they are not outdated. It uses need_repeats_bulk
+// or the primary keys, and skips locked steps.
+func unmarkSQL(condition string) string {
+	return `WITH unmarked AS (
+		DELETE FROM {s}.need_repeats WHERE bulk_id = $1::bigint AND ` + condition + ` RETURNING *
+	), left_behind AS (
+		UPDATE {s}.period_steps SET unrepaired = true WHERE ctid = ANY (ARRAY(SELECT s.ctid FROM unmarked r CROSS JOIN LATERAL (
+			SELECT ctid FROM {s}.period_steps WHERE root_id = (
+				SELECT root_id FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind))
+			AND r.step IN ('', name) AND NOT $2::boolean FOR UPDATE SKIP LOCKED) s)) RETURNING root_id
+	)
+	INSERT INTO {s}.need_checks (upstream, starts_at, root_id)
+	SELECT schedule, starts_at, NULL FROM unmarked UNION SELECT NULL, NULL, root_id FROM left_behind`
+}
+
+// Mark makes the steps of a plan count as not completed, so that whatever needs them waits, in any order of the new trees.
 func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) error {
 	var keys []key
 	var names []string
@@ -45,7 +71,10 @@ func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) err
 			}
 		}
 	}
-	return db.ExecTx(ctx, tx, markSQL, append(keyArgs(keys), names, bulk)...)
+	if err := db.ExecTx(ctx, tx, markSQL, append(keyArgs(keys), names, bulk)...); err != nil {
+		return err
+	}
+	return pgdb.WithFixedPlan(ctx, tx, func() error { return db.ExecTx(ctx, tx, blockUsersSQL, bulk) })
 }
 
 // Hold keeps the old trees from starting the steps that the plan skips, or that operators have held. It returns the runs as the
@@ -67,8 +96,17 @@ func Hold(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Plan) ([]Run, error) 
 }
 
 // Unmark removes the marks of a run that the operation has repeated or refused.
-func Unmark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, r Run) error {
-	return db.ExecTx(ctx, tx, unmarkSQL, r.Schedule, r.Period.Start, int32(r.Period.Position), string(r.Period.Kind), bulk)
+func Unmark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, r Run, repeated bool) error {
+	const ofRun = `(schedule, starts_at, position, kind) = ($3::text, $4::timestamptz, $5::integer, $6::text)`
+	return db.ExecTx(ctx, tx, unmarkSQL(ofRun), bulk, repeated, r.Schedule, r.Period.Start, int32(r.Period.Position), string(r.Period.Kind))
+}
+
+// Withdraw follows the end of any bulk rerun. It removes the marks that are left, and has the runs examined that may wait for it.
+func Withdraw(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64) error {
+	if err := db.ExecTx(ctx, tx, unmarkSQL(`true`), bulk, false); err != nil {
+		return err
+	}
+	return standing.RequestWithdrawn(ctx, db, tx)
 }
 
 // Repeat inserts the new tree of a planned run. The period may have changed since the plan, so it decides again, and refuses to repeat

@@ -87,7 +87,7 @@ func FindStep(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Opti
 
 // assignSQL makes the new tree $1 a tree of operation $2. It uses the primary keys, and the row of the original is locked.
 const assignSQL = `WITH outcome AS (
-		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint)
+		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint) ON CONFLICT (root_id) DO UPDATE SET bulk_id = $2::bigint
 	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
 
 // Insert inserts the new tree. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].

@@ -23,13 +23,8 @@ type Selected struct {
 	Bulk      int64   // the operation; zero in a dry run
 }
 
-const (
-	// newestRunSQL uses reruns_pkey, without locks.
-	newestRunSQL = `SELECT coalesce(max(root_id), 0) FROM {s}.reruns`
-	// markSQL records bulk operation $2 in the row of the original $1, which is already locked. It uses reruns_pkey.
-	// The trigger bulk_rerun then assigns the new tree to the operation, as it does for release 0.4.0.
-	markSQL = `UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = $1::bigint`
-)
+// newestRunSQL uses reruns_pkey, without locks.
+const newestRunSQL = `SELECT coalesce(max(root_id), 0) FROM {s}.reruns`
 
 // didWork is true if a job of the cancelled tree u.root has run and completed, or if that is no longer known. Children that the root counts
 // as completed did so unless they are stored as reused or skipped. It uses period_steps_pkey, history_id and history_tree.
@@ -210,5 +205,5 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 	if slices.ContainsFunc(after.Runs, func(id tree.ID) bool { return id != out.Tree && !slices.Contains(before.Runs, id) }) {
 		return out, Refuse(deadletter.RefusedRerun, "another operation has just rerun it")
 	}
-	return out, db.ExecTx(ctx, tx, markSQL, int64(after.Runs[0]), s.Bulk)
+	return out, db.ExecTx(ctx, tx, assignSQL, int64(out.Tree), s.Bulk)
 }

@@ -3,6 +3,7 @@ package integrity
 import (
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
@@ -110,10 +111,13 @@ func fixNegativeSQL(table string) string {
 }
 
 // fixCountersSQL recounts every parent's children. A child that was counted but is in neither table counts as removed, so
-// that the finalizer can tell it is missing.
+// that the finalizer can tell it is missing. A parent that requires its children gets the reason for the fix of [MissingChild].
 func fixCountersSQL(table string) string {
 	return `UPDATE {s}.` + table + ` p SET pending = c.live, dead = c.dead,
-			removed = p.removed + greatest(p.pending + p.dead - c.live - c.dead, 0)
+			removed = p.removed + greatest(p.pending + p.dead - c.live - c.dead, 0),
+			meta = CASE WHEN p.pending > c.live AND p.pending + p.dead > c.live + c.dead AND ` + jobsql.RequiresChildren("p.meta") + `
+				THEN (jsonb_build_object('` + reserved.Missing + `', 'job ' || p.id || ' cannot run without a child that left without completing')
+					|| p.meta::jsonb)::json ELSE p.meta END
 		FROM (
 			SELECT p.id, coalesce(l.n, 0) AS live, coalesce(d.n, 0) AS dead
 			FROM {s}.` + table + ` p

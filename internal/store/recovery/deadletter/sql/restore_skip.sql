@@ -9,10 +9,14 @@ WITH removed AS (
 	), dependents AS MATERIALIZED (SELECT jsonb_object_agg(key, n) AS counts FROM (
 	SELECT p.parent || ' ' || k.key AS key, count(*) AS n
 	FROM (SELECT DISTINCT root_id, parent_id FROM entries WHERE child_key IS NOT NULL) p(root, parent) CROSS JOIN LATERAL (
-		SELECT meta FROM "coppice".jobs WHERE (blocked_on IS NOT NULL) AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = p.parent
-		UNION ALL SELECT meta FROM "coppice".dead_jobs WHERE root_id = p.root AND parent_id = p.parent AND (blocked_on IS NOT NULL)
-		UNION ALL SELECT meta FROM "coppice".dismissed_jobs WHERE root_id = p.root AND parent_id = p.parent AND (blocked_on IS NOT NULL) OFFSET 0
-	) c, unnest(ARRAY(SELECT json_array_elements_text(CASE WHEN (meta::text ~ '[{,] *"coppice[.]after": *"[[]') IS TRUE THEN (meta ->> 'coppice.after')::json END) COLLATE "C")) AS k(key) GROUP BY 1) g), dismissed AS (
+		SELECT meta FROM "coppice".jobs WHERE (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = p.parent
+		UNION ALL SELECT meta FROM "coppice".dead_jobs WHERE root_id = p.root AND parent_id = p.parent AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z')
+		UNION ALL SELECT meta FROM "coppice".dismissed_jobs WHERE root_id = p.root AND parent_id = p.parent AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') OFFSET 0
+	) c, unnest(ARRAY(SELECT json_array_elements_text(CASE WHEN (meta::text ~ '[{,] *"coppice[.]after": *"[[]') IS TRUE THEN (meta ->> 'coppice.after')::json END) COLLATE "C")) AS k(key) GROUP BY 1) g), noted AS (
+		INSERT INTO "coppice".period_changes (root_id, job_id, event)
+		SELECT e.root_id, coalesce((SELECT job_id FROM "coppice".period_steps WHERE root_id = e.root_id AND job_id = e.id), e.root_id), 'decided'
+		FROM entries e WHERE strpos(meta::text, 'coppice.schedule') > 0 AND (SELECT true FROM "coppice".period_runs WHERE root_id = e.root_id) ON CONFLICT DO NOTHING
+	), dismissed AS (
 		INSERT INTO "coppice".dismissed_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
