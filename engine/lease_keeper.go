@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/probe"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 )
@@ -22,7 +24,8 @@ type leaseKeeper struct {
 	circuits      *circuitSet
 	reconciler    *reconciler
 	monitor       *monitor
-	abandonWrites func() // called if the lease expires while the worker is stopping
+	abandonWrites func()      // called if the lease expires while the worker is stopping
+	quit          func(error) // stops the worker
 
 	expiresAt atomic.Int64 // ns since the worker's start; 0: it has not started
 	failing   atomic.Bool  // the last heartbeat failed
@@ -102,6 +105,9 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 		timeout = min(timeout, max(k.left(), minHeartbeatTimeout))
 	}
 	held, err := k.heartbeat(ctx, timeout)
+	if !held && (err == nil || pgdb.IsServerResponse(err)) { // an upgrade that needs a stop may have taken place
+		err = cmp.Or(k.checkSchema(ctx), err)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -146,6 +152,7 @@ func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (hel
 	k.update(ctx)
 	check := k.checksDue()
 	if check {
+		_ = k.checkSchema(ctx) // the lease is renewed until the worker has stopped
 		k.fetchers.tryRefreshSettings(ctx)
 		k.monitor.checkReaper(ctx)
 		k.renewed.fire()
@@ -154,6 +161,17 @@ func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (hel
 		k.fetchers.countPeers(ctx)
 	}
 	return true, nil
+}
+
+// checkSchema stops the worker, and returns the reason, if the schema now has a version that it cannot use.
+func (k *leaseKeeper) checkSchema(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, k.config.heartbeatTimeout())
+	defer cancel()
+	err := k.client.db.RecheckSchema(ctx)
+	if err != nil {
+		k.quit(err)
+	}
+	return err
 }
 
 // checksDue counts a heartbeat, and reports whether the checks must follow it. A worker that is idle among its peers

@@ -46,8 +46,9 @@ type Worker struct {
 	lease      *leaseKeeper
 	reconciler *reconciler
 	listener   *listener
-	unpublish  func()      // set by Start
-	onNodes    atomic.Bool // it has started on a coordinator, so env.nodes do its work
+	unpublish  func()                // set by Start
+	onNodes    atomic.Bool           // it has started on a coordinator, so env.nodes do its work
+	quitErr    atomic.Pointer[error] // why it has stopped itself; nil: it has not
 }
 
 // NewWorker creates a worker with the handlers currently in reg. It performs no I/O. The error lists every problem in
@@ -90,7 +91,7 @@ func newWorker(client *Client, assigned *assignment, handle Next, config WorkerC
 	w.lease = &leaseKeeper{
 		registration: registration{workerEnv: env, fetchers: w.fetchers, cascader: w.cascader},
 		circuits:     circuits, reconciler: w.reconciler, monitor: &monitor{workerEnv: env},
-		abandonWrites: w.runner.fanOuts.abandon, renewed: newTrigger(),
+		abandonWrites: w.runner.fanOuts.abandon, quit: w.quit, renewed: newTrigger(),
 	}
 	w.driverHandle = bridge.NewHandle(driver{w})
 	w.reloadHandle = reload.NewHandle(w.prepareReload)
@@ -148,7 +149,10 @@ func (w *Worker) Start(ctx context.Context) error {
 // handler has returned. To cut the grace period short, for example on a second signal, call Stop with a cancelled
 // context.
 //
-// Errors: [ErrUnrecorded], and those of [Worker.Start]. If ctx or Stop interrupts or prevents the start, Run returns
+// A worker checks the schema's version with its heartbeats. If it can no longer use the schema, it cancels its handlers and stops itself.
+// Run and Stop then return *migrations.NewerError or *migrations.OutdatedError.
+//
+// Other errors: [ErrUnrecorded], and those of [Worker.Start]. If ctx or Stop interrupts or prevents the start, Run returns
 // nil.
 func (w *Worker) Run(ctx context.Context) error {
 	if err := w.Start(ctx); err != nil {
@@ -183,7 +187,13 @@ func (w *Worker) Stop(ctx context.Context) error {
 		return nil
 	}
 	if !w.env.stopping.Swap(true) {
-		go func() { w.lifecycle.finish(w.shutdown()) }() // it outlives the call
+		go func() { // it outlives the call
+			err := w.shutdown()
+			if reason := w.quitErr.Load(); reason != nil {
+				err = errors.Join(*reason, err)
+			}
+			w.lifecycle.finish(err)
+		}()
 	}
 	select {
 	case <-w.Done():
@@ -204,6 +214,16 @@ func (w *Worker) Stop(ctx context.Context) error {
 		return fmt.Errorf("%w: %d jobs, among them %v: %w", ErrHandlersRunning, len(ids), ids[:min(len(ids), 10)], ctxerr.Of(ctx))
 	}
 	return fmt.Errorf("coppice: the worker is still writing outcomes: %w", ctxerr.Of(ctx))
+}
+
+// quit stops the worker in the background, without a grace period. Run and Stop then return the reason.
+func (w *Worker) quit(reason error) {
+	if w.quitErr.CompareAndSwap(nil, new(fmt.Errorf("coppice: the worker has stopped: %w", reason))) {
+		w.env.config.Logger.Error("coppice: the worker stops, because it can no longer use the schema", "error", reason)
+		ended, cancel := context.WithCancel(context.Background())
+		cancel()
+		go func() { _ = w.Stop(ended) }() // the program's own call gets the result
+	}
 }
 
 // announceStopAfter is when a worker that still waits for handlers sends an extra heartbeat, so that it no longer counts as serving its

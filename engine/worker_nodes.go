@@ -111,6 +111,7 @@ func (w *Worker) addNode(node cluster.Node) *Worker {
 	on.env.siblings, on.env.reservation = n, w.env.reservation
 	on.runner.batches, on.runner.circuits, on.lease.circuits = w.runner.batches, w.runner.circuits, w.runner.circuits
 	on.runner.startValues = w.runner.startValues
+	on.lease.quit = func(reason error) { w.quit(node.Wrap(reason)) }
 	for _, f := range on.fetchers.byQueue() {
 		f.joinNodes()
 	}

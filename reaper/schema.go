@@ -2,7 +2,6 @@ package reaper
 
 import (
 	"context"
-	"errors"
 
 	"github.com/jackc/pgx/v5"
 
@@ -17,9 +16,7 @@ import (
 func (r *Reaper) checkSchema(ctx context.Context) error {
 	o := pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}
 	err := r.db.WithConn(ctx, o, func(conn *pgx.Conn) error { return migrations.Check(ctx, conn, r.db.Schema()) })
-	_, newer := errors.AsType[*migrations.NewerError](err)
-	_, outdated := errors.AsType[*migrations.OutdatedError](err)
-	if err == nil || newer || outdated {
+	if err == nil || pgdb.IsWrongVersion(err) {
 		r.schemaErr.Store(&err)
 	}
 	if known := r.schemaErr.Load(); known != nil {

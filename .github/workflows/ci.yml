@@ -31,6 +31,8 @@ jobs:
         step: ${{ fromJSON(needs.list.outputs.steps) }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the tests of upgrades build the last release
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

@@ -23,6 +23,8 @@ const (
 	// passGap separates passes that did work, and lockedGap those that found a due schedule locked.
 	passGap   = 10 * time.Millisecond
 	lockedGap = 100 * time.Millisecond
+	// recheckGap separates the checks of the schema's version.
+	recheckGap = time.Second
 	// A schedule that fails is tried again after a delay between these.
 	minRetry = time.Second
 	maxRetry = 30 * time.Second
@@ -88,8 +90,8 @@ func (s *Scheduler) step(ctx context.Context, name string, force bool) (rows.Res
 }
 
 // Run declares the schedules of the configuration and runs ticks until ctx ends, then returns nil. It outlasts database
-// outages and failing schedules, which it logs. It returns an error only if the pool is closed, or if the schema is not
-// at a usable version when it starts.
+// outages and failing schedules, which it logs. It returns an error only if the pool is closed, if the schema is unusable
+// when it starts, or if it later gets a version that this program cannot use.
 func (s *Scheduler) Run(ctx context.Context) error {
 	startup{s}.Begin()
 	if err := s.run(ctx); !nodes.IsCoordinator(err) {
@@ -133,7 +135,7 @@ func (s *Scheduler) run(ctx context.Context) error {
 			return nil
 		case err == nil:
 			l.outages.Recovered()
-		case pgdb.IsPoolClosed(err), !l.schemaChecked && isWrongVersion(err):
+		case pgdb.IsPoolClosed(err), pgdb.IsWrongVersion(err), l.checkedAt.IsZero() && hasNoTables(err):
 			return err
 		default:
 			l.outages.Failed(err)
@@ -150,16 +152,15 @@ func (s *Scheduler) run(ctx context.Context) error {
 	}
 }
 
-func isWrongVersion(err error) bool {
-	return errors.As(err, new(*migrations.MissingError)) || errors.As(err, new(*migrations.OutdatedError)) ||
-		errors.As(err, new(*migrations.NewerError)) || errors.As(err, new(*migrations.CoordinatorError))
+func hasNoTables(err error) bool {
+	return errors.As(err, new(*migrations.MissingError)) || errors.As(err, new(*migrations.CoordinatorError))
 }
 
 // loop is the state of one call of Run.
 type loop struct {
 	*Scheduler
 	outages, failures *faultlog.Log
-	schemaChecked     bool
+	checkedAt         time.Time // when the schema was last checked
 	declaredAt        time.Time
 	interruptedAt     time.Time        // when the database may last have been out of reach
 	retries           map[string]retry // by schedule; local, because other hosts may succeed
@@ -173,16 +174,19 @@ type retry struct {
 
 // pass handles the schedules that are due, and returns the time until the next pass.
 func (l *loop) pass(ctx context.Context) (time.Duration, error) {
-	if !l.schemaChecked {
+	if l.checkedAt.IsZero() {
 		if err := l.db.CheckSchema(ctx); err != nil {
 			return 0, err
 		}
-		l.schemaChecked, l.interruptedAt = true, time.Now() // it cannot know whether an outage has just ended
+		l.checkedAt, l.interruptedAt = time.Now(), time.Now() // it cannot know whether an outage has just ended
 	}
 	if err := l.declare(ctx); err != nil {
 		return 0, err
 	}
 	pending, err := l.runner.Pending(ctx, l.poll)
+	if err != nil || len(pending) > 0 {
+		err = cmp.Or(l.recheckSchema(ctx), err)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -257,10 +261,22 @@ func (l *loop) homeHasMoved(ctx context.Context) bool {
 	return err == nil && home.DB.Pool() != l.db.Pool()
 }
 
+// recheckSchema precedes work, because a scheduler holds no lease, and so does not keep an upgrade from taking place.
+func (l *loop) recheckSchema(ctx context.Context) error {
+	if time.Since(l.checkedAt) < recheckGap {
+		return nil
+	}
+	l.checkedAt = time.Now()
+	return l.db.RecheckSchema(ctx)
+}
+
 // declare renews the declarations if it is time to.
 func (l *loop) declare(ctx context.Context) error {
 	if time.Since(l.declaredAt) < rows.DeclareEvery {
 		return nil
+	}
+	if err := l.recheckSchema(ctx); err != nil {
+		return err
 	}
 	if !l.declaredAt.IsZero() && time.Since(l.declaredAt) > 3*rows.DeclareEvery {
 		l.interruptedAt = time.Now()

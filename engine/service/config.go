@@ -29,6 +29,7 @@ type Config struct {
 	Pool *pgxpool.Pool
 	// Migrate makes Run create or upgrade the schema. Any number of processes may do so at once. Otherwise Run fails if
 	// the schema is missing or outdated. In a cluster that "coppice cluster init" has set up, it upgrades the nodes.
+	// If the upgrade needs a stop and workers are running, Run fails at once with migrations.ErrWorkersRunning.
 	Migrate bool
 	// StartTimeout is how long Run waits for a database that is unreachable, starting or read-only. It does not limit
 	// migrations. Zero means DefaultStartTimeout; with a negative value, Run tries once.

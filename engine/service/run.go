@@ -16,7 +16,8 @@ import (
 // releaseTimeout limits the wait for wake-ups and hooks at the end, and again the wait for the pool to close.
 const releaseTimeout = 5 * time.Second
 
-// Run starts the service, runs it, and shuts it down. Once it has started, it outlasts any outage of the database.
+// Run starts the service, runs it, and shuts it down. Once it has started, it outlasts any outage of the database. It shuts down
+// with *migrations.NewerError or *migrations.OutdatedError if the schema gets a version that the program cannot use.
 //
 // Each task is called on its own goroutine when the service has started: an HTTP server that inserts jobs, for example,
 // or the whole work of a batch program. The service shuts down when ctx ends, [Service.Stop] is called or any task returns,

@@ -65,12 +65,15 @@ func (a *application) add(name, up, down string) {
 	}
 }
 
-func (a *application) addCoppice(from int64) {
-	options := migrations.FileOptions{Tool: "golang-migrate", Schema: a.schema, From: from}
+func (a *application) toolName() string {
 	if a.driver == "goose" {
-		options.Tool = "goose"
+		return "goose"
 	}
-	_, err := migrations.WriteFiles(a.folder, options)
+	return "golang-migrate"
+}
+
+func (a *application) addCoppice(from int64) {
+	_, err := migrations.WriteFiles(a.folder, migrations.FileOptions{Tool: a.toolName(), Schema: a.schema, From: from})
 	require.NoError(a.t, err)
 }
 
@@ -89,7 +92,8 @@ func (a *application) version() int64 {
 // tool is a replica's migration tool, on one connection.
 type tool struct {
 	up, down func() error
-	clean    func() error // after the first migration has failed
+	clean    func() error            // after the first migration has failed
+	force    func(version int) error // only of golang-migrate
 }
 
 func (a *application) tool() tool {
@@ -124,6 +128,7 @@ func (a *application) tool() tool {
 		up:    func() error { return cause(m.Up()) },
 		down:  func() error { return cause(m.Down()) },
 		clean: func() error { return m.Force(database.NilVersion) },
+		force: m.Force,
 	}
 }
 

@@ -123,6 +123,21 @@ func (db *DB) CheckSchema(ctx context.Context) error {
 	return db.WithConn(ctx, AdHoc(), func(conn *pgx.Conn) error { return migrations.Check(ctx, conn, db.schema) })
 }
 
+// RecheckSchema is [DB.CheckSchema] for a program that is running. It returns only errors for which [IsWrongVersion] holds, since such a
+// program outlasts an outage, and a schema that is being restored.
+func (db *DB) RecheckSchema(ctx context.Context) error {
+	o := TxOptions{Retry: NoRetry, PoolWait: ShortPoolWait}
+	if err := db.WithConn(ctx, o, func(conn *pgx.Conn) error { return migrations.Check(ctx, conn, db.schema) }); IsWrongVersion(err) {
+		return err
+	}
+	return nil
+}
+
+// IsWrongVersion reports whether err means that the schema is too old or too new for this program.
+func IsWrongVersion(err error) bool {
+	return errors.As(err, new(*migrations.OutdatedError)) || errors.As(err, new(*migrations.NewerError))
+}
+
 // ExplainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a
 // program that only inserts finds out here. An error from a user's trigger is returned unchanged. It also applies
 // [ExplainEncoding].

@@ -1,4 +1,5 @@
-// Package upgrade tests that what a release stored opens whole under this code, and that its unfinished work completes.
+// Package upgrade tests that what a release stored opens whole under this code, and that its unfinished work completes. stop_test.go
+// runs the last release's own programs, to test that the upgrade refuses them, and shuts them out afterwards.
 //
 // The dumps in testdata are never edited:
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/tests/compat"
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 )
 
 // applications returns the folders of the programs that run beside the coppice command.
@@ -46,13 +47,17 @@ func build(t *testing.T, source string, more ...string) programs {
 // buildRelease is like build for a commit, which it takes from the repository's history. Only a recording uses it.
 func buildRelease(t *testing.T, commit string, more ...string) programs {
 	t.Helper()
-	source := t.TempDir()
-	archive, here := filepath.Join(source, "release.tar"), filepath.Join(source, packagePath(t))
-	succeed(t, exec.Command("git", "-C", compat.Root(t), "archive", "--output", archive, commit))
-	succeed(t, exec.Command("tar", "-x", "-f", archive, "-C", source))
+	return build(t, releaseSource(t, commit), more...)
+}
+
+// releaseSource returns a folder with the files of a commit, and this package's present ones.
+func releaseSource(t *testing.T, commit string) string {
+	t.Helper()
+	source := testrelease.Source(t, commit)
+	here := filepath.Join(source, packagePath(t))
 	require.NoError(t, os.RemoveAll(here))
 	require.NoError(t, os.CopyFS(here, os.DirFS(".")))
-	return build(t, source, more...)
+	return source
 }
 
 // succeed runs a command that must exit with 0, and returns its output.

@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -128,7 +127,6 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 }
 
 func TestInitNamesTheWorkersOfAllNodesBeforeItMigratesAny(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	c := testcluster.New(t, 2)
 	s := console{t, c.URL}

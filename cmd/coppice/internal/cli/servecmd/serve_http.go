@@ -54,14 +54,14 @@ type Server struct {
 	hadTokens         atomic.Bool
 }
 
-// Run serves until ctx ends, and then waits for the requests in progress.
+// Run serves until ctx ends or a schema gets a version that it cannot use, and then waits for the requests in progress.
 func (s *Server) Run(ctx context.Context) error {
 	logger := slog.New(slog.NewTextHandler(s.App.Err, nil))
 	s.App.LimitHeap(app.LargeHeap + bodyCopies*max(s.maxBodyBytes-api.DefaultMaxBodyBytes, 0))
 	var background sync.WaitGroup
 	defer background.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 
 	var link *api.LoginLink
 	if s.LoginLink {
@@ -90,6 +90,7 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	})
 	for _, site := range s.Sites {
+		background.Go(func() { site.onNodes(ctx, logger, watchSchema(stop)) })
 		background.Go(func() { site.onNodes(ctx, logger, continueBulks) })
 		if !s.noReaper {
 			background.Go(func() { site.onNodes(ctx, logger, s.reapForRemoteWorkers) })
@@ -104,9 +105,28 @@ func (s *Server) Run(ctx context.Context) error {
 	defer cancel()
 	if server.Shutdown(grace) != nil {
 		logger.WarnContext(grace, "closing connections whose requests did not finish", "after", ShutdownTimeout)
-		return server.Close()
+		err = server.Close()
 	}
-	return nil
+	if cause := context.Cause(ctx); pgdb.IsWrongVersion(cause) {
+		return cause
+	}
+	return err
+}
+
+// schemaCheckInterval is how often a server checks the versions of its schemas.
+const schemaCheckInterval = 2 * time.Second
+
+// watchSchema returns a task that stops the server if it can no longer use a schema. A server holds no lease, so an upgrade cannot find it.
+func watchSchema(stop context.CancelCauseFunc) func(context.Context, *Site, *slog.Logger) {
+	return func(ctx context.Context, site *Site, _ *slog.Logger) {
+		for backoff.Sleep(ctx, schemaCheckInterval) == nil {
+			query, cancel := context.WithTimeout(ctx, headerTimeout)
+			if err := pgdb.Of(site.Store).RecheckSchema(query); err != nil {
+				stop(fmt.Errorf("stopped serving %s: %w", site.DB.Describe(), err))
+			}
+			cancel()
+		}
+	}
 }
 
 // announce prints the server's address to stderr, and the login link to stdout, apart from the log.
