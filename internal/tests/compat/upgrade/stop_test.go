@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/service"
@@ -48,11 +49,13 @@ func TestTheUpgradeShutsOutTheProgramsOfTheLastRelease(t *testing.T) {
 	succeed(t, goBuild)
 	next := build(t, compat.Root(t))
 	for name, test := range map[string]func(stop){
-		"every way refuses and names the workers": stop.refuse,
-		"a failed migration can be repeated":      stop.failAndRepeat,
-		"a frozen program changes nothing":        stop.wakeFrozenProgram,
-		"plain inserts go on":                     stop.keepInserting,
-		"this release's programs exit in turn":    stop.exitOnANewerSchema,
+		"every way refuses and names the workers":             stop.refuse,
+		"a failed command can be repeated":                    func(s stop) { s.failAndRepeat(s.migrateByCommand) },
+		"a failed start can be repeated":                      func(s stop) { s.failAndRepeat(s.migrateAtStart) },
+		"a program frozen during the command changes nothing": func(s stop) { s.wakeFrozenProgram(s.migrateByCommand) },
+		"a program frozen during a start changes nothing":     func(s stop) { s.wakeFrozenProgram(s.migrateAtStart) },
+		"plain inserts go on":                                 stop.keepInserting,
+		"this release's programs exit in turn":                stop.exitOnANewerSchema,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -77,6 +80,29 @@ func (s stop) requireOldSchema() {
 	version, err := s.migrator.Version(s.t.Context())
 	require.NoError(s.t, err)
 	require.EqualValues(s.t, testrelease.SchemaVersion, version)
+}
+
+// migrateByCommand kills the command if ctx ends.
+func (s stop) migrateByCommand(ctx context.Context) error {
+	if out, err := exec.CommandContext(ctx, s.next.bin.coppice, "migrate", "up", "--database-url", s.db.URL).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// migrateAtStart starts and stops a service that has Migrate set. It leaves the jobs of other programs alone.
+func (s stop) migrateAtStart(ctx context.Context) error {
+	svc, err := service.New(service.Config{
+		URL: s.db.URL, Migrate: true, Handlers: napHandlers(), NoReaper: true,
+		Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{"unused": {}}},
+	})
+	if err != nil {
+		return err
+	}
+	if err := svc.Start(ctx); err != nil {
+		return err
+	}
+	return svc.Stop(ctx)
 }
 
 // runOneJob needs a worker for the kind echo.
@@ -108,9 +134,7 @@ func (s stop) refuse() {
 		fmt.Sprintf("(host %s, pid %d)", host, worker.Process.Pid), fmt.Sprintf("(host %s, pid %d)", host, run.Process.Pid),
 		`"python" (host app-2, pid 77)`, "end all workers, schedulers and servers, and migrate again",
 	}
-	svc, err := service.New(service.Config{URL: s.db.URL, Migrate: true, Handlers: napHandlers()})
-	require.NoError(t, err)
-	serviceErr := svc.Run(t.Context())
+	serviceErr := s.migrateAtStart(t.Context())
 	require.ErrorIs(t, serviceErr, migrations.ErrWorkersRunning)
 	printedErr := testdb.ExecScript(t.Context(), s.db.Pool, s.next.coppice("migrate print --from 151"))
 	for _, name := range names {
@@ -132,12 +156,12 @@ func (s stop) refuse() {
 }
 
 // The migration ends badly at its last statement, which records the version.
-func (s stop) failAndRepeat() {
+func (s stop) failAndRepeat(migrate func(context.Context) error) {
 	t := s.t
 	const trigger = `CREATE OR REPLACE FUNCTION public.obstruct() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NEW; END $$;
 		CREATE OR REPLACE TRIGGER obstruct BEFORE INSERT ON coppice.goose_db_version FOR EACH ROW EXECUTE FUNCTION public.obstruct()`
 	s.exec(fmt.Sprintf(trigger, `RAISE 'the disk is full'`))
-	s.next.fails("the disk is full", "migrate", "up")
+	require.ErrorContains(t, migrate(t.Context()), "the disk is full")
 
 	s.exec(fmt.Sprintf(trigger, `PERFORM pg_advisory_xact_lock(1)`))
 	s.exec(`ALTER FUNCTION public.obstruct SET lock_timeout = 0`)
@@ -146,11 +170,14 @@ func (s stop) failAndRepeat() {
 	defer obstacle.Rollback(t.Context())
 	_, err = obstacle.Exec(t.Context(), `SELECT pg_advisory_xact_lock(1)`)
 	require.NoError(t, err)
-	migration := start(t, s.next.command(s.next.bin.coppice, "migrate", "up"))
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var migration errgroup.Group
+	migration.Go(func() error { return migrate(ctx) })
 	eventually(t, "the migration waits", func() bool {
 		return s.value(`count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == "1"
 	})
-	require.NoError(t, migration.Process.Kill())
+	interrupt()
 	require.Error(t, migration.Wait())
 	require.NoError(t, obstacle.Rollback(t.Context()))
 
@@ -158,7 +185,7 @@ func (s stop) failAndRepeat() {
 	s.runOneJob()
 	worker.stop(t)
 	s.requireOldSchema()
-	s.next.coppice("migrate up")
+	require.NoError(t, migrate(t.Context()))
 }
 
 // awake is a running sleeper.
@@ -198,23 +225,6 @@ func (p awake) awaitLog(t *testing.T, n int, text string) {
 	eventually(t, "the log has "+text, func() bool { return strings.Count(p.output(), text) >= n })
 }
 
-// freeze stops the process between two of its transactions, for which the migration would wait.
-func (s stop) freeze(p awake) {
-	eventually(s.t, "the program is frozen", func() bool {
-		require.NoError(s.t, p.Process.Signal(syscall.SIGCONT))
-		require.NoError(s.t, p.Process.Signal(syscall.SIGSTOP))
-		var status syscall.WaitStatus
-		_, err := syscall.Wait4(p.Process.Pid, &status, syscall.WUNTRACED, nil)
-		require.NoError(s.t, err)
-		if s.value(`count(*) FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'
-			AND xact_start IS NOT NULL AND pid <> pg_backend_pid()`) == "0" {
-			return true
-		}
-		require.NoError(s.t, p.Process.Signal(syscall.SIGCONT))
-		return false
-	})
-}
-
 type nap struct{ Then string }
 
 func (nap) Kind() string { return "nap" }
@@ -226,7 +236,7 @@ func napHandlers() *engine.Registry {
 }
 
 // The program believes that its lease is live, so only the database can refuse its writes.
-func (s stop) wakeFrozenProgram() {
+func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	t := s.t
 	p := s.startSleeper("work")
 	for range 10 { // so that the server has plans for its prepared statements
@@ -237,11 +247,11 @@ func (s stop) wakeFrozenProgram() {
 		s.coppice("job insert --kind nap --args", `{"Then": "`+then+`"}`)
 	}
 	p.awaitLog(t, len(endings), "napping")
-	s.freeze(p)
+	testrelease.Freeze(t, p.Process, s.db.Pool)
 	s.coppice("job insert --kind nap")
-	s.next.fails(`"sleeper"`, "migrate", "up")
+	require.ErrorContains(t, migrate(t.Context()), `"sleeper"`)
 	s.exec(`UPDATE coppice.workers SET beat_at = now() - interval '2 hours', expires_at = now() - interval '2 hours'`)
-	s.next.coppice("migrate up")
+	require.NoError(t, migrate(t.Context()))
 
 	columns := map[string]string{}
 	for _, table := range strings.Fields("jobs dead_jobs history job_errors results workers schedules schedule_runs completions") {
