@@ -14,10 +14,10 @@ import (
 //go:embed schema/*.sql
 var schemaFiles embed.FS
 
-// Definitions returns the statements that create the tables, indexes, functions and triggers of version [Latest] in a schema, for tools
-// that compare a database with them. They record no version, so use a [Migrator] or [Print] to install Coppice.
-func Definitions(schema string) string {
+// creationSQL returns the statements of the folder schema, which fill an empty schema. They record no version.
+func creationSQL(schema string) string {
 	var text strings.Builder
+	text.WriteString("SET LOCAL check_function_bodies = off;\n") // a function may refer to objects of a later file
 	files, _ := schemaFiles.ReadDir("schema") // embedded files can always be read
 	for _, file := range files {
 		sql, _ := schemaFiles.ReadFile("schema/" + file.Name())
@@ -36,11 +36,6 @@ func Definitions(schema string) string {
 		}
 		return found
 	})
-}
-
-// creationSQL fills an empty schema. A function may refer to objects of a later file.
-func creationSQL(schema string) string {
-	return "SET LOCAL check_function_bodies = off;\n" + Definitions(schema)
 }
 
 // isEmpty reports whether an error of [Check] means that no migration is applied.

@@ -7,10 +7,9 @@ import (
 	"strings"
 )
 
-// Print writes the SQL that brings an empty schema to [Latest], for psql or for
-// another tool to run: the schema, the version table and every Up migration, each
-// in a transaction unless its file says otherwise. It records the versions as
-// [Migrator.Up] does, so [Check] passes afterwards and Up can continue from there.
+// Print writes the SQL that installs version [Latest] in one transaction, for psql or for another tool to run: the schema, and
+// its tables, indexes, functions and triggers. It records the versions as [Migrator.Up] does, so [Check] passes afterwards and
+// a later Up can continue from there.
 //
 // Errors: a wrapped [ErrSchemaName] if the name is invalid, or w's error.
 func Print(w io.Writer, schema string) error {
@@ -30,13 +29,14 @@ func Print(w io.Writer, schema string) error {
 	is_applied boolean NOT NULL,
 	tstamp timestamp NOT NULL DEFAULT now()
 );`, versionTable(schema))
-	p.record(schema, 0)
+	p.line("%s", creationSQL(schema))
+	p.line("INSERT INTO %s (version_id, is_applied) SELECT v, true FROM generate_series(0, %d) v ORDER BY v;", versionTable(schema), Latest())
 	p.line("COMMIT;")
-	return p.migrations(schema, 0)
+	return p.err
 }
 
 // PrintUpgrade writes the SQL that brings a schema from the given version to [Latest],
-// in the form of [Print]. The SQL fails, and changes nothing, if the schema is at any
+// with a transaction for each migration unless its file says otherwise. The SQL fails, and changes nothing, if the schema is at any
 // other version, or if workers are running and a migration needs a stop. A migration that does not get
 // its locks in time fails too: print the remaining ones and run them again.
 //

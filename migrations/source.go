@@ -69,6 +69,6 @@ func Hash() string {
 		// The lengths keep "ab" + "c" apart from "a" + "bc". A hash never fails to write.
 		fmt.Fprintf(digest, "%d %s %d %s\n", len(s.name), s.name, len(s.text), s.text)
 	}
-	fmt.Fprint(digest, Definitions(DefaultSchema))
+	fmt.Fprint(digest, creationSQL(DefaultSchema))
 	return hex.EncodeToString(digest.Sum(nil))
 }

@@ -107,10 +107,10 @@ func resetIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 	return db.ExecTx(ctx, tx, startOverSQL)
 }
 
-// tableNames returns Coppice's tables, without partitions and the table of versions. It reads them from the migrations, because
+// tableNames returns Coppice's tables, without partitions and the table of versions. It reads them from the schema's text, because
 // the catalog cannot tell them from the application's.
 //
-//nolint:gochecknoglobals // reads every migration
+//nolint:gochecknoglobals // reads the whole schema
 var tableNames = sync.OnceValue(func() (names []string) {
 	var script strings.Builder
 	_ = migrations.Print(&script, "s") // the name is valid, and a strings.Builder does not fail

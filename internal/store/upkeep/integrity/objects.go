@@ -27,9 +27,10 @@ type object struct {
 // schemaObjects reads the objects from the text of the schema, so that there is no second list to maintain. quoted
 // is the schema's name as SQL.
 func schemaObjects(quoted string) (all objects) {
-	text := migrations.Definitions("s")
+	var text strings.Builder
+	_ = migrations.Print(&text, "s") // the name is valid, and a strings.Builder does not fail
 	find := func(pattern string) [][]string {
-		return regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
+		return regexp.MustCompile(pattern).FindAllStringSubmatch(text.String(), -1)
 	}
 	statement := func(sql string) string {
 		return strings.ReplaceAll(strings.Join(strings.Fields(sql), " "), `"s".`, quoted+".")
