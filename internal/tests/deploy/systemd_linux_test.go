@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 )
 
 // guestPipeline has a step that waits until the test lets it end. Its ledger names the run and the version of the file.
@@ -58,7 +60,7 @@ func TestSystemdRunsThePackage(t *testing.T) {
 		{"an interrupted drain, and new settings", s.restart},
 		{"upgrade during a step", s.upgrade},
 		{"failed upgrades", s.failToUpgrade},
-		{"an upgrade whose migration waits", s.upgradeSlowly},
+		{"an upgrade whose check waits", s.upgradeSlowly},
 		{"reboot during a step, with a late database", s.reboot},
 		{"no tick was lost", s.checkTicks},
 		{"remove during a step, and purge", s.remove},
@@ -68,6 +70,73 @@ func TestSystemdRunsThePackage(t *testing.T) {
 		stage.run()
 		s.check()
 	}
+}
+
+func TestSystemdUpgradesTheLastRelease(t *testing.T) {
+	if os.Getenv("COPPICE_SYSTEMD") == "" {
+		t.Skip(`run "make test-systemd"`)
+	}
+	t.Parallel()
+	source, command := testrelease.Source(t, testrelease.Commit), testrelease.Command(t)
+	s := &debianServer{guest: newGuest(t)}
+	s.onHost(`go build -buildvcs=false -o "$ROOT/../new" ./cmd/coppice
+		.ci/deb "$ROOT/../new" 1.0.0 "$ROOT/opt"
+		export GIT_DIR=$(git rev-parse --absolute-git-dir)
+		cd '` + source + `'
+		.ci/deb '` + command + `' 0.6.0 "$ROOT/root"`)
+	s.boot()
+	s.follow("A Debian server")
+	s.follow("Open the console")
+	s.deploy("v1")
+	const sql = `sudo -iu postgres psql coppice -Atc "%s"`
+	requireOldSchema := func() {
+		require.Equal(t, fmt.Sprint(testrelease.SchemaVersion), s.run(fmt.Sprintf(sql, "SELECT max(version_id) FROM coppice.goose_db_version")))
+	}
+
+	t.Log("the worker drains beside the old console")
+	const startElsewhere = "systemd-run --unit elsewhere --uid coppice --property EnvironmentFile=/etc/coppice/database.env /opt/coppice-old work --kind other "
+	s.run("cp /usr/bin/coppice /opt/coppice-old; " + startElsewhere + "-- cat")
+	console := s.run("systemctl show -P MainPID coppice-serve")
+	end := s.begin("before-upgrade")
+	s.await("coppice worker list --json | grep other")
+	s.run("mkdir old; mv coppice_*.deb old; mv /opt/coppice_*.deb .")
+	s.follow("Upgrade")
+	s.awaitDrain()
+	requireOldSchema()
+	assert.Equal(t, console, s.run("systemctl show -P MainPID coppice-serve"))
+	end()
+
+	t.Log("the units wait for a worker elsewhere")
+	s.await(`journalctl --unit coppice-work | grep "workers are running.*pid $(systemctl show -P MainPID elsewhere))"`)
+	s.fails("kill -0 " + console)
+	requireOldSchema()
+
+	t.Log("after a failed migration, the old package works again")
+	s.run(fmt.Sprintf(sql, "ALTER TABLE coppice.goose_db_version ADD CONSTRAINT obstacle CHECK (version_id <= "+fmt.Sprint(testrelease.SchemaVersion)+")"))
+	s.run("systemctl stop elsewhere")
+	s.await("journalctl --unit coppice-work | grep obstacle")
+	s.run("apt install --allow-downgrades ./old/coppice_*.deb")
+	s.awaitNewCommand()
+	s.begin("after-failure")()
+	requireOldSchema()
+
+	t.Log("a worker elsewhere is frozen during the second try")
+	s.run(fmt.Sprintf(sql, "ALTER TABLE coppice.goose_db_version DROP CONSTRAINT obstacle"))
+	s.run(startElsewhere + "--lease 5s -- cat")
+	s.await("coppice worker list --json | grep other")
+	s.await("systemctl kill --signal CONT elsewhere; systemctl kill --signal STOP elsewhere; " +
+		fmt.Sprintf(sql, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'") + " | grep -x 0")
+	job := s.run("coppice job insert --kind other")
+	s.follow("Upgrade")
+	s.await("coppice migrate status")
+	s.awaitNewCommand()
+	s.run("systemctl kill --signal CONT elsewhere")
+	s.await("journalctl --unit elsewhere | grep 'register worker'")
+	s.run("systemctl stop elsewhere")
+	assert.Equal(t, "ready|0", s.run(fmt.Sprintf(sql, "SELECT state, attempt FROM coppice.jobs WHERE id = "+job)))
+	s.run("coppice work --kind other --until-idle -- cat")
+	s.begin("after-upgrade")()
+	s.check()
 }
 
 // buildPackages puts a package in /root, and in /opt a later one that has one more migration.
@@ -81,7 +150,6 @@ func (s *debianServer) buildPackages() {
 		cat >"$build/next.sql" <<-SQL
 			-- +goose Up
 			COMMENT ON TABLE coppice.goose_db_version IS 'Coppice schema version $next; oldest program version $last';
-			-- +goose Down
 		SQL
 		printf '{"Replace": {"migrations/%05d_next.sql": "%s"}}' $next "$build/next.sql" >"$build/overlay.json"
 		go build -buildvcs=false -overlay "$build/overlay.json" -o "$build/new" ./cmd/coppice
@@ -220,8 +288,7 @@ func (s *debianServer) upgrade() {
 	s.run("rm coppice_*.deb; mv /opt/coppice_*.deb .")
 	s.follow("Upgrade")
 	s.awaitDrain()
-	s.await("journalctl --unit coppice-upgrade | grep next") // the migration
-	s.run("coppice migrate status")
+	s.fails("coppice migrate status")
 
 	// Neither waits for the drain, nor ends it.
 	s.run(guestReinstall)
@@ -229,6 +296,7 @@ func (s *debianServer) upgrade() {
 	assert.Equal(s.t, pid, s.workerPID())
 	end()
 	s.awaitNewCommand()
+	s.run("coppice migrate status")
 	s.begin("after-upgrade")()
 }
 
