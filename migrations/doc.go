@@ -9,8 +9,7 @@
 //
 //   - Among an application's own migrations: [WriteFiles] writes them for golang-migrate or goose.
 //
-//   - Manually: [Print] writes all migrations as SQL for psql, and [PrintUpgrade] writes
-//     those that an existing schema lacks.
+//   - Manually: [Print] writes the installation as SQL for psql, and [PrintUpgrade] the migrations that an existing schema lacks.
 //
 //   - With plain goose, from this folder, once the schema exists:
 //
@@ -25,7 +24,7 @@
 //
 // # A new database
 //
-// A [Migrator] fills an empty schema from the folder schema, in one transaction and without concurrent index
+// Every way but plain goose fills an empty schema from the folder schema, in one transaction and without concurrent index
 // builds. The catalog, rows and privileges are those that the migrations give.
 //
 // # Going back
@@ -51,14 +50,27 @@
 //
 // When a [Migrator] runs a migration in a transaction, it waits at most half a second for each lock that blocks
 // others. It then rolls back, so that the statements queued behind it proceed, and tries again after a backoff of up
-// to five seconds, until the context ends. It therefore outlasts a long transaction. The output of [Print] has the
+// to five seconds, until the context ends. It therefore outlasts a long transaction. The output of [PrintUpgrade] has the
 // same timeouts but does not try again. Plain goose uses the session's lock_timeout.
 //
-// # Older programs on a newer schema
+// # Migrations that need a stop
 //
-// A program's version, here, is the schema version that it was built for: [Latest]. Every migration after the first
-// declares the oldest program version that can use it, and [Check] and [Migrator.Up] accept a newer schema whose
-// declaration includes the program.
+// A program's version, here, is the schema version that it was built for: [Latest]. Every migration after the first declares the
+// oldest program version that can use the schema. [Check] and [Migrator.Up] accept a newer schema whose declaration includes the program.
+//
+// A migration that only adds leaves that declaration as it was, and workers keep running. Any other, such as 152, declares its own
+// version, and needs a stop of all workers, schedulers and servers:
+//
+//   - While the lease of any worker is live, the upgrade fails at once with [ErrWorkersRunning], and names the workers. It checks
+//     before the first pending migration, so the schema stays at a version that they can use.
+//
+//   - The migration is one transaction. If it fails or is interrupted, the old programs still work, and it can be repeated.
+//
+//   - A worker whose lease has expired may only be frozen. The migration gives its row and its running jobs a new worker ID, so it can
+//     neither renew, claim nor settle when it wakes. A reaper rescues those jobs.
+//
+//   - Schedulers and servers hold no lease, so the migration cannot find them. Since version 152 they check the version as they run,
+//     as workers do, and exit.
 //
 // # Writing a migration
 //
@@ -77,16 +89,20 @@
 //     COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version
 //     IS 'Coppice schema version 3; oldest program version 1';
 //
-//   - It only adds. It drops, renames and retypes nothing, and neither rewrites nor
-//     scans an existing table under a lock that blocks writers. It may drop a function
-//     that only triggers call, which has a leading underscore, after locking their tables.
+//   - No function has the schema's name in its body, and every table has a replica identity.
 //
-//   - An index on an existing table is built CONCURRENTLY, in a file that is marked
-//     NO TRANSACTION. Such a file must be able to run again after any failure, so
-//     it first drops the index, CONCURRENTLY and IF EXISTS.
+// A migration that lets workers run must also follow these:
 //
-//   - No function has the schema's name in its body, and every table has a replica
-//     identity.
+//   - It only adds. It drops, renames and retypes nothing, and neither rewrites nor scans an existing table under a lock that blocks
+//     writers. It may drop a function that only triggers call, which has a leading underscore, after locking their tables.
+//
+//   - An index on an existing table is built CONCURRENTLY, in a file that is marked NO TRANSACTION. Such a file must be able to run
+//     again after any failure, so it first drops the index, CONCURRENTLY and IF EXISTS.
+//
+// Any other needs a stop, and may change anything. Copy the top of 00152_plain_values.sql. It locks the table of workers, checks for
+// live ones between two comments that this package looks for, locks the other tables, and renumbers the remaining workers. Convert the
+// stored data in the same file, and write no code for the programs that it shuts out. Their inserts of plain jobs must keep working,
+// and an insert in a form that the new programs would misread must fail on a constraint.
 //
 // # Changing the schema
 //
