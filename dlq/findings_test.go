@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,11 +34,11 @@ func TestAPlanFindsOnlyWhatItsRetryWouldDo(t *testing.T) {
 		"it returns with its tree":     {11, dlq.Options{}, tree.FindingInterrupted, 1},
 		"it stays dead":                {11, dlq.Options{Only: true}, tree.FindingInterrupted, 0},
 		"a lost step with two":         {13, dlq.Options{Only: true}, tree.FindingInterrupted, 0},
-		"superseded by another day":    {21, dlq.Options{SupersededBy: "key"}, tree.FindingOtherParams, 1},
-		"superseded by its own day":    {11, dlq.Options{SupersededBy: "key", Only: true}, tree.FindingOtherParams, 0},
-		"compared by its params":       {21, dlq.Options{SupersededBy: "root.args"}, tree.FindingOtherParams, 0},
-		"a finalizer lacks children":   {40, dlq.Options{}, tree.FindingMissingResults, 1},
-		"a finalizer has them all":     {20, dlq.Options{}, tree.FindingMissingResults, 0},
+		"superseded by another day":    {21, dlq.Options{SupersededBy: "key"}, deadletter.FindingOtherParams, 1},
+		"superseded by its own day":    {11, dlq.Options{SupersededBy: "key", Only: true}, deadletter.FindingOtherParams, 0},
+		"compared by its params":       {21, dlq.Options{SupersededBy: "root.args"}, deadletter.FindingOtherParams, 0},
+		"a finalizer lacks children":   {40, dlq.Options{}, deadletter.FindingMissingResults, 1},
+		"a finalizer has them all":     {20, dlq.Options{}, deadletter.FindingMissingResults, 0},
 	} {
 		plan, err := f.Plan(t.Context(), test.options, test.id)
 		require.NoError(t, err, name)

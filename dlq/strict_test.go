@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,7 +25,7 @@ func TestStrictRetryChangesNothingIfAnyTreeHasAFinding(t *testing.T) {
 		t.Helper()
 		var failure *tree.StrictError
 		require.ErrorAs(t, err, &failure)
-		require.Equal(t, tree.FindingUnkept, failure.Findings[0].Code)
+		require.Equal(t, deadletter.FindingUnkept, failure.Findings[0].Code)
 	}
 	refuses(f.Plan(ctx, strict, ids...))
 	refuses(f.Retry(ctx, testActor(), strict, ids...))

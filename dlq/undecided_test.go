@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/tree"
@@ -142,7 +143,7 @@ func TestAPlanSuggestsAllowOnlyWhereItWorks(t *testing.T) {
 	q.requireSent(2, 1, 1)
 	options := func(p *dlq.Plan) []string {
 		for _, f := range p.Findings() {
-			if f.Code == tree.FindingRefused {
+			if f.Code == deadletter.FindingRefused {
 				return f.Remedy.Options
 			}
 		}

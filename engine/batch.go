@@ -10,15 +10,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DefaultBatchWait is the default of [BatchConfig.Wait].
-const DefaultBatchWait = 50 * time.Millisecond
+// defaultBatchWait is the default of [BatchConfig.Wait].
+const defaultBatchWait = 50 * time.Millisecond
 
 // BatchConfig says how a worker collects jobs for [WorkBatch].
 type BatchConfig struct {
 	// Size is the most jobs in one call, at least 1. Each job occupies a slot, so [NewWorker] refuses a size that exceeds
 	// [QueueConfig.MaxRunning] in all of the worker's queues.
 	Size int
-	// Wait is the longest time that a job waits for its batch to fill, up to tree.MaxDuration. Zero means DefaultBatchWait.
+	// Wait is the longest time that a job waits for its batch to fill, up to tree.MaxDuration. Zero means 50 ms.
 	Wait time.Duration
 	// Calls is the most calls of the handler that one worker makes at a time. Zero means that only the slots limit them.
 	Calls int

@@ -50,7 +50,7 @@ func TestTheWaitForAnotherHandlersSlotsIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		config := collector.Config[int]{
-			Wait: engine.DefaultBatchWait, Neighbors: new(collector.Neighbors[int]), Admit: func(int) bool { return true }, Call: func([]int) {},
+			Wait: 50 * time.Millisecond, Neighbors: new(collector.Neighbors[int]), Admit: func(int) bool { return true }, Call: func([]int) {},
 			Supply: func(string) collector.Supply { return collector.Supply{Full: full.Load()} },
 		}
 		fast := collector.New(config)
@@ -64,7 +64,7 @@ func TestTheWaitForAnotherHandlersSlotsIsBounded(t *testing.T) {
 			return time.Since(began)
 		}
 		require.Equal(t, time.Millisecond, waited(true), "the handler has not been called lately")
-		require.Equal(t, engine.DefaultBatchWait, waited(false))
+		require.Equal(t, 50*time.Millisecond, waited(false))
 		require.InDelta(t, 5, waited(true).Seconds(), 0.1)
 		require.Equal(t, time.Millisecond, waited(true), "the other call is not about to end")
 	})

@@ -40,7 +40,7 @@ func newBatchRunners(handlers handlerSet, fetchers *fetcherSet) map[*handler]*ba
 		}
 		b := &batchRunner{batchHandler: h.options.batch}
 		b.collector = collector.New(collector.Config[*batchMember]{
-			Wait: cmp.Or(b.Wait, DefaultBatchWait), Calls: b.Calls, Supply: fetchers.supply, Admit: (*batchMember).admit, Call: b.run,
+			Wait: cmp.Or(b.Wait, defaultBatchWait), Calls: b.Calls, Supply: fetchers.supply, Admit: (*batchMember).admit, Call: b.run,
 			OverLimit: b.overLimit, Neighbors: neighbors,
 		})
 		if b.Calls > 0 {

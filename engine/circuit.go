@@ -8,28 +8,18 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Default values for [CircuitConfig].
-const (
-	DefaultCircuitFailures = circuit.DefaultFailures // 5
-	DefaultCircuitWithin   = circuit.DefaultWithin   // a minute
-	DefaultCircuitShare    = circuit.DefaultShare    // 0.5
-	DefaultCircuitCooldown = circuit.DefaultCooldown // 30 seconds
-)
-
 // CircuitConfig determines when a circuit opens and closes. The zero value uses the defaults.
 type CircuitConfig struct {
-	// Failures is the number of failed attempts during Within that opens the circuit, from 1 to 10,000. Zero means
-	// DefaultCircuitFailures.
+	// Failures is the number of failed attempts during Within that opens the circuit, from 1 to 10,000. Zero means 5.
 	Failures int
 	// Within is the window in which failures are counted, from 10 ms to a day. It slides in steps of a tenth of its
-	// length. Zero means DefaultCircuitWithin.
+	// length. Zero means a minute.
 	Within time.Duration
 	// Share is the minimum fraction of failures, up to 1, among the attempts that ended since the first of those
-	// Failures. It keeps a few failures among many successes from opening the circuit. Zero means DefaultCircuitShare;
+	// Failures. It keeps a few failures among many successes from opening the circuit. Zero means 0.5;
 	// if negative, only Failures applies.
 	Share float64
-	// Cooldown is how long the circuit stays open before it lets probes run, from 10 ms to a day. Zero means
-	// DefaultCircuitCooldown.
+	// Cooldown is how long the circuit stays open before it lets probes run, from 10 ms to a day. Zero means 30 s.
 	Cooldown time.Duration
 	// Probes is the number of jobs tried after the cooldown, from 1 to 10,000. Zero means one. If all succeed, the
 	// circuit closes; the first failure reopens it.

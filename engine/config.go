@@ -19,11 +19,12 @@ import (
 
 // Default values for [WorkerConfig] and [QueueConfig].
 const (
-	DefaultMaxRunning   = 100
-	DefaultPollInterval = time.Second
-	DefaultLease        = 30 * time.Second
-	DefaultLinger       = 20 * time.Millisecond
-	DefaultGrace        = 10 * time.Second
+	DefaultMaxRunning = 100
+	DefaultLease      = 30 * time.Second
+	DefaultGrace      = 10 * time.Second
+
+	defaultPollInterval = time.Second
+	defaultLinger       = 20 * time.Millisecond
 )
 
 // QueueConfig says how a worker serves one queue.
@@ -54,7 +55,7 @@ type WorkerConfig struct {
 	// a commit that has no tag. Go omits both if it builds outside the repository, and for "go run".
 	Version string
 	// PollInterval is how often an empty queue is polled if no wake-up arrives, from 10 ms to an hour. Polling finds
-	// every job; wake-ups only find it sooner. Zero means DefaultPollInterval, or 10 ms per queue if that is longer and
+	// every job; wake-ups only find it sooner. Zero means one second, or 10 ms per queue if that is longer and
 	// PollOnly is not set.
 	PollInterval time.Duration
 	// PollOnly disables LISTEN and its connection, for use with PgBouncer in transaction mode.
@@ -62,7 +63,7 @@ type WorkerConfig struct {
 	// Linger is how long a busy worker may wait for a larger batch, at most 1 s. It records successful jobs that are
 	// outside trees, groups and limits at most this often, unless a batch is full. The first outcome after a quiet
 	// interval never waits. It also bounds the pause between claims behind a fast stream of inserts. Zero means
-	// DefaultLinger; a negative value disables it, at the cost of more transactions.
+	// 20 ms; a negative value disables it, at the cost of more transactions.
 	Linger time.Duration
 	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
 	// Zero means DefaultLease.
@@ -116,7 +117,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 		}
 	}
 	if c.PollInterval == 0 {
-		c.PollInterval = DefaultPollInterval
+		c.PollInterval = defaultPollInterval
 		if !c.PollOnly {
 			c.PollInterval = min(max(c.PollInterval, time.Duration(len(queues))*pollIntervalPerQueue), time.Hour)
 		}
@@ -124,7 +125,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if c.PollInterval < 10*time.Millisecond || c.PollInterval > time.Hour {
 		invalid("PollInterval: %v is outside 10ms to 1h", c.PollInterval)
 	}
-	setDefault(&c.Linger, DefaultLinger)
+	setDefault(&c.Linger, defaultLinger)
 	if c.Linger > time.Second {
 		invalid("Linger: %v is over 1s", c.Linger)
 	}

@@ -13,7 +13,7 @@ import (
 // Bounds of the time between two rescue passes of the default schedule.
 const (
 	minRescueInterval = time.Second
-	maxRescueInterval = 10 * time.Second // as in DefaultRescue
+	maxRescueInterval = 10 * time.Second // as in defaultRescue
 )
 
 // adaptiveRescue is the default schedule of the rescue pass: three passes within the shortest lease of any worker. Thus

@@ -13,8 +13,8 @@ import (
 
 // Default values for [Config].
 const (
-	DefaultRescue = "@every 10s"
-	DefaultUpkeep = "* * * * *" // once a minute
+	defaultRescue = "@every 10s"
+	defaultUpkeep = "* * * * *" // once a minute
 
 	DefaultKeepErrors = retention.DefaultErrors // 30 days
 	DefaultKeepAudit  = retention.DefaultAudit  // 400 days
@@ -34,14 +34,14 @@ type Config struct {
 	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one
 	// interval.
 	//
-	// Empty means DefaultRescue, except that when the reaper sees a lease shorter than 30 s, it rescues jobs every
+	// Empty means "@every 10s", except that when the reaper sees a lease shorter than 30 s, it rescues jobs every
 	// third of that lease, at most once a second.
 	//
 	// Avoid long intervals. After five minutes without a pass, workers warn about unrescued jobs; after ten,
 	// "coppice doctor" reports that no reaper is running.
 	Rescue string
 	// Upkeep is the schedule for creating history partitions, unblocking jobs whose group or limit has free
-	// capacity, removing idle queues, and sampling and expiring statistics. Empty means DefaultUpkeep.
+	// capacity, removing idle queues, and sampling and expiring statistics. Empty means once a minute.
 	Upkeep string
 	// Purge is the schedule for removing expired dead letters, at most 1,000 per queue per pass. Empty
 	// means the Upkeep schedule. A pass that leaves some because of that limit logs a warning.
@@ -134,8 +134,8 @@ func (c Config) periods() (periods retention.Periods, errs []error) {
 
 // withDefaults returns c with its schedules and its logger filled in.
 func (c Config) withDefaults() Config {
-	c.Rescue = cmp.Or(c.Rescue, DefaultRescue)
-	c.Upkeep = cmp.Or(c.Upkeep, DefaultUpkeep)
+	c.Rescue = cmp.Or(c.Rescue, defaultRescue)
+	c.Upkeep = cmp.Or(c.Upkeep, defaultUpkeep)
 	c.Purge = cmp.Or(c.Purge, c.Upkeep)
 	c.History = cmp.Or(c.History, c.Upkeep)
 	c.Location = cmp.Or(c.Location, time.UTC)

@@ -99,7 +99,7 @@ func TestPanicInOnPassIsLoggedAndPassesContinue(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	calls := 0
-	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(Pass) {
+	r, err := New(st, Config{Rescue: defaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(Pass) {
 		calls++
 		panic("callback failed")
 	}})
@@ -123,7 +123,7 @@ func TestPassesContinueWhileOnPassHangs(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	called, release := make(chan string, 10), make(chan struct{})
-	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p Pass) {
+	r, err := New(st, Config{Rescue: defaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p Pass) {
 		called <- p.Name
 		<-release
 	}})

@@ -22,7 +22,7 @@ import (
 type AuditFilter struct {
 	RootID tree.ID // zero: any
 	JobID  tree.ID // zero: any
-	Action string  // one of AuditActions; "": any
+	Action string  // as in the table of docs/reference/schema.md; "": any
 	Actor  string  // "": any
 	Queue  string  // "": any
 	Before int64   // only rows with lower ids; zero: from the newest
@@ -218,23 +218,4 @@ func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancest
 	}
 	ancestors, err = s.db.QueryIDs(ctx, ancestorsSQL, int64(id))
 	return root, append(ancestors, root), err
-}
-
-// AuditActions returns the possible actions of an [AuditRow], grouped by subject. docs/reference/schema.md describes the
-// detail of each.
-func AuditActions() []string {
-	return []string{
-		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
-		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning",
-		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
-		"dismiss", "undismiss", "complete",
-		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
-		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs", "queue_fair", "queue_unfair",
-		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",
-		"dismissed_retention", "tokens_retention", "local_runs_retention", "held_history_retention", "periods_retention",
-		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
-		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
-		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "schedule_give_up", "waive_need", "need_timeout",
-		"node_drain", "node_retire", "home_move",
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/store/storetype"
 )
@@ -21,6 +20,3 @@ func (s *Store) Retention(ctx context.Context, queue string) (storetype.Retentio
 func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
 	return retention.SetHistory(ctx, s.db, queue, keep, by)
 }
-
-// PurgeLimit is the maximum number of dead letters (1,000) that one reaper pass removes from a queue.
-const PurgeLimit = deadletter.PurgeLimit

@@ -14,18 +14,14 @@ import (
 //   - [FindingPlaintext]: a command may store payloads without keys, although the queue's recent jobs are encrypted.
 type Allow []FindingCode
 
-// AllowableCodes returns the codes that an [Allow] may list, in alphabetical order.
-func AllowableCodes() []FindingCode {
-	return []FindingCode{FindingAbsentInput, FindingPlaintext, FindingUndecided}
-}
-
 // Has reports whether a lists the code.
 func (a Allow) Has(code FindingCode) bool { return slices.Contains(a, code) }
 
 // Check returns an error, which lists the known codes, if a has any other.
 func (a Allow) Check() error {
+	known := Allow{FindingAbsentInput, FindingPlaintext, FindingUndecided}
 	for _, code := range a {
-		if known := Allow(AllowableCodes()); !known.Has(code) {
+		if !known.Has(code) {
 			return fmt.Errorf("coppice: cannot allow %q; the codes that can be allowed are %s", code, known)
 		}
 	}

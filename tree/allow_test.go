@@ -12,8 +12,8 @@ import (
 func TestAllowAcceptsOnlyCodesThatStopAnAction(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, tree.Allow(nil).Check())
-	require.NoError(t, tree.Allow(tree.AllowableCodes()).Check())
-	for _, code := range []tree.FindingCode{"", "all", "Undecided", tree.FindingOrphans} {
+	require.NoError(t, tree.Allow{tree.FindingAbsentInput, tree.FindingPlaintext, tree.FindingUndecided}.Check())
+	for _, code := range []tree.FindingCode{"", "all", "Undecided", tree.FindingPaused} {
 		err := tree.Allow{tree.FindingUndecided, code}.Check()
 		require.ErrorContains(t, err, `cannot allow "`+string(code)+`"`)
 		assert.ErrorContains(t, err, "absent_input, plaintext, undecided")

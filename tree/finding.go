@@ -17,7 +17,8 @@ type Finding struct {
 	Remedy Remedy      `json:"remedy,omitzero" doc:"What to do first or instead, if one action helps."`
 }
 
-// FindingCode says what kind of finding it is.
+// FindingCode says what kind of finding it is. Besides the constants, a retry has codes of its own, such as "keys_held", which
+// docs/reference/dead-letters.md lists.
 type FindingCode string
 
 // The codes that all ways of running work again share. Each comment says what the action would do.
@@ -37,6 +38,9 @@ const (
 
 // FindingPlaintext is the code with which "--allow" lets a command that has no keys store plaintext among encrypted jobs.
 const FindingPlaintext FindingCode = "plaintext"
+
+// FindingKeysDropped says that a retry would run a job without the key that it keeps with [DedupFor].
+const FindingKeysDropped FindingCode = "keys_dropped"
 
 // Informs reports whether findings with this code only say what the jobs' own options will do, so that a strict action goes ahead.
 func (c FindingCode) Informs() bool { return c == FindingOnceOnly || c == FindingKeysDropped }

@@ -9,6 +9,9 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,7 +59,7 @@ func TestNeedsRevealAndChangeNothingOutsideTheQueues(t *testing.T) {
 	require.Zero(t, decode[view.Waiver](ends.post(waive, object{"schedule": "source", "reason": "x"})).Needs)
 	require.Equal(t, 1, decode[view.Waiver](ends.post(waive, object{"job": step, "reason": "x"})).Needs, "the three periods count as one")
 	for name, want := range map[string]int{"source": 3, "middle": 0} {
-		left, err := schedule.ForStore(f.Store, nil).Waive(t.Context(), schedule.WaiveOptions{Schedule: name, DryRun: true}, schedule.By{})
+		left, err := storetest.Waive(t.Context(), pgdb.Of(f.Store), waits.WaiveOptions{Schedule: name, DryRun: true}, schedule.By{})
 		require.NoError(t, err)
 		require.Equal(t, want, left.Needs, name)
 	}

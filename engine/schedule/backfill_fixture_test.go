@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -126,9 +127,9 @@ func (b *backfills) redefine(edit func(*schedule.Definition)) {
 	require.NoError(b.t, err)
 }
 
-func (b *backfills) giveUpDays(periods string) schedule.GiveUpResult {
+func (b *backfills) giveUpDays(periods string) rows.GiveUpResult {
 	b.t.Helper()
-	result, err := b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Periods: periods}, storetest.Actor())
+	result, err := b.giveUp("s", rows.GiveUpOptions{Periods: periods}, storetest.Actor())
 	require.NoError(b.t, err)
 	return result
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -74,7 +75,7 @@ func TestBackfillOfMissingPeriods(t *testing.T) {
 			})
 			b.travel(march(3, 12))
 			b.requireMissingDays("01", "02", "03")
-			require.Equal(b.t, schedule.GiveUpResult{Count: 2, Periods: "2099-03-01..2099-03-02", Pending: "2099-03-03"}, b.giveUpDays("2099-03-01..2099-03-09"))
+			require.Equal(b.t, rows.GiveUpResult{Count: 2, Periods: "2099-03-01..2099-03-02", Pending: "2099-03-03"}, b.giveUpDays("2099-03-01..2099-03-09"))
 			require.Equal(b.t, "2099-03-03", b.begin(missing).Periods)
 			b.requireWork("load 03", "mail 03")
 		},
@@ -191,13 +192,13 @@ func TestGivingPeriodsUp(t *testing.T) {
 		"it needs a reason, and only an explicit run overrides it": func(b *backfills) {
 			b.runNight(1)
 			failed := b.runNight(3, "mail")
-			_, err := b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Missing: true}, ann())
+			_, err := b.giveUp("s", rows.GiveUpOptions{Missing: true}, ann())
 			require.ErrorContains(b.t, err, "needs a reason")
-			_, err = b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Missing: true, MaxPeriods: 1}, storetest.Actor())
+			_, err = b.giveUp("s", rows.GiveUpOptions{Missing: true, MaxPeriods: 1}, storetest.Actor())
 			require.ErrorIs(b.t, err, schedule.ErrConflict)
-			plan, err := b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Missing: true, DryRun: true}, ann())
+			plan, err := b.giveUp("s", rows.GiveUpOptions{Missing: true, DryRun: true}, ann())
 			require.NoError(b.t, err)
-			require.Equal(b.t, schedule.GiveUpResult{Count: 2, Periods: "2099-03-02..2099-03-03", FailedRuns: []tree.ID{failed}}, plan)
+			require.Equal(b.t, rows.GiveUpResult{Count: 2, Periods: "2099-03-02..2099-03-03", FailedRuns: []tree.ID{failed}}, plan)
 			require.Equal(b.t, plan, b.giveUpDays("2099-03-01..2099-03-31"))
 			require.Contains(b.t, b.audited(), "schedule_give_up")
 			b.requireMissingDays()

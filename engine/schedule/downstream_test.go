@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -196,7 +197,7 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 			r.failing = "mail1"
 			r.nights(1)
 			r.failing = ""
-			r.succeeds(r.GiveUp(r.t.Context(), "report", schedule.GiveUpOptions{Missing: true}, storetest.Actor()))
+			r.succeeds(r.giveUp("report", rows.GiveUpOptions{Missing: true}, storetest.Actor()))
 			left := r.repair(r.fromLoad(), "load1", "sum1").LeftOut[0]
 			require.Equal(r.t, dlq.RefusedGivenUp, left.Because)
 			r.repair(store.DownstreamSpec{Schedule: "report", Periods: left.Period, Rerun: true}, "rates1<sum1<mail1 sum1<copy1")

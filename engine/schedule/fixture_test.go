@@ -10,12 +10,13 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -186,6 +187,16 @@ func (f *fixture) kill(id tree.ID) {
 // audited returns the actions on schedules, oldest first.
 func (f *fixture) audited() []string {
 	actions := column[string](f, `SELECT action FROM coppice.audit WHERE detail ->> 'schedule' = 's' ORDER BY id`)
-	require.Subset(f.t, store.AuditActions(), actions)
+	require.Subset(f.t, ops.AuditActions(), actions)
 	return actions
+}
+
+// giveUp does what "coppice schedule give-up" does.
+func (f *fixture) giveUp(name string, options rows.GiveUpOptions, by schedule.By) (rows.GiveUpResult, error) {
+	return rows.GiveUp(f.t.Context(), pgdb.Of(f.client.Store()), name, options, by)
+}
+
+// applyWaiver does what "coppice schedule waive" does.
+func (f *fixture) applyWaiver(options waits.WaiveOptions, by schedule.By) (waits.WaiveResult, error) {
+	return storetest.Waive(f.t.Context(), pgdb.Of(f.client.Store()), options, by)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
@@ -186,7 +187,7 @@ func TestNeedsFollowTheirUpstream(t *testing.T) {
 				f.complete("other pipeline:down")
 				f.requireOutdated("sum")
 			}
-			f.succeeds(f.Waive(f.t.Context(), schedule.WaiveOptions{Job: f.newest("sum"), Outdated: true}, storetest.Actor()))
+			f.succeeds(f.applyWaiver(waits.WaiveOptions{Job: f.newest("sum"), Outdated: true}, storetest.Actor()))
 			f.complete("load mail pipeline:s")
 			f.requireOutdated()
 			f.rerun("s", store.RerunOptions{})

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -67,7 +67,7 @@ func TestOutdatedWorkDoesNotStopTheNextNight(t *testing.T) {
 		"after a rerun that follows an accepted repair": after(func(r *repairs) {
 			r.cancelRepair(r.fromLoad(), "load1 total1")
 			r.work()
-			r.succeeds(r.Waive(r.t.Context(), schedule.WaiveOptions{Schedule: "s", Outdated: true}, storetest.Actor()))
+			r.succeeds(r.applyWaiver(waits.WaiveOptions{Schedule: "s", Outdated: true}, storetest.Actor()))
 			rerun(r)
 		}),
 	})
@@ -82,7 +82,7 @@ func TestAWaivedStepStaysReleasedAlthoughNewerWorkMeetsNoNeed(t *testing.T) {
 		"before a repair": func(r *repairs) {
 			r.pipeline("a", "rates", "sum rates s:load")
 			r.at(march(1, 4))
-			r.succeeds(r.Waive(r.t.Context(), schedule.WaiveOptions{Schedule: "s"}, storetest.Actor()))
+			r.succeeds(r.applyWaiver(waits.WaiveOptions{Schedule: "s"}, storetest.Actor()))
 			r.slow = "rates1"
 			r.work()
 			id := r.start(r.plan(r.fromLoad(), "load1"))
@@ -106,14 +106,14 @@ func TestWorkThatARepairLeftBehindMeetsNoNeed(t *testing.T) {
 		},
 		"until it is accepted": func(r *repairs) {
 			r.cancelRepairOfTotals()
-			r.succeeds(r.Waive(r.t.Context(), schedule.WaiveOptions{Schedule: "s", Outdated: true}, storetest.Actor()))
+			r.succeeds(r.applyWaiver(waits.WaiveOptions{Schedule: "s", Outdated: true}, storetest.Actor()))
 			r.work()
 			r.requireDone("total4")
 			r.requireOutdated()
 		},
 		"unless the need is waived": func(r *repairs) {
 			r.cancelRepairOfTotals()
-			r.succeeds(r.Waive(r.t.Context(), schedule.WaiveOptions{Schedule: "a"}, storetest.Actor()))
+			r.succeeds(r.applyWaiver(waits.WaiveOptions{Schedule: "a"}, storetest.Actor()))
 			r.requireNight(5, "total4<total5")
 			r.requireAllOutdated("total1 total2 total3")
 		},

@@ -364,7 +364,7 @@ func TestOutdatedWorkDoesNotExpire(t *testing.T) {
 		},
 		"or accepted": func(r *repairs) {
 			outdate(r)
-			r.accept(schedule.WaiveOptions{Schedule: "s"})
+			r.accept(waits.WaiveOptions{Schedule: "s"})
 			r.expirePeriods(`true`)
 			require.Empty(r.t, column[string](r.fixture, records))
 		},

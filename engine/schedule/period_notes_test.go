@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -61,7 +62,7 @@ func TestWhatWasBuiltOnAPeriodIsPossiblyOutdated(t *testing.T) {
 		},
 		"until it is accepted, and again after a later run": func(f *feeds) {
 			begin(f)
-			f.succeeds(f.Waive(f.t.Context(), schedule.WaiveOptions{Schedule: "s", Outdated: true}, store.By{Actor: "ann", Reason: "another region"}))
+			f.succeeds(f.applyWaiver(waits.WaiveOptions{Schedule: "s", Outdated: true}, store.By{Actor: "ann", Reason: "another region"}))
 			f.rerun("s", store.RerunOptions{FromKey: "mail"})
 			f.complete("mail pipeline:s")
 			f.requirePossiblyOutdated(0)
@@ -109,10 +110,10 @@ func TestAWaivedPeriodIsMarked(t *testing.T) {
 			problems := append(f.problemsOfType("blocked_steps"), f.problemsOfType("unmet_need")...)
 			require.Contains(f.t, problems[0].Command, "backfill")
 
-			f.succeeds(f.Waive(f.t.Context(), schedule.WaiveOptions{Schedule: "s"}, store.By{Actor: "ann", Reason: "closed"}))
+			f.succeeds(f.applyWaiver(waits.WaiveOptions{Schedule: "s"}, store.By{Actor: "ann", Reason: "closed"}))
 			f.complete("sum pipeline:down")
 			require.Equal(f.t, 1, f.lastPeriodOfDown().Waived)
-			steps, err := f.StepNeeds(f.t.Context(), f.newest("pipeline:down"))
+			steps, err := waits.Reader{DB: pgdb.Of(f.client.Store())}.Runs(f.t.Context(), []tree.ID{f.newest("pipeline:down")}, waits.All)
 			require.NoError(f.t, err)
 			require.Len(f.t, steps[0].Needs, 24)
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -41,10 +42,10 @@ func (r *repairs) cancelDay(name string) {
 }
 
 // accept returns how many steps it has accepted.
-func (r *repairs) accept(o schedule.WaiveOptions) int {
+func (r *repairs) accept(o waits.WaiveOptions) int {
 	r.t.Helper()
 	o.Outdated = true
-	out, err := r.Waive(r.t.Context(), o, storetest.Actor())
+	out, err := r.applyWaiver(o, storetest.Actor())
 	require.NoError(r.t, err)
 	return out.Steps.Steps
 }
@@ -96,7 +97,7 @@ func TestAStepThatAnOldTreeLacksStands(t *testing.T) {
 			r.rerunDay("s", "tidy")
 			r.work()
 			r.requireAllOutdated("check1")
-			require.Equal(r.t, 1, r.accept(schedule.WaiveOptions{Job: r.jobOfStep("s", "check")}))
+			require.Equal(r.t, 1, r.accept(waits.WaiveOptions{Job: r.jobOfStep("s", "check")}))
 			r.requireAllOutdated("")
 		},
 		"unless the definition has lost it again": func(r *repairs) {
@@ -196,8 +197,8 @@ func TestOutdatedSpreads(t *testing.T) {
 			r.chain()
 			r.nights(1)
 			r.rerunDay("s", "load")
-			require.Zero(r.t, r.accept(schedule.WaiveOptions{Schedule: "report"}))
-			require.Equal(r.t, 3, r.accept(schedule.WaiveOptions{Schedule: "s"}))
+			require.Zero(r.t, r.accept(waits.WaiveOptions{Schedule: "report"}))
+			require.Equal(r.t, 3, r.accept(waits.WaiveOptions{Schedule: "s"}))
 			r.work()
 			r.rerunDay("s", "tidy")
 			r.work()
@@ -210,9 +211,9 @@ func TestOutdatedSpreads(t *testing.T) {
 			r.nights(1)
 			r.rerunDay("s", "load")
 			r.work()
-			r.accept(schedule.WaiveOptions{Job: r.jobOfStep("report", "mail")})
+			r.accept(waits.WaiveOptions{Job: r.jobOfStep("report", "mail")})
 			r.requireAllOutdated("sum1 copy1")
-			r.accept(schedule.WaiveOptions{Job: r.jobOfStep("export", "copy")})
+			r.accept(waits.WaiveOptions{Job: r.jobOfStep("export", "copy")})
 			r.requireAllOutdated("sum1")
 		},
 		"from a skipped step, which no repair repeats unasked": func(r *repairs) {
@@ -222,7 +223,7 @@ func TestOutdatedSpreads(t *testing.T) {
 			r.work()
 			r.requireAllOutdated("load1 sum1 mail1 copy1")
 			r.plan(ofDays("s", 1, 1), "")
-			r.accept(schedule.WaiveOptions{Schedule: "s"})
+			r.accept(waits.WaiveOptions{Schedule: "s"})
 			r.rerunDay("s", "tidy", "load")
 			r.work()
 			r.requireAllOutdated("")

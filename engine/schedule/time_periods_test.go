@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -47,9 +48,9 @@ func TestPeriodsOfTimeParams(t *testing.T) {
 			require.Contains(b.t, plan.Warning, "leaves out 1 missing period, from 2099-03-01")
 			by := ann()
 			by.Reason = "made up by the hour"
-			all, err := b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Missing: true, DryRun: true}, by)
+			all, err := b.giveUp("s", rows.GiveUpOptions{Missing: true, DryRun: true}, by)
 			require.NoError(b.t, err)
-			_, err = b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Periods: all.Periods}, by)
+			_, err = b.giveUp("s", rows.GiveUpOptions{Periods: all.Periods}, by)
 			require.NoError(b.t, err)
 			b.requireMissingDays()
 		},

@@ -17,8 +17,8 @@ import (
 	"github.com/coppicehq/coppice/reaper"
 )
 
-// DefaultStartTimeout is the default of [Config.StartTimeout].
-const DefaultStartTimeout = time.Minute
+// defaultStartTimeout is the default of [Config.StartTimeout].
+const defaultStartTimeout = time.Minute
 
 // Config configures a service. Handlers and one of URL and Pool are required.
 type Config struct {
@@ -32,7 +32,7 @@ type Config struct {
 	// If the upgrade needs a stop and workers are running, Run fails at once with migrations.ErrWorkersRunning.
 	Migrate bool
 	// StartTimeout is how long Run waits for a database that is unreachable, starting or read-only. It does not limit
-	// migrations. Zero means DefaultStartTimeout; with a negative value, Run tries once.
+	// migrations. Zero means a minute; with a negative value, Run tries once.
 	StartTimeout time.Duration
 	// Handlers are the kinds of jobs that the service runs. Register all of them before calling [New].
 	Handlers *engine.Registry

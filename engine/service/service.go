@@ -60,7 +60,7 @@ func New(config Config) (*Service, error) {
 	logger := config.Client.Logger
 	s := &Service{
 		logger: faultlog.Guard(logger), started: make(chan struct{}), stopRequested: make(chan struct{}), stopped: make(chan struct{}),
-		startTimeout: cmp.Or(config.StartTimeout, DefaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
+		startTimeout: cmp.Or(config.StartTimeout, defaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
 	}
 	s.reloadHandle = reload.NewHandle(s.reload)
 	s.retention = new(maps.Clone(config.Retention))

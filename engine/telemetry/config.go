@@ -16,13 +16,13 @@ import (
 
 // Default values for [Config].
 const (
-	DefaultMaxQueues    = 100
-	DefaultMaxKinds     = 250
-	DefaultMaxSchedules = 100
-	DefaultTimeout      = 5 * time.Second
-	DefaultMaxAge       = 5 * time.Second
-	DefaultDegradedLag  = time.Minute
-	DefaultUnhealthyLag = 10 * time.Minute
+	defaultMaxQueues    = 100
+	defaultMaxKinds     = 250
+	defaultMaxSchedules = 100
+	defaultTimeout      = 5 * time.Second
+	defaultMaxAge       = 5 * time.Second
+	defaultDegradedLag  = time.Minute
+	defaultUnhealthyLag = 10 * time.Minute
 )
 
 // Overflow is the label value of the queues, kinds and schedules beyond the limits in [Config].
@@ -44,27 +44,27 @@ type Config struct {
 	// OmitErrorText keeps the text of all errors out of spans. Those of hidden queues are always left out.
 	OmitErrorText bool
 
-	// MaxQueues is the number of queues that get their own label value, from 1 to 10,000. Zero means DefaultMaxQueues.
+	// MaxQueues is the number of queues that get their own label value, from 1 to 10,000. Zero means 100.
 	MaxQueues int
-	// MaxKinds is the same for kinds. A kind counts once for each of its queues. Zero means DefaultMaxKinds.
+	// MaxKinds is the same for kinds. A kind counts once for each of its queues. Zero means 250.
 	MaxKinds int
-	// MaxSchedules is the same for schedules. Zero means DefaultMaxSchedules.
+	// MaxSchedules is the same for schedules. Zero means 100.
 	MaxSchedules int
 
 	// SkipGauges leaves out the metrics that are read from the database. Set it if another process, such as
 	// "coppice serve", exports them. [Telemetry.Health] still reads the database.
 	SkipGauges bool
 	// Timeout limits the database reads of one collection or health check. It must be shorter than Prometheus's
-	// scrape_timeout. Zero means DefaultTimeout.
+	// scrape_timeout. Zero means 5 s.
 	Timeout time.Duration
-	// MaxAge is how long a reading of the database is reused. Zero means DefaultMaxAge; if negative, it is shared only
+	// MaxAge is how long a reading of the database is reused. Zero means 5 s; if negative, it is shared only
 	// by concurrent calls.
 	MaxAge time.Duration
 
-	// DegradedLag is the lag from which the status is [Degraded]. Zero means DefaultDegradedLag, or UnhealthyLag if that
+	// DegradedLag is the lag from which the status is [Degraded]. Zero means a minute, or UnhealthyLag if that
 	// is shorter. A negative value means never.
 	DegradedLag time.Duration
-	// UnhealthyLag is the lag from which the status is [Unhealthy]. Zero means DefaultUnhealthyLag, or DegradedLag if that
+	// UnhealthyLag is the lag from which the status is [Unhealthy]. Zero means ten minutes, or DegradedLag if that
 	// is longer. A negative value means never.
 	UnhealthyLag time.Duration
 
@@ -79,24 +79,24 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Propagator == nil {
 		c.Propagator = propagation.TraceContext{}
 	}
-	if c.MaxQueues = cmp.Or(c.MaxQueues, DefaultMaxQueues); c.MaxQueues < 1 || c.MaxQueues > maxLabelValues {
+	if c.MaxQueues = cmp.Or(c.MaxQueues, defaultMaxQueues); c.MaxQueues < 1 || c.MaxQueues > maxLabelValues {
 		invalid("MaxQueues: %d is outside 1 to %d", c.MaxQueues, maxLabelValues)
 	}
-	if c.MaxKinds = cmp.Or(c.MaxKinds, DefaultMaxKinds); c.MaxKinds < 1 || c.MaxKinds > maxLabelValues {
+	if c.MaxKinds = cmp.Or(c.MaxKinds, defaultMaxKinds); c.MaxKinds < 1 || c.MaxKinds > maxLabelValues {
 		invalid("MaxKinds: %d is outside 1 to %d", c.MaxKinds, maxLabelValues)
 	}
-	if c.MaxSchedules = cmp.Or(c.MaxSchedules, DefaultMaxSchedules); c.MaxSchedules < 1 || c.MaxSchedules > maxLabelValues {
+	if c.MaxSchedules = cmp.Or(c.MaxSchedules, defaultMaxSchedules); c.MaxSchedules < 1 || c.MaxSchedules > maxLabelValues {
 		invalid("MaxSchedules: %d is outside 1 to %d", c.MaxSchedules, maxLabelValues)
 	}
-	if c.Timeout = cmp.Or(c.Timeout, DefaultTimeout); c.Timeout < 10*time.Millisecond || c.Timeout > time.Hour {
+	if c.Timeout = cmp.Or(c.Timeout, defaultTimeout); c.Timeout < 10*time.Millisecond || c.Timeout > time.Hour {
 		invalid("Timeout: %v is outside 10ms to 1h", c.Timeout)
 	}
-	c.MaxAge = cmp.Or(c.MaxAge, DefaultMaxAge)
-	c.UnhealthyLag = cmp.Or(c.UnhealthyLag, max(DefaultUnhealthyLag, c.DegradedLag))
+	c.MaxAge = cmp.Or(c.MaxAge, defaultMaxAge)
+	c.UnhealthyLag = cmp.Or(c.UnhealthyLag, max(defaultUnhealthyLag, c.DegradedLag))
 	if c.UnhealthyLag > 0 {
-		c.DegradedLag = cmp.Or(c.DegradedLag, min(DefaultDegradedLag, c.UnhealthyLag))
+		c.DegradedLag = cmp.Or(c.DegradedLag, min(defaultDegradedLag, c.UnhealthyLag))
 	}
-	if c.DegradedLag = cmp.Or(c.DegradedLag, DefaultDegradedLag); c.UnhealthyLag > 0 && c.DegradedLag > c.UnhealthyLag {
+	if c.DegradedLag = cmp.Or(c.DegradedLag, defaultDegradedLag); c.UnhealthyLag > 0 && c.DegradedLag > c.UnhealthyLag {
 		invalid("DegradedLag: %v is longer than the UnhealthyLag of %v", c.DegradedLag, c.UnhealthyLag)
 	}
 	c.Logger = faultlog.Guard(cmp.Or(c.Logger, slog.Default()))

@@ -67,18 +67,37 @@ func Actions(texts []string) (actions []string, err error) {
 	}
 	for text := range strings.SplitSeq(strings.Join(texts, ","), ",") {
 		name := input.Canonical(text)
-		if group, rest, ok := strings.Cut(name, "_"); ok && ofCommand[name] == nil && !slices.Contains(store.AuditActions(), name) &&
+		if group, rest, ok := strings.Cut(name, "_"); ok && ofCommand[name] == nil && !slices.Contains(AuditActions(), name) &&
 			slices.Contains([]string{"dlq", "tree", "job", "queue", "signal"}, group) {
 			name = rest
 		}
 		switch {
-		case slices.Contains(store.AuditActions(), name):
+		case slices.Contains(AuditActions(), name):
 			actions = append(actions, name)
 		case ofCommand[name] != nil:
 			actions = append(actions, ofCommand[name]...)
 		default:
-			return nil, fmt.Errorf("invalid action %q: expected one of %s", clip.String(text, 60), strings.Join(store.AuditActions(), ", "))
+			return nil, fmt.Errorf("invalid action %q: expected one of %s", clip.String(text, 60), strings.Join(AuditActions(), ", "))
 		}
 	}
 	return actions, nil
+}
+
+// AuditActions returns the possible actions of an [store.AuditRow], grouped by subject. docs/reference/schema.md describes the
+// detail of each.
+func AuditActions() []string {
+	return []string{
+		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
+		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning",
+		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
+		"dismiss", "undismiss", "complete",
+		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
+		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs", "queue_fair", "queue_unfair",
+		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",
+		"dismissed_retention", "tokens_retention", "local_runs_retention", "held_history_retention", "periods_retention",
+		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
+		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
+		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "schedule_give_up", "waive_need", "need_timeout",
+		"node_drain", "node_retire", "home_move",
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -29,7 +28,7 @@ func (s *Session) sumOfNodes(ctx context.Context, count func(*Session) (int64, e
 func (s *Session) WarnOfPurges(ctx context.Context, passes []storetype.Pass) (warnings []string, _ error) {
 	var queues []string
 	for _, p := range passes {
-		if p.Name == reaper.PassPurge && p.Rows >= store.PurgeLimit {
+		if p.Name == reaper.PassPurge && p.Rows >= deadletter.PurgeLimit {
 			queues = pgdb.Union(queues, p.Queues)
 		}
 	}
@@ -40,7 +39,7 @@ func (s *Session) WarnOfPurges(ctx context.Context, passes []storetype.Pass) (wa
 		}
 		if left > 0 {
 			warnings = append(warnings, fmt.Sprintf("the purge of queue %s is behind by at least %s, because a pass removes at most %s",
-				queue, human.Plural(left, "expired dead letter"), human.Count(store.PurgeLimit)))
+				queue, human.Plural(left, "expired dead letter"), human.Count(deadletter.PurgeLimit)))
 		}
 	}
 	return warnings, nil

@@ -45,18 +45,26 @@ type PeriodOptions struct {
 	Limit   int    // zero: the default page size
 }
 
-// GiveUpOptions selects the periods to give up.
+// GiveUpOptions selects the periods to give up. It needs Periods or Missing.
 type GiveUpOptions struct {
-	Periods    string // a list of periods; "": any
-	Missing    bool   // the missing periods
-	MaxPeriods int64  // refuse to give up more; zero: no limit
-	DryRun     bool   // only count
+	// Periods is a list, as in [PeriodOptions]. Those that are not missing are left as they are.
+	Periods string
+	// Missing selects all missing periods, unless Periods is set.
+	Missing bool
+	// MaxPeriods refuses to give up more than a dry run has counted. Zero means no limit.
+	MaxPeriods int64
+	// DryRun only counts, and needs no reason.
+	DryRun bool
 }
 
 // GiveUpResult says which periods are given up.
 type GiveUpResult struct {
-	Count      int64
-	Periods    string
+	// Count is their number.
+	Count int64
+	// Periods lists them, as in [PeriodOptions].
+	Periods string
+	// FailedRuns are the roots of their dead and stalled runs, whose dead letters stay.
 	FailedRuns []tree.ID
-	Pending    string
+	// Pending lists the missing periods that are left out, because they are running or their ticks will still start.
+	Pending string
 }

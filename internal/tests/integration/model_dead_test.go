@@ -382,7 +382,7 @@ func (c *deadModel) purgeAll(t *rapid.T) {
 			c.Exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '1 day' WHERE id = $1`, int64(s.ID))
 		}
 	}
-	got, err := deadletter.PurgeDead(c.T.Context(), pgdb.Of(c), tree.DefaultQueue, store.PurgeLimit)
+	got, err := deadletter.PurgeDead(c.T.Context(), pgdb.Of(c), tree.DefaultQueue, deadletter.PurgeLimit)
 	require.NoError(t, err)
 	gone, children := map[tree.ID]bool{}, map[tree.ID]int{}
 	due := c.filter(func(s *deadModelJob) bool { return s.State == tree.Dead && s.aged && !s.Kept && s.Pending == 0 })

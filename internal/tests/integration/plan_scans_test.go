@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
-	"github.com/coppicehq/coppice/store"
 )
 
 // In a row comparison PostgreSQL ends an index scan only by the first column, and reads all later entries. That shows in the page
@@ -49,7 +48,7 @@ func TestIndexScansStopAtEndOfRange(t *testing.T) {
 			return len(got), err
 		}, 20, 40},
 		"purge with nothing due": {"is nothing", func() (int, error) {
-			got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "q", store.PurgeLimit)
+			got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "q", deadletter.PurgeLimit)
 			return got.Entries, err
 		}, 0, 20},
 	}

@@ -257,7 +257,7 @@ func deadTreeOperations() []treeOperation {
 				ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`)
 			return func(ctx context.Context, s *store.Store) error {
 				for left := len(f.jobs); left > 0; {
-					got, err := deadletter.PurgeDead(ctx, pgdb.Of(s), tree.DefaultQueue, store.PurgeLimit)
+					got, err := deadletter.PurgeDead(ctx, pgdb.Of(s), tree.DefaultQueue, deadletter.PurgeLimit)
 					require.NoError(f.T, err)
 					require.Positive(f.T, got.Entries)
 					left -= got.Entries

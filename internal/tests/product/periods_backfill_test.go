@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -156,15 +157,15 @@ func (l *scheduleLedger) giveUpAny() bool {
 		return false
 	}
 	if l.chance(0.3) {
-		return l.giveUp(schedule.GiveUpOptions{Missing: true}, l.periodKeys())
+		return l.giveUp(rows.GiveUpOptions{Missing: true}, l.periodKeys())
 	}
 	text, selected := l.choosePeriods()
-	return l.giveUp(schedule.GiveUpOptions{Periods: text}, selected)
+	return l.giveUp(rows.GiveUpOptions{Periods: text}, selected)
 }
 
 // giveUp gives up those of the selected periods that are missing, unless they are running or their ticks will still start.
-func (l *scheduleLedger) giveUp(o schedule.GiveUpOptions, selected []periodKey) bool {
-	got, err := l.scheduler.GiveUp(l.ctx(), l.def.Name, o, decider())
+func (l *scheduleLedger) giveUp(o rows.GiveUpOptions, selected []periodKey) bool {
+	got, err := rows.GiveUp(l.ctx(), l.db, l.def.Name, o, decider())
 	l.check(nil, err)
 	l.logf("give up %+v of %s: %+v", o, l.def.Name, got)
 	var want []periodKey

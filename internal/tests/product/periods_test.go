@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -220,7 +221,7 @@ func (l *scheduleLedger) makeUpMissing() {
 		l.requiref(r != nil && r.needsDecision(), "%v is still missing, although nothing keeps it from running", key)
 		l.count("given up in the end")
 	}
-	l.step(func() bool { return l.giveUp(schedule.GiveUpOptions{Missing: true}, l.missingKeys()) })
+	l.step(func() bool { return l.giveUp(rows.GiveUpOptions{Missing: true}, l.missingKeys()) })
 	for _, p := range l.periods {
 		completed := p.current != nil && p.current.state() == schedule.RunCompleted
 		onlyPaused := p.current == nil && !p.hasTick(tickUnhandled, tickWaiting, tickLost)

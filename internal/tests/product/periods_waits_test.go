@@ -7,7 +7,9 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,8 +51,8 @@ func (s *season) idleRuns() []*ledgerRun {
 func (r *ledgerRun) waive(n neededStep) {
 	l := r.schedule
 	step := r.nextStep()
-	options := schedule.WaiveOptions{Job: r.jobs[step].ID, Schedule: n.upstream.def.Name, Periods: n.key.value}
-	got, err := l.scheduler.Waive(l.ctx(), options, decider())
+	options := waits.WaiveOptions{Job: r.jobs[step].ID, Schedule: n.upstream.def.Name, Periods: n.key.value}
+	got, err := storetest.Waive(l.ctx(), l.db, options, decider())
 	l.check(nil, err)
 	l.logf("waive %v in step %q of %v", n, step, r)
 	want := slices.DeleteFunc(r.unmet(step), func(other neededStep) bool { return other.upstream != n.upstream || other.key.value != n.key.value })

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 )
 
 func TestEveryDependencyIsDocumented(t *testing.T) {
@@ -160,7 +160,7 @@ func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 		}
 	}
 	delete(written, "coppice") // an actor
-	assert.ElementsMatch(t, slices.Collect(maps.Keys(written)), store.AuditActions())
+	assert.ElementsMatch(t, slices.Collect(maps.Keys(written)), ops.AuditActions())
 
 	_, table, _ := strings.Cut(read(t, "docs/reference/schema.md"), "\n## Audit log\n")
 	table, _, _ = strings.Cut(table, "\n## ")
@@ -168,5 +168,5 @@ func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	for _, match := range regexp.MustCompile("(?m)^\\| (`[^|]+) \\|").FindAllStringSubmatch(table, -1) {
 		documented = append(documented, strings.Split(strings.Trim(match[1], "`"), "`, `")...)
 	}
-	assert.ElementsMatch(t, store.AuditActions(), documented, "the table of docs/reference/schema.md")
+	assert.ElementsMatch(t, ops.AuditActions(), documented, "the table of docs/reference/schema.md")
 }

@@ -63,7 +63,7 @@ func (k *Fixture) MustSetDeadRetention(queue string, d time.Duration) {
 // MustPurgeDead runs one purge of a queue and returns the number of entries that it removed.
 func (k *Fixture) MustPurgeDead(queue string) int {
 	k.T.Helper()
-	got, err := deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), queue, store.PurgeLimit)
+	got, err := deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), queue, deadletter.PurgeLimit)
 	require.NoError(k.T, err)
 	return got.Entries
 }

@@ -88,7 +88,7 @@ func TestEveryJobActionIsComplete(t *testing.T) {
 			assert.Equal(t, applies && a.Bulk != "", doc.Paths["/api/v1/"+noun+"s/"+a.Name] != nil, "the route to %s %ss", a.Name, noun)
 		}
 		audit := strings.ReplaceAll(a.Name, "-", "_")
-		assert.Contains(t, store.AuditActions(), audit)
+		assert.Contains(t, ops.AuditActions(), audit)
 		spec := store.JobBulkSpec{Kind: dlqtype.BulkKind(audit), Scope: store.ScopeJob, IDs: []tree.ID{1}}
 		if a.Bulk == store.BulkMove {
 			spec.To.Queue = "mail"

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -325,7 +326,7 @@ func TestAWaivedStepIsOutdatedUntilAcceptedOrRepeated(t *testing.T) {
 	}
 	f.expireHistory()
 	f.schedule("waive --outdated --why same --yes --job " + total).ok()
-	steps, err := schedule.ForStore(f.store, nil).StepNeeds(t.Context(), root)
+	steps, err := waits.Reader{DB: pgdb.Of(f.store)}.Runs(t.Context(), []tree.ID{root}, waits.All)
 	require.NoError(t, err)
 	require.Equal(t, []bool{false, true}, []bool{steps[0].Outdated, steps[1].Outdated})
 	require.Equal(t, "same", steps[0].Needs[0].Waived.Reason)

@@ -22,25 +22,40 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// WaiveOptions selects needs. For the fields, see the public schedule.WaiveOptions.
+// WaiveOptions selects needs that are not met. It requires Schedule or Job.
 type WaiveOptions struct {
-	Schedule, Step, Periods string  // what is needed; "": any
-	Job                     tree.ID // the step that needs it; 0: any
-	Outdated                bool    // accept outdated steps instead
-	MaxNeeds                int     // refuse to waive more; zero: no limit
-	DryRun                  bool    // only count
-	Strict                  bool    // refuse if there is a finding
+	// Schedule is the one that is needed. It need not exist.
+	Schedule string
+	// Step selects only the needs that name this step of Schedule.
+	Step string
+	// Periods is a list of Schedule's periods, as in a backfill. "none" selects the needs for which it has no period.
+	Periods string
+	// Job selects only the needs of this step.
+	Job tree.ID
+	// Outdated selects instead the inputs that have changed. It accepts their steps as they are, with all that inherits from them.
+	Outdated bool
+	// MaxNeeds refuses to waive more than a dry run has counted. Zero means no limit.
+	MaxNeeds int
+	// DryRun only counts, and needs no reason.
+	DryRun bool
+	// Strict changes nothing, and fails with [tree.ErrStrict], if there is a finding.
+	Strict bool
 }
 
-// WaiveResult counts the needs that are waived. For the fields, see the public schedule.WaiveResult.
+// WaiveResult says which needs are waived.
 type WaiveResult struct {
-	Needs    int
-	Steps    tree.Blocks
-	Waived   []tree.StepRef
-	Dead     []tree.ID
+	// Needs counts them, once for each step and needed period.
+	Needs int
+	// Steps counts the steps that have them, and those that are accepted along with these.
+	Steps tree.Blocks
+	// Waived names the first 20 of the steps and runs that they needed.
+	Waived []tree.StepRef
+	// Dead lists the steps that are dead letters, as after a timeout. They start only after a retry.
+	Dead []tree.ID
+	// Findings say what the released steps would do to earlier work, or use of it, that the caller may not expect.
 	Findings []tree.Finding
-
-	Affected []tree.StepRef // the first 20 of the steps
+	// Affected names the first 20 of the steps.
+	Affected []tree.StepRef
 }
 
 // Waiver is the plan of a waiver.

@@ -16,7 +16,7 @@ import (
 func (p *CanaryPlan) Findings() []tree.Finding {
 	var found []tree.Finding
 	if p.Jobs > 2*p.size { // a dead child with its dead parent is no surprise
-		f := tree.Finding{Code: tree.FindingCanarySize, Count: p.Jobs}
+		f := tree.Finding{Code: deadletter.FindingCanarySize, Count: p.Jobs}
 		f.Text = fmt.Sprintf("the canary of %s restores %s jobs", human.Count(p.size), human.Count(p.Jobs))
 		if p.JobsWithOnly < p.Jobs {
 			f.Text += ", because a tree returns all at once, whatever the rate; taking single dead letters makes it " + human.Count(p.JobsWithOnly)
@@ -34,7 +34,7 @@ func (p *CanaryPlan) Findings() []tree.Finding {
 	if len(p.MissedKinds) > 0 {
 		text += "; it misses " + human.Inflect(len(p.MissedKinds), "kind: ", "kinds: ") + human.OneLine(strings.Join(p.MissedKinds, ", "), 80)
 	}
-	return append(found, tree.Finding{Code: tree.FindingCanary, Count: len(p.Missed), Text: text})
+	return append(found, tree.Finding{Code: deadletter.FindingCanary, Count: len(p.Missed), Text: text})
 }
 
 // PlanOptions returns the options with which to plan a bulk retry.

@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -57,8 +56,8 @@ func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string,
 		require.NoError(t, err)
 	}
 	purged := 0
-	measure("purge: a queue", store.PurgeLimit, func() (int, error) {
-		got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "queue-3", store.PurgeLimit)
+	measure("purge: a queue", deadletter.PurgeLimit, func() (int, error) {
+		got, err := deadletter.PurgeDead(t.Context(), pgdb.Of(f), "queue-3", deadletter.PurgeLimit)
 		purged += got.Entries
 		return got.Entries, err
 	})
@@ -66,12 +65,12 @@ func planAndPurge(t *testing.T, f *storetest.Tables, n int, measure func(string,
 		due, err := deadletter.PurgeableQueues(t.Context(), pgdb.Of(f))
 		require.Len(t, due, len(queues))
 		for _, queue := range due {
-			got, failed := deadletter.PurgeDead(t.Context(), pgdb.Of(f), queue, store.PurgeLimit)
+			got, failed := deadletter.PurgeDead(t.Context(), pgdb.Of(f), queue, deadletter.PurgeLimit)
 			purged, err = purged+got.Entries, errors.Join(err, failed)
 		}
 		return 0, err
 	})
-	require.Equal(t, 3*store.PurgeLimit+1+3*10*store.PurgeLimit, purged)
+	require.Equal(t, 3*deadletter.PurgeLimit+1+3*10*deadletter.PurgeLimit, purged)
 	left, err := deadletter.CountDead(t.Context(), pgdb.Of(f), deadletter.DeadFilter{})
 	require.NoError(t, err)
 	require.EqualValues(t, n-purged, left)

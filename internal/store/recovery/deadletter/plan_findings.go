@@ -118,33 +118,33 @@ func (l *noteList) addSplits() {
 		l.add(code, s.Parts[0].Count, text+" "+claim+": "+s.Reason, options...).Split = &s
 	}
 	for _, s := range l.Differences.Further { // a retry of the rest would bring them back with their trees
-		add(tree.FindingFurther, s, "may have got further than the rest", onlyIf(l.Jobs > l.Trees)...)
+		add(FindingFurther, s, "may have got further than the rest", onlyIf(l.Jobs > l.Trees)...)
 	}
 	for _, s := range l.Differences.LaterRuns {
-		add(tree.FindingLaterRun, s, "may be out of date")
+		add(FindingLaterRun, s, "may be out of date")
 	}
 }
 
 func (l *noteList) addSideEffects() {
 	s := l.sideEffects
 	names := func(list []string) string { return human.OneLine(strings.Join(pgdb.SortedUnique(list), ", "), 200) }
-	l.count(tree.FindingUnselectedCancelled, s.Cancelled, "dead letter that is not selected is", "dead letters that are not selected are",
+	l.count(FindingUnselectedCancelled, s.Cancelled, "dead letter that is not selected is", "dead letters that are not selected are",
 		" also cancelled as superseded, of kind "+names(s.CancelledKinds), onlyIf(s.OnlySpares)...)
-	l.count(tree.FindingMissingResults, s.Finalizers, "finalizer goes", "finalizers go",
+	l.count(FindingMissingResults, s.Finalizers, "finalizer goes", "finalizers go",
 		" on without the results of superseded jobs; to supply one, complete its job first")
-	l.count(tree.FindingMissingResults, s.Incomplete, "restored finalizer runs", "restored finalizers run",
+	l.count(FindingMissingResults, s.Incomplete, "restored finalizer runs", "restored finalizers run",
 		" without children that were purged or otherwise removed")
-	l.count(tree.FindingOtherParams, s.OtherParams, "dead letter is", "dead letters are", " superseded by a run with other params, such as "+
+	l.count(FindingOtherParams, s.OtherParams, "dead letter is", "dead letters are", " superseded by a run with other params, such as "+
 		"another day, whose work may not be the same; to supersede a step only by a run with its params, compare by the field root.args")
 
 	rejections := pgdb.Column(s.Rejections, func(r Rejection) string {
 		return fmt.Sprintf("job %d: %s", r.ID, cmp.Or(human.OneLine(r.Error, 200), "the details are hidden"))
 	})
-	l.count(tree.FindingRejectionLapses, s.Rejected, "rejected step has skip_on_timeout, so its tree goes on",
+	l.count(FindingRejectionLapses, s.Rejected, "rejected step has skip_on_timeout, so its tree goes on",
 		"rejected steps have skip_on_timeout, so their trees go on", " if nobody answers again ("+strings.Join(rejections, "; ")+
 			"); to uphold a rejection, dismiss the step before the retry, or reject it again afterwards")
 
-	note := l.count(tree.FindingRemovedStep, s.RunsWithRemovedSteps, "run will wait for a step", "runs will wait for steps",
+	note := l.count(FindingRemovedStep, s.RunsWithRemovedSteps, "run will wait for a step", "runs will wait for steps",
 		" that the schedule no longer has and no worker runs ("+names(s.RemovedKinds)+
 			"); put the renamed or removed step back, or cancel the run and repeat its period with coppice schedule backfill NAME --period PERIOD --rerun")
 	note.Restates = l.ofRestored(tree.FindingChangedDefinition)
@@ -152,7 +152,7 @@ func (l *noteList) addSideEffects() {
 	reruns := pgdb.Column(s.BypassedSteps, func(o OptionalStep) tree.Remedy {
 		return tree.Remedy{Action: tree.RemedyRerun, Tree: o.Tree, From: o.ID.String()}
 	})
-	note = l.count(tree.FindingBypassed, s.Bypassed, "optional step is", "optional steps are", " retried without the later steps, which have "+
+	note = l.count(FindingBypassed, s.Bypassed, "optional step is", "optional steps are", " retried without the later steps, which have "+
 		"already gone on; to repeat those too, rerun from the step once its run has ended: "+strings.Join(pgdb.Column(reruns, commandOf), "; "))
 	note.Steps = pgdb.Column(s.BypassedSteps, func(o OptionalStep) tree.StepRef { return l.stepRef(o.Tree, o.Name) })
 	if len(reruns) == 1 {
@@ -170,16 +170,16 @@ func (l *noteList) addSideEffects() {
 
 	runs := pgdb.SetOf(pgdb.Column(s.Outlook.Outdated, func(r tree.StepRef) tree.ID { return r.Tree }))
 	steps := pgdb.Column(s.Outlook.Outdated, func(r tree.StepRef) string { return r.Schedule + ":" + r.Step })
-	note = l.count(tree.FindingOutdated, len(runs), "run keeps", "runs keep", " the results of outdated steps ("+names(steps)+
+	note = l.count(FindingOutdated, len(runs), "run keeps", "runs keep", " the results of outdated steps ("+names(steps)+
 		"), so later steps use old data; for the command that repeats them and finishes the run, see: coppice status")
 	note.Steps = s.Outlook.Outdated[:min(len(steps), planExamples)]
 	note.Expected = len(l.ofRestored(tree.FindingOutdatedInput)) > 0 // those findings name the steps that run, and the repair
 
-	l.count(tree.FindingStranded, s.Stranded, "detached job belongs", "detached jobs belong",
+	l.count(FindingStranded, s.Stranded, "detached job belongs", "detached jobs belong",
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
-	l.count(tree.FindingDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
+	l.count(FindingDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
 		"superseded jobs are kept as dismissed, because their queues have", " a required archive or a floor")
-	l.count(tree.FindingUnkept, l.Unkept, "kept dead letter loses its", "kept dead letters lose their",
+	l.count(FindingUnkept, l.Unkept, "kept dead letter loses its", "kept dead letters lose their",
 		` exemption from retention, because a retry ends "keep"; keep any that die again, or they can expire`)
 }
 
@@ -190,7 +190,7 @@ func commandOf(r tree.Remedy) string { return "coppice " + strings.Join(r.Comman
 func StalledKeyFinding(k tree.StalledKey) tree.Finding {
 	remedy := tree.Remedy{Action: tree.RemedyRerun, Tree: k.Tree, Replace: true}
 	text := fmt.Sprintf("%s; %s; to rerun it: %s", jobsql.DescribeStalledKey(k), jobsql.StalledKeyAdvice, commandOf(remedy))
-	return tree.Finding{Code: tree.FindingStalledKey, Count: 1, Text: text, Remedy: remedy}
+	return tree.Finding{Code: FindingStalledKey, Count: 1, Text: text, Remedy: remedy}
 }
 
 func laterRoundsFinding(r tree.LaterRounds) tree.Finding {
@@ -204,7 +204,7 @@ func laterRoundsFinding(r tree.LaterRounds) tree.Finding {
 	}
 	text := fmt.Sprintf("%s not repeated; those children were added without the results that this retry gives round %d; "+
 		"if they need these results, rerun the tree once it has ended: %s", rounds, r.First-1, commandOf(remedy))
-	return tree.Finding{Code: tree.FindingLaterRounds, Count: 1, Text: text, Remedy: remedy}
+	return tree.Finding{Code: FindingLaterRounds, Count: 1, Text: text, Remedy: remedy}
 }
 
 // addStaleWork names the trees that may complete with stale data. The first few get a note of their own, with their command.
@@ -218,10 +218,10 @@ func (l *noteList) addStaleWork() {
 		return len(found)
 	}
 	named := addFirst(pgdb.Column(l.StalledKeys, StalledKeyFinding))
-	l.count(tree.FindingStalledKey, l.TreesWithStalledKeys-named,
+	l.count(FindingStalledKey, l.TreesWithStalledKeys-named,
 		"more stalled tree has been refusing any inserts of its dedup key", "more stalled trees have been refusing any inserts of their dedup keys", "")
 	named = addFirst(pgdb.Column(l.LaterRounds, laterRoundsFinding))
-	l.count(tree.FindingLaterRounds, l.FinalizersWithLaterRounds-named, "more finalizer has", "more finalizers have", " later rounds that are not repeated")
+	l.count(FindingLaterRounds, l.FinalizersWithLaterRounds-named, "more finalizer has", "more finalizers have", " later rounds that are not repeated")
 }
 
 // CountOrphans returns how many entries a plan refuses because an ancestor has ended.
@@ -243,43 +243,43 @@ func (l *noteList) addCounts() {
 	}
 	s := l.sideEffects
 	only := onlyIf(s.WholeTrees)
-	note := l.count(tree.FindingUnselected, l.Unselected, "dead letter that is not selected returns with its tree",
+	note := l.count(FindingUnselected, l.Unselected, "dead letter that is not selected returns with its tree",
 		"dead letters that are not selected return with their trees", "", only...)
 	note.Expected = s.OtherFailures == 0 // they were only stopped along with a selected job
-	l.count(tree.FindingKept, l.Kept, "of them is", "of them are", " kept as evidence", only...)
-	l.count(tree.FindingRejected, l.Rejected, "of them was", "of them were", " rejected and will be asked again", only...)
+	l.count(FindingKept, l.Kept, "of them is", "of them are", " kept as evidence", only...)
+	l.count(FindingRejected, l.Rejected, "of them was", "of them were", " rejected and will be asked again", only...)
 	if f := l.FailureJobs; f != nil {
-		l.add(tree.FindingFailureJobs, f.Jobs, "a cancellation for a missing child starts "+onfailure.Describe(f))
+		l.add(FindingFailureJobs, f.Jobs, "a cancellation for a missing child starts "+onfailure.Describe(f))
 	}
 	in := counted("in", l.TreesHeld, "tree")
-	l.count(tree.FindingHeld, l.Held, "job"+in+" stays", "jobs"+in+" stay", " held and will not run", "release")
-	l.count(tree.FindingLocalRun, s.Local, "job belongs", "jobs belong", " to a local run, which no worker serves; repeat that run's command")
+	l.count(FindingHeld, l.Held, "job"+in+" stays", "jobs"+in+" stay", " held and will not run", "release")
+	l.count(FindingLocalRun, s.Local, "job belongs", "jobs belong", " to a local run, which no worker serves; repeat that run's command")
 	of := counted("of", l.OrphanParents, "finished parent")
-	l.count(tree.FindingOrphans, CountOrphans(l.RestorePlan), "orphan"+of+" is", "orphans"+of+" are", " refused")
-	l.count(tree.FindingKeysHeld, l.KeysHeld, "dedup key is held by a newer live job", "dedup keys are held by newer live jobs",
+	l.count(FindingOrphans, CountOrphans(l.RestorePlan), "orphan"+of+" is", "orphans"+of+" are", " refused")
+	l.count(FindingKeysHeld, l.KeysHeld, "dedup key is held by a newer live job", "dedup keys are held by newer live jobs",
 		"; both will run", "skip_superseded")
-	l.count(tree.FindingKeysCompleted, l.KeysCompleted, "job would repeat a newer job with its dedup key that has",
+	l.count(FindingKeysCompleted, l.KeysCompleted, "job would repeat a newer job with its dedup key that has",
 		"jobs would repeat newer jobs with their dedup keys that have", " completed", "skip_superseded")
-	l.add(tree.FindingKeysShared, l.KeysShared, human.Count(l.KeysShared)+" of these jobs share dedup keys and may run concurrently", "skip_superseded")
+	l.add(FindingKeysShared, l.KeysShared, human.Count(l.KeysShared)+" of these jobs share dedup keys and may run concurrently", "skip_superseded")
 	l.count(tree.FindingKeysDropped, s.DropsKeptKeys, "job loses a key that it keeps with dedup_for (tree.DedupFor), so a later insert can run its",
 		"jobs lose keys that they keep with dedup_for (tree.DedupFor), so later inserts can run their",
 		" work again; once_for (tree.OnceFor) prevents that")
 	note = l.count(tree.FindingOnceOnly, s.OnceOnly, "once-only job", "once-only jobs", " will be skipped if another job has done the same work")
 	note.Expected = true
-	note = l.count(tree.FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
+	note = l.count(FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
 	note.Expected = l.Stopped == 0 // to run them again is the purpose of reopening
-	note = l.count(tree.FindingInFlight, l.InFlight, "job", "jobs", " would repeat once-only work that may have happened")
+	note = l.count(FindingInFlight, l.InFlight, "job", "jobs", " would repeat once-only work that may have happened")
 	note.Expected = l.InFlight == s.MarkedDone || s.AllowsUndecided
-	l.count(tree.FindingAlreadyRerun, l.AlreadyRerun, "tree is superseded by a rerun or a repair; its", "trees are superseded by reruns or repairs; their",
+	l.count(FindingAlreadyRerun, l.AlreadyRerun, "tree is superseded by a rerun or a repair; its", "trees are superseded by reruns or repairs; their",
 		" work, including once-only effects, may be done twice, except that workers skip a pipeline file's on_failure")
-	note = l.count(tree.FindingGivenUp, l.GivenUp, "tree runs although its period was", "trees run although their periods were", " given up")
+	note = l.count(FindingGivenUp, l.GivenUp, "tree runs although its period was", "trees run although their periods were", " given up")
 	note.Restates = l.ofRestored(tree.FindingDecided)
-	l.count(tree.FindingBesideFailureJob, l.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
+	l.count(FindingBesideFailureJob, l.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
 		"trees have failure jobs in progress, and do not wait for them", "")
 	note = l.count(NoteOverlap, l.RunsWaiting, "scheduled run waits for its turn, because its schedule allows",
 		"scheduled runs wait for their turn, because their schedules allow", " no overlap")
 	note.Expected = true
-	l.count(tree.FindingGroups, l.Groups, "group has", "groups have", " live jobs that will wait for the delayed jobs")
+	l.count(FindingGroups, l.Groups, "group has", "groups have", " live jobs that will wait for the delayed jobs")
 }
 
 func (l *noteList) addRefusals() {
@@ -313,15 +313,15 @@ func (l *noteList) addRefusals() {
 		{RefusedNotDead, "not in the dead-letter queue", nil},
 	} {
 		n := l.RefusedBy[reason.because]
-		l.add(tree.FindingRefused, n, human.Count(n)+" refused: "+reason.text, reason.options...).Because = reason.because
+		l.add(FindingRefused, n, human.Count(n)+" refused: "+reason.text, reason.options...).Because = reason.because
 	}
 }
 
 func (l *noteList) addUncertain() {
-	l.count(tree.FindingKeysUnknown, l.KeysUnknown, "job may repeat a newer job with its dedup key", "jobs may repeat newer jobs with their dedup keys",
+	l.count(FindingKeysUnknown, l.KeysUnknown, "job may repeat a newer job with its dedup key", "jobs may repeat newer jobs with their dedup keys",
 		": the history is purged or not kept")
-	l.count(tree.FindingValuesMissing, l.ValuesMissing, "job has no value to compare with newer jobs, and is",
+	l.count(FindingValuesMissing, l.ValuesMissing, "job has no value to compare with newer jobs, and is",
 		"jobs have no value to compare with newer jobs, and are", " retried")
-	l.count(tree.FindingValuesUnknown, l.ValuesUnknown, "job is", "jobs are",
+	l.count(FindingValuesUnknown, l.ValuesUnknown, "job is", "jobs are",
 		" retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them")
 }

@@ -27,7 +27,7 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*deadletter.Deleted, *deadlett
 	start := make(chan struct{})
 	wg.Go(func() {
 		<-start
-		purged, failed[0] = deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), tree.DefaultQueue, store.PurgeLimit)
+		purged, failed[0] = deadletter.PurgeDead(k.T.Context(), pgdb.Of(k), tree.DefaultQueue, deadletter.PurgeLimit)
 	})
 	wg.Go(func() {
 		<-start
@@ -189,7 +189,7 @@ func TestWideTreeIsPurgedBottomUp(t *testing.T) {
 		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'k', 'default', 'fail_fast', '1', (i = 1)::int,
 		CASE WHEN i = 1 THEN 1500 ELSE 0 END, now() - interval '1 day'
 		FROM generate_series(1, 1501) i`)
-	require.Equal(t, store.PurgeLimit, k.MustPurgeDead(tree.DefaultQueue))
+	require.Equal(t, deadletter.PurgeLimit, k.MustPurgeDead(tree.DefaultQueue))
 	k.RequireState(tree.Dead, 1)
 	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue))
 }
@@ -208,7 +208,7 @@ func TestRejectedEntryDoesNotBlockDeleteOrPurge(t *testing.T) {
 	require.Equal(t, 59, got.Entries)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.AgeDead("2 hours")
-	got, err = deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, store.PurgeLimit)
+	got, err = deadletter.PurgeDead(t.Context(), pgdb.Of(k), tree.DefaultQueue, deadletter.PurgeLimit)
 	require.ErrorContains(t, err, "not this one (SQLSTATE P0001); and 1 more")
 	require.Equal(t, 39, got.Entries)
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids[40], ids[90]))

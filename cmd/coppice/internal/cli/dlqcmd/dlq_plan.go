@@ -29,7 +29,7 @@ const maxPlanPeriods = 10
 // warnWithoutPlan stands in for the lines of the plan, for a bulk retry by ID. The operation itself reports refusals and holds.
 func warnWithoutPlan(a *app.App, r *view.Retry) {
 	for _, n := range r.Notes() {
-		if !n.Expected && !slices.Contains([]tree.FindingCode{tree.FindingRefused, tree.FindingOrphans, tree.FindingHeld}, n.Code) {
+		if !n.Expected && !slices.Contains([]tree.FindingCode{deadletter.FindingRefused, deadletter.FindingOrphans, deadletter.FindingHeld}, n.Code) {
 			a.Hint("warning: %s", n.Text)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/archive"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 )
 
@@ -49,7 +49,7 @@ func reaperRun(a *app.App) *cobra.Command {
 Passes:
   rescue   rescues the jobs of dead workers; closes jobs past their deadline or never sealed
   upkeep   creates history partitions; removes unused queues
-  purge    deletes expired dead letters, at most ` + human.Count(store.PurgeLimit) + ` per queue
+  purge    deletes expired dead letters, at most ` + human.Count(deadletter.PurgeLimit) + ` per queue
   history  deletes expired finished jobs, errors, audit rows and other records
 
 The command also advances each active bulk operation by one batch (see "coppice bulk list"), and
