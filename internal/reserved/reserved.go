@@ -1,6 +1,6 @@
 // Package reserved defines the keys of a job's metadata that Coppice uses itself, and the marker of an encrypted value.
 //
-// They are stored, so they never change. docs/internals/reserved.md lists the SQL that uses each, and says why new
+// They are stored, so they never change. docs/internals/reserved.md says why new
 // state gets a column or a table instead. The SQL that searches for them is in package jobsql.
 package reserved
 

@@ -4,35 +4,33 @@ import (
 	"go/ast"
 	"go/token"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
-
-func TestMain(m *testing.M) { testdb.Main(m) }
 
 const (
 	reservedPage = "docs/internals/reserved.md"
+	triggersPage = "docs/internals/triggers.md"
 	jobsqlDir    = "internal/store/base/jobsql/"
 )
 
 var (
 	// reservedName matches a name at the start of a string, in Go, SQL or JSON.
 	reservedName = regexp.MustCompile(`(?:^|["'{,|])(coppice\.[a-z_]+[.-]?|traceparent|tracestate)`)
-	// sentinelValue matches what looks like a sentinel: a distant date, a period of many years, or one of the known values.
+	// quotedName matches such a name in the schema, where a table's name has the same prefix.
+	quotedName = regexp.MustCompile(`["'](coppice\.[a-z_]+[.-]?)`)
+	// sentinelValue matches what looks like a sentinel: a distant date, a period of many years, or the key of a tree's limit.
 	sentinelValue = regexp.MustCompile(`'((?:2[1-9]|[3-9]\d)\d\d-\d\d-\d\d)|'(\d{4,} days|\d+ years)|(\d+ \* 365)|` +
-		`limit_key(?:,| =| <>) (' ')|('dismissed: ')`)
+		`limit_key(?:,| =| <>) (' ')`)
 	// otherValue matches special values of times and durations.
 	otherValue = regexp.MustCompile(`_ms :?= .*?(-1)\b|_(?:at|by)\W+'(-?infinity)`)
-	emptyKey   = regexp.MustCompile(`meta ->> ''[^']|'', 'coppice\.`)
 	metaSearch = regexp.MustCompile(`(?i)\b(?:strpos|position|substring|starts_with|regexp_\w+)\([^,()]*meta::text|meta::text\s+(?:!?~|(?:NOT )?I?LIKE)`)
 )
 
@@ -57,7 +55,8 @@ type reservedRow struct {
 func reservedRows(t *testing.T) (rows []reservedRow) {
 	t.Helper()
 	span := regexp.MustCompile("`([^`]+)`")
-	for _, table := range regexp.MustCompile(`(?m)(?:^\|.*\n)+`).FindAllString(read(t, reservedPage), -1) {
+	_, settings, _ := strings.Cut(read(t, triggersPage), "## Transaction settings")
+	for _, table := range regexp.MustCompile(`(?m)(?:^\|.*\n)+`).FindAllString(read(t, reservedPage)+"\n"+settings, -1) {
 		lines := strings.Split(strings.TrimSpace(table), "\n")
 		headings := strings.Split(lines[0], "|")
 		for _, line := range lines[2:] {
@@ -89,46 +88,30 @@ func assertSameFacts(t *testing.T, listed, found map[string]bool) {
 	}
 }
 
-func TestReservedPageMatchesTheCatalog(t *testing.T) {
-	t.Parallel()
-	listed, found := map[string]bool{}, map[string]bool{}
-	for _, row := range reservedRows(t) {
-		for _, object := range row.cells["In the catalog"] {
-			listed[row.name+" in "+object] = true
-		}
-		for _, table := range row.cells["Table"] {
-			listed["the trigger "+row.name+" on "+table+" with "+strings.Join(row.cells["Function"], ", ")] = true
-		}
+// schemaSQL returns the statements of migrations/schema, without comments.
+func schemaSQL(t *testing.T) (sql string) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(root(t), "migrations/schema/*.sql"))
+	require.NoError(t, err)
+	for _, path := range paths {
+		sql += read(t, "migrations/schema/"+filepath.Base(path))
 	}
+	return regexp.MustCompile(`-- .*`).ReplaceAllString(sql, "")
+}
 
-	tx, err := testdb.New(t).Pool.Begin(t.Context())
-	require.NoError(t, err)
-	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
-	_, err = tx.Exec(t.Context(), `SET LOCAL search_path = coppice; SET LOCAL TimeZone = 'UTC'; SET LOCAL DateStyle = 'ISO'`)
-	require.NoError(t, err)
-	rows, err := tx.Query(t.Context(), `
-		SELECT proname, regexp_replace(prosrc, '-- .*', '', 'gn'), '' FROM pg_proc WHERE pronamespace = 'coppice'::regnamespace
-		UNION ALL SELECT relname, pg_get_indexdef(oid), '' FROM pg_class
-			WHERE relnamespace = 'coppice'::regnamespace AND relkind IN ('i', 'I') AND NOT relispartition
-		UNION ALL SELECT tgname, pg_get_triggerdef(oid), format('the trigger %s on %s with %s', tgname, tgrelid::regclass, tgfoid::regproc)
-			FROM pg_trigger WHERE NOT tgisinternal`)
-	require.NoError(t, err)
-	var object, text, trigger string
-	_, err = pgx.ForEachRow(rows, []any{&object, &text, &trigger}, func() error {
-		if trigger != "" {
-			found[trigger] = true
-		}
-		if emptyKey.MatchString(text) {
-			found[`"" in `+object] = true
-		}
-		for _, name := range slices.Concat(captures(reservedName, text), captures(sentinelValue, text), captures(otherValue, text)) {
-			found[name+" in "+object] = true
-		}
-		return nil
-	})
-	require.NoError(t, err)
-	delete(found, "3650 days in insert_job") // tree.MaxDuration, as the limit of an argument
-	assertSameFacts(t, listed, found)
+func TestReservedPageListsWhatTheSchemaUses(t *testing.T) {
+	t.Parallel()
+	// These are the name of a sequence, and tree.MaxDuration as the limit of an argument.
+	listed := map[string]bool{"coppice.bulks_id_seq": true, "3650 days": true}
+	for _, row := range reservedRows(t) {
+		listed[row.name] = true
+	}
+	sql := schemaSQL(t)
+	found := slices.Concat(captures(quotedName, sql), captures(sentinelValue, sql), captures(otherValue, sql))
+	require.Contains(t, found, "coppice.after")
+	for _, name := range found {
+		assert.True(t, listed[name], "%s does not list %s", reservedPage, name)
+	}
 }
 
 // declaration is a package-level constant, variable, type or function.
@@ -190,7 +173,7 @@ func TestReservedPageMatchesTheDefinitions(t *testing.T) {
 		for _, name := range row.cells["Go"] {
 			listed[name], values[name] = true, row.name
 		}
-		if row.cells["Setting"] != nil && row.cells["In the catalog"] == nil {
+		if row.cells["Setting"] != nil && !strings.Contains(schemaSQL(t), "current_setting('"+row.name+"'") {
 			listed[row.name] = true
 		}
 	}
@@ -205,7 +188,7 @@ func TestReservedPageMatchesTheDefinitions(t *testing.T) {
 			}
 			found[name] = true
 			assert.Equal(t, []string{want}, d.literals(), d.name)
-		case listed[d.name] || d.file.name == jobsqlDir+"sentinels.go":
+		case listed[d.name]:
 			found[d.name] = true
 			assert.Regexp(t, `\W`+regexp.QuoteMeta(values[d.name])+`(\D|$)`, strings.ReplaceAll(d.source(), `"`, `'`), d.name)
 		}

@@ -257,7 +257,7 @@ func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	for _, table := range strings.Fields("jobs dead_jobs history job_errors results workers schedules schedule_runs completions") {
 		columns[table] = table + ".*"
 	}
-	before := rowsOf(t, s.db.Pool, columns)
+	before := rowsOf(t, s.db.Pool, columns, []int64{})
 	_, err := io.WriteString(p.input, strings.Repeat("\n", len(endings)))
 	require.NoError(t, err)
 	require.NoError(t, p.Process.Signal(syscall.SIGCONT))
@@ -267,7 +267,7 @@ func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	}
 	require.NoError(t, p.input.Close())
 	_ = p.Wait() // it may report outcomes that it could not write
-	assert.Equal(t, before, rowsOf(t, s.db.Pool, columns))
+	assert.Equal(t, before, rowsOf(t, s.db.Pool, columns, []int64{}))
 	assert.NotContains(t, p.output(), "paid")
 
 	svc, err := service.New(service.Config{URL: s.db.URL, Handlers: napHandlers(), Reaper: reaper.Config{Rescue: "@every 1s"}})
