@@ -988,7 +988,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '800ms
 -- +goose ENVSUB OFF
 $$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
-  source reruns;
+  source record;
   other bigint;
   began timestamptz;
   failed bigint;

@@ -14,12 +14,12 @@ import (
 
 // Kinds of bulk operation on live jobs and trees.
 const (
-	BulkCancel   = bulk.KindCancel   // as [Store.Cancel]
-	BulkHold     = bulk.KindHold     // as [Store.Hold]
-	BulkRelease  = bulk.KindRelease  // as [Store.Release]
-	BulkPriority = bulk.KindPriority // as [Store.SetPriority]
-	BulkRunNow   = bulk.KindRunNow   // as [Store.RunNow]
-	BulkMove     = bulk.KindMove     // as [Store.Move]
+	BulkCancel   dlqtype.BulkKind = bulk.KindCancel   // as [Store.Cancel]
+	BulkHold     dlqtype.BulkKind = bulk.KindHold     // as [Store.Hold]
+	BulkRelease  dlqtype.BulkKind = bulk.KindRelease  // as [Store.Release]
+	BulkPriority dlqtype.BulkKind = bulk.KindPriority // as [Store.SetPriority]
+	BulkRunNow   dlqtype.BulkKind = bulk.KindRunNow   // as [Store.RunNow]
+	BulkMove     dlqtype.BulkKind = bulk.KindMove     // as [Store.Move]
 )
 
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.

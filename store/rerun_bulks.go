@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -16,7 +17,7 @@ import (
 )
 
 // BulkRerun is the kind of the operation that [Store.StartRerunBulk] starts.
-const BulkRerun = bulk.KindRerun
+const BulkRerun dlqtype.BulkKind = bulk.KindRerun
 
 // RerunBulkSpec defines a bulk rerun. It selects jobs in any state, as a search does, and reruns the tree of each once. It
 // leaves out failure jobs.

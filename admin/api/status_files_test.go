@@ -48,7 +48,7 @@ func TestStatusOfFilesCountsOnlyLiveWorkersAndKeepsToTheCallersQueues(t *testing
 	require.NotRegexp(t, `myhost|payroll|worker 1\b|\[1\]`, fmt.Sprint(limited))
 	require.Empty(t, decode[view.Status](f.as(api.RoleViewer, "go").get("/status")).Problems)
 
-	k.Exec(`UPDATE coppice.workers SET finalizes = '{pipeline:payroll}' WHERE id = 5; UPDATE coppice.schedules SET seen_at = now();
+	k.Exec(`UPDATE coppice.schedules SET seen_at = now(), lost_pause_of = NULL;
 		UPDATE coppice.workers SET file_digests = '{old,old,old,old}', reload_errors = '{payroll.yaml: broken}' WHERE id = 2`)
 	all = decode[view.Status](f.get("/status"))
 	require.Len(t, all.Problems, 1)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
@@ -181,26 +180,25 @@ func TestAnUndoJobWaitsForTheTreeAndGuardsItsRetry(t *testing.T) {
 	k.RequireState(tree.Ready, ids[2], ids[4], single)
 }
 
-func TestADetachFailsIfAnUndoJobStartsAfterItsCheck(t *testing.T) {
+func TestAnOrphanOfAnUndoneTreeIsNotDetached(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Tree(keyed("part").With(tree.OnDead(tree.Proceed)).Add(keyed("orphan")), keyed("rest")).
-		With(tree.UndoOnFailure(failureJob(), tree.FailureCancelled)))
+		With(tree.OnDead(tree.Fail), tree.UndoOnFailure(failureJob())))
 	orphan := k.KillWithError(w, "orphan", "down")
 	k.CompleteNext(w, "part", 1)
-
-	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(orphan))
-	done := make(chan error, 1)
-	go func() {
-		o := deadletter.RestoreOptions{Detach: true}
-		done <- storetest.ErrorOf(deadletter.Restore(t.Context(), pgdb.Of(k.Store), []tree.ID{orphan}, o, storetest.Actor()))
-	}()
-	k.WaitBlocked(1)
-	k.MustCancel(ids[0], engine.ScopeTree)
+	for _, root := range k.MustSettle(w, storetest.Dead(&k.MustClaim(w, "rest", 1)[0])).Closing {
+		require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), pgdb.Of(k.Store), root)))
+	}
 	requireReady(k, "failure")
-	commit()
-	require.ErrorContains(t, <-done, "--allow-undone")
+
+	restored, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store), []tree.ID{orphan}, deadletter.RestoreOptions{Detach: true}, storetest.Actor())
+	require.NoError(t, err)
+	require.Len(t, restored.Refused, 1)
+	require.Equal(t, deadletter.RefusedUndoing, restored.Refused[0].Because)
+	_, err = k.Pool().Exec(t.Context(), `SELECT coppice.refuse_undone('coppice', $1)`, int64(ids[0]))
+	require.ErrorContains(t, err, "--allow-undone", "the detach repeats the check under a lock")
 	k.RequireState(tree.Dead, orphan)
 }
 

@@ -54,7 +54,8 @@ func TestInternalTypesAreFoundWhereverAUserMeetsThem(t *testing.T) {
 		"type s struct{ R impl.Row }; var V s":                 "api.V.R mentions impl.Row",
 		"type r = impl.Reader; type S struct{ r }":             "api.S mentions impl.Reader",
 
-		"const N = impl.Plain": "",
+		"const N = impl.Plain":                                    "",
+		"type s struct{ R impl.Row }; type Option func(*s)":       "",
 		"type S struct{ row impl.Row }; func (S) m(impl.Row) {}":  "",
 		"type r = impl.Row; type S struct{ r; Next *S }; var V S": "",
 	} {
@@ -194,7 +195,9 @@ func (w *typeWalk) use(at string, typ types.Type) {
 			w.member(at, method)
 		}
 		for embedded := range typ.EmbeddedTypes() {
-			w.use(at, embedded)
+			if !types.IsInterface(embedded) || promotes(embedded) { // one without exported methods only seals this one
+				w.use(at, embedded)
+			}
 		}
 	case *types.Union:
 		for term := range typ.Terms() {
@@ -202,7 +205,12 @@ func (w *typeWalk) use(at string, typ types.Type) {
 		}
 	case *types.Signature:
 		w.constraints(at, typ.TypeParams())
-		for _, v := range slices.AppendSeq(slices.Collect(typ.Params().Variables()), typ.Results().Variables()) {
+		for v := range typ.Params().Variables() {
+			if !isOpaque(v.Type()) {
+				w.use(at, v.Type())
+			}
+		}
+		for v := range typ.Results().Variables() {
 			w.use(at, v.Type())
 		}
 	case *types.Map:
@@ -211,6 +219,16 @@ func (w *typeWalk) use(at string, typ types.Type) {
 	case interface{ Elem() types.Type }: // a pointer, slice, array or channel
 		w.use(at, typ.Elem())
 	}
+}
+
+// isOpaque reports whether a parameter points to a type that a user cannot name, as that of a functional option does.
+func isOpaque(typ types.Type) bool {
+	pointer, ok := typ.(*types.Pointer)
+	if !ok {
+		return false
+	}
+	named, ok := pointer.Elem().(*types.Named)
+	return ok && !named.Obj().Exported()
 }
 
 // promotes reports whether a struct gains an exported field or method by embedding the type.

@@ -101,8 +101,8 @@ func schemaSQL(t *testing.T) (sql string) {
 
 func TestReservedPageListsWhatTheSchemaUses(t *testing.T) {
 	t.Parallel()
-	// These are the name of a sequence, and tree.MaxDuration as the limit of an argument.
-	listed := map[string]bool{"coppice.bulks_id_seq": true, "3650 days": true}
+	// These are the name of a sequence, tree.MaxDuration as the limit of an argument, and the deadlines that a constraint refuses.
+	listed := map[string]bool{"coppice.bulks_id_seq": true, "3650 days": true, "2200-01-01": true, "9999-01-01": true}
 	for _, row := range reservedRows(t) {
 		listed[row.name] = true
 	}
@@ -173,7 +173,7 @@ func TestReservedPageMatchesTheDefinitions(t *testing.T) {
 		for _, name := range row.cells["Go"] {
 			listed[name], values[name] = true, row.name
 		}
-		if row.cells["Setting"] != nil && !strings.Contains(schemaSQL(t), "current_setting('"+row.name+"'") {
+		if row.cells["Setting"] != nil && !strings.Contains(schemaSQL(t), "'"+row.name+"'") {
 			listed[row.name] = true
 		}
 	}

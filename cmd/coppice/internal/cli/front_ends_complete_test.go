@@ -47,6 +47,7 @@ func consoleNames(t *testing.T, page, name string) bool {
 func TestEveryFilterFieldHasAFlagAndAParameter(t *testing.T) {
 	t.Parallel()
 	doc := readAPIDocument(t)
+	saidByWhere := []string{"parent", "roots", "min_attempts", "max_attempts", "older_than", "newer_than"}
 	notInConsole := []string{"id", "min_attempts", "max_attempts", "all"}
 	for _, c := range []struct {
 		fields                []ops.Field
@@ -61,7 +62,7 @@ func TestEveryFilterFieldHasAFlagAndAParameter(t *testing.T) {
 		for _, field := range c.fields {
 			name := strings.ReplaceAll(field.Name, "-", "_")
 			names = append(names, name)
-			assert.NotNil(t, cmd.Flag(field.Name), "%s lacks --%s", c.command, field.Name)
+			assert.Equal(t, !slices.Contains(saidByWhere, name), cmd.Flag(field.Name) != nil, "%s has --%s", c.command, field.Name)
 			if name != "all" {
 				assert.Contains(t, doc.Paths["/api/v1"+c.list]["get"].Parameters, struct{ Name string }{name}, "GET %s", c.list)
 			}
