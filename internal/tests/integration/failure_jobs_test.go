@@ -196,7 +196,7 @@ func TestAnOrphanOfAnUndoneTreeIsNotDetached(t *testing.T) {
 	restored, err := deadletter.Restore(t.Context(), pgdb.Of(k.Store), []tree.ID{orphan}, deadletter.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Len(t, restored.Refused, 1)
-	require.Equal(t, deadletter.RefusedUndoing, restored.Refused[0].Because)
+	require.Equal(t, deadletter.RefusedUndone, restored.Refused[0].Because)
 	_, err = k.Pool().Exec(t.Context(), `SELECT coppice.refuse_undone('coppice', $1)`, int64(ids[0]))
 	require.ErrorContains(t, err, "--allow-undone", "the detach repeats the check under a lock")
 	k.RequireState(tree.Dead, orphan)
