@@ -64,7 +64,7 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 			live := read("jobs")
 			for column, v := range live {
 				switch column {
-				case "pending", "dead", "closing": // zero and empty here
+				case "pending", "dead", "closing", "blocked_on": // zero and empty here
 				default:
 					require.NotNil(t, v, "the test leaves %s empty", column)
 				}

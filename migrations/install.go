@@ -18,6 +18,7 @@ var schemaFiles embed.FS
 func creationSQL(schema string) string {
 	var text strings.Builder
 	text.WriteString("SET LOCAL check_function_bodies = off;\n") // a function may refer to objects of a later file
+
 	files, _ := schemaFiles.ReadDir("schema") // embedded files can always be read
 	for _, file := range files {
 		sql, _ := schemaFiles.ReadFile("schema/" + file.Name())

@@ -335,11 +335,6 @@ func TestRerunRefusesWhatItCannotRepeat(t *testing.T) {
 		require.NoError(t, err)
 		r.finish(done.Tree, want)
 	}
-
-	id = r.start(stamps(stamp("a"), stamp("fan", "a")))
-	r.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds)
-		VALUES (999, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{stamped}')`)
-	r.refused(id, "x", "older release")
 }
 
 func TestRerunKeepsLimitsAndRestartsDeadlines(t *testing.T) {

@@ -117,7 +117,7 @@ func TestNothingBypassesANeed(t *testing.T) {
 		"a repair": func(f *feeds) {
 			f.firstNight(sumOfLoad + `, {"kind": "early", "needs": [{"schedule": "s"}]}`)
 			f.jobs.MustSettle(f.worker, storetest.Completed(f.claim("load")))
-			f.exec(`DELETE FROM coppice.need_checks; UPDATE coppice.jobs SET state = 'ready', sealed = true, seal_by = NULL, round = 0,
+			f.exec(`DELETE FROM coppice.need_checks; UPDATE coppice.jobs SET state = 'ready', sealed = true, blocked_on = NULL, round = 0,
 				claim_seq = claim_seq + 1 WHERE kind = 'early'`)
 			found, err := f.client.Store().Check(f.t.Context(), store.CheckOptions{})
 			require.NoError(f.t, err)

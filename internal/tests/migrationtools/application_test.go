@@ -189,7 +189,7 @@ func (a *application) awaitEvent(event string) {
 // catalog describes the objects in Coppice's schema, except golang-migrate's table.
 func (a *application) catalog() []string {
 	return a.list(`WITH ns AS (SELECT oid FROM pg_namespace WHERE nspname = $1),
-			relation AS (SELECT * FROM pg_class WHERE relnamespace = (TABLE ns) AND relname NOT LIKE 'schema_migrations%')
+			relation AS (SELECT * FROM pg_class WHERE relnamespace = (TABLE ns) AND relname !~ '^(schema_migrations|history_\d)')
 		SELECT concat_ws(' ', relname, reloptions, relreplident, obj_description(oid, 'pg_class'), pg_get_indexdef(oid)) FROM relation
 		UNION ALL SELECT concat_ws(' ', relname, attname, atttypid::regtype, attnotnull)
 			FROM relation r JOIN pg_attribute ON attrelid = r.oid AND attnum > 0 AND NOT attisdropped

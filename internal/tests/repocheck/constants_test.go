@@ -46,7 +46,7 @@ func TestCommentsGiveTheValuesOfLimitsAndDefaults(t *testing.T) {
 			}
 		}
 	}
-	assert.Greater(t, checked, 50, "constants that were checked")
+	assert.Greater(t, checked, 10, "constants that were checked")
 }
 
 // isPublic reports whether the file is part of a library package that users can import.

@@ -17,6 +17,7 @@ BEGIN
   FOR r IN SELECT c.relname, string_agg(quote_ident(a.attname), ', ') AS columns
     FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
     WHERE c.relnamespace = 'coppice'::regnamespace AND c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relname <> 'goose_db_version'
+      AND EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = to_regclass('newer.' || quote_ident(c.relname)) AND n.attname = a.attname)
     GROUP BY 1
   LOOP
     EXECUTE format('ALTER TABLE coppice.%1$I DISABLE TRIGGER USER; DELETE FROM coppice.%1$I;
@@ -33,7 +34,7 @@ END $$;
 DROP SCHEMA newer CASCADE;
 UPDATE coppice.workers SET expires_at = least(expires_at, now())`
 
-// Rewind replaces Coppice's tables with those of an earlier version, which keep the rows and columns that this version has.
+// Rewind replaces Coppice's tables with those of an earlier version, which keep the rows, and the columns that both versions have.
 // It lets a test migrate data that the current code has written. The leases of workers end, as an upgrade requires.
 func Rewind(t testing.TB, pool *pgxpool.Pool, version int64) {
 	t.Helper()

@@ -112,8 +112,8 @@ func TestRetryLeavesOutPriceUpdatesThatAreOutOfDate(t *testing.T) {
 		SELECT root + sku, root, root, 'dead', 'fatal', 'price', 'q', json_build_object('sku', sku), meta FROM nights, unnest(skus) sku WHERE root < 30;
 		INSERT INTO {s}.history (id, root_id, parent_id, state, kind, queue, args, meta)
 		SELECT root + sku, root, root, 'completed', 'price', 'q', json_build_object('sku', sku), meta FROM nights, unnest(skus) sku WHERE root = 30;
-		INSERT INTO {s}.schedule_runs (schedule, job_id, scheduled_at, through_at, ticks, started_at, cause, state)
-		SELECT 'prices', root, tick::timestamptz, tick::timestamptz, 1, now(), 'tick', 'running' FROM nights; SELECT setval('{s}.job_ids', 100)`)
+		INSERT INTO {s}.period_runs (schedule, root_id, tick, cause, state)
+		SELECT 'prices', root, tick::timestamptz, 'tick', CASE root WHEN 30 THEN 'ended' ELSE 'stalled' END FROM nights; SELECT setval('{s}.job_ids', 100)`)
 	f.insert("jobs", row{"id": 40, "kind": "price", "args": `{"sku": 2}`})
 	f.insert("dead_jobs", row{"id": 41})
 	require.Empty(t, f.planOf().Warnings, "no later run has completed yet")

@@ -59,7 +59,9 @@ func TestStoredTextCannotControlTheTerminal(t *testing.T) {
 		}
 	}
 	f.exec(`UPDATE {s}.jobs SET tags = ARRAY[kind], meta = json_build_object(kind, kind);
-		UPDATE {s}.dead_jobs SET tags = ARRAY[kind], meta = json_build_object(kind, kind)`)
+		UPDATE {s}.dead_jobs SET tags = ARRAY[kind], meta = json_build_object(kind, kind);
+		TRUNCATE {s}.dead_tallies, {s}.dead_changes;
+		INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint) SELECT 1, queue, kind, reason, fingerprint FROM {s}.dead_jobs`)
 	var seen []string
 	for _, line := range commandTemplates() {
 		line = slices.DeleteFunc(line, func(word string) bool { return word == "" || strings.HasSuffix(word, "=") })

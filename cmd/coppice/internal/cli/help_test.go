@@ -70,7 +70,7 @@ func TestEveryCommandWithManyFlagsNamesItsUsualOnes(t *testing.T) {
 		assert.LessOrEqual(t, len(usual), few, path)
 		for _, name := range usual {
 			flag := cmd.Flags().Lookup(name)
-			assert.True(t, flag != nil, "%s has no flag --%s", path, name)
+			assert.NotNil(t, flag, "%s has no flag --%s", path, name)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func TestExamplesUseExistingCommandsAndFlags(t *testing.T) {
 				if name, ok := strings.CutPrefix(arg, "--"); ok {
 					name, _, _ = strings.Cut(name, "=")
 					flag := target.Flag(name)
-					assert.True(t, flag != nil, "%s: --%s is not a flag", line, name)
+					assert.NotNil(t, flag, "%s: --%s is not a flag", line, name)
 				}
 			}
 		}

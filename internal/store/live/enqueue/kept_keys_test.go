@@ -35,7 +35,7 @@ func TestKeptKeyHoldsAgainstEveryInsertUntilItExpires(t *testing.T) {
 		keeping("a"), storetest.Deduped("a"), keeping("a", tree.OnDuplicate(tree.Replace)),
 		storetest.Deduped("a").With(tree.OnFailure(tree.New(storetest.Item{}))),
 	} {
-		require.Equal(t, []enqueue.Inserted{want, want}, in.MustInsert(node, node.With()))
+		require.Equal(t, []store.Inserted{store.Inserted(want), store.Inserted(want)}, in.MustInsert(node, node.With()))
 		plan := storetest.PlanOf(t, node)
 		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 			out, err := in.InsertTx(t.Context(), tx, plan)

@@ -74,7 +74,7 @@ func TestSealWorksWithoutChildrenOrBeforeLastChildEnds(t *testing.T) {
 	k.MustAddChildren(ids[2], tree.New(storetest.Task{}, tree.Priority(-1)))
 	sealed, err := enqueue.Seal(t.Context(), pgdb.Of(k), ids[2])
 	require.NoError(t, err)
-	require.Equal(t, store.Sealed{Changed: true}, sealed)
+	require.Equal(t, enqueue.SealResult{Changed: true}, sealed)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	k.RequireState(tree.Ready, ids[2])

@@ -172,7 +172,7 @@ func (s *sample) versions() (out []dlqtype.VersionCount) {
 		return nil
 	}
 	for version, n := range counts {
-		out = append(out, dlqtype.VersionCount{version, s.scale(n)})
+		out = append(out, dlqtype.VersionCount{Version: version, Count: s.scale(n)})
 	}
 	slices.SortFunc(out, func(a, b dlqtype.VersionCount) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Version, b.Version))
@@ -190,7 +190,8 @@ func (s *sample) vary(further ...deadletter.Examined) []cause.Part {
 
 func (s *sample) parts() []dlqtype.VaryingPart {
 	return pgdb.Column(s.vary(), func(p cause.Part) dlqtype.VaryingPart {
-		return dlqtype.VaryingPart{p.Anchor, pgdb.Column(p.Values, func(v cause.Value) dlqtype.Variant { return s.variant(p.Place, v) }), s.scale(p.Other)}
+		variants := pgdb.Column(p.Values, func(v cause.Value) dlqtype.Variant { return s.variant(p.Place, v) })
+		return dlqtype.VaryingPart{Name: p.Anchor, Variants: variants, Other: s.scale(p.Other)}
 	})
 }
 

@@ -193,7 +193,7 @@ func (e *Edit) diff(job editedJob) dlqtype.EditDiff {
 			return
 		}
 		clip := func(text string) string { return clip.String(text, maxDiffValueBytes) }
-		out.Changes = append(out.Changes, dlqtype.FieldChange{clip(field), clip(before), clip(after)})
+		out.Changes = append(out.Changes, dlqtype.FieldChange{Field: clip(field), Before: clip(before), After: clip(after)})
 	}
 	switch {
 	case e.Args == nil:
@@ -218,7 +218,7 @@ func (e *Edit) diff(job editedJob) dlqtype.EditDiff {
 	if e.MaxAttempts != nil && *e.MaxAttempts != job.maxAttempts {
 		add("max_attempts", strconv.Itoa(job.maxAttempts), strconv.Itoa(*e.MaxAttempts))
 	}
-	for _, c := range []dlqtype.FieldChange{{"queue", job.queue, e.Move.Queue}, {"kind", job.kind, e.Move.Kind}} {
+	for _, c := range []dlqtype.FieldChange{{Field: "queue", Before: job.queue, After: e.Move.Queue}, {Field: "kind", Before: job.kind, After: e.Move.Kind}} {
 		if c.After != "" && c.After != c.Before {
 			add(c.Field, string(jsonedit.Quote(c.Before)), string(jsonedit.Quote(c.After)))
 		}

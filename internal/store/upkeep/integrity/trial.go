@@ -22,7 +22,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
-	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -277,8 +276,7 @@ func (t *trial) purgeHistory(ctx context.Context) error {
 // recordPass shows why a reaper cannot even record that its passes fail.
 func (t *trial) recordPass(ctx context.Context) error {
 	var id int64
-	row := t.tx.QueryRow(ctx, t.db.SQL(retention.BeginPassSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.MaxPasses),
-		int32(migrations.Latest()), true)
+	row := t.tx.QueryRow(ctx, t.db.SQL(retention.BeginPassSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.MaxPasses), true)
 	if err := row.Scan(&id); err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/migrations"
+	"github.com/coppicehq/coppice/store"
 )
 
 // moreBulksSQL gives some operations of the dump the forms that it lacks, as the releases write them.
@@ -25,8 +27,7 @@ const moreBulksSQL = `
 	WHERE filter ->> 'queue' = 'retry-kind';
 	UPDATE coppice.bulks SET filter = '{"failed_after": "guard", "queue": "delete-args",
 		"guarded": {"queue": "delete-args", "all_args": [{"b":null,"a":1.10}, 2], "failed_after": "2020-01-01T00:00:00Z", "variants": true}}'
-	WHERE filter ->> 'queue' = 'delete-args';
-	UPDATE coppice.bulks SET filter = replace(filter::text, '"kinds"', '"sorts"')::json WHERE filter ->> 'queue' = 'delete-kinds'`
+	WHERE filter ->> 'queue' = 'delete-args'`
 
 func TestBulkOperationsKeepTheirPacesFiltersAndOptions(t *testing.T) {
 	testspeed.Slow(t)
@@ -53,10 +54,25 @@ func TestBulkOperationsKeepTheirPacesFiltersAndOptions(t *testing.T) {
 	filter := get("delete-args").Filter
 	assert.Equal(t, []json.RawMessage{[]byte(`{"b":null,"a":1.10}`), []byte(`2`)}, filter.AllArgs)
 	assert.Equal(t, 2020, filter.FailedAfter.Year())
+}
+
+func TestAConvertedFilterWithAnUnknownKeyDeletesNothing(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	s := site{t: t, db: testdb.NewWith(t, testdb.Empty{})}
+	restore(t, s.db, filepath.Join("testdata", "bulks", "0.6.0.sql"))
+	id := list[dlqtype.BulkID](t, s.db.Pool, `UPDATE coppice.bulks SET filter = replace(filter::text, '"kinds"', '"sorts"')::json, state = 'running'
+		WHERE filter ->> 'queue' = 'delete-kinds' RETURNING id`)[0]
+	m, err := migrations.ForPool(s.db.Pool, s.db.Schema)
+	require.NoError(t, err)
+	_, err = m.Up(t.Context())
+	require.NoError(t, err)
+	st, err := store.New(s.db.Pool, s.db.Schema)
+	require.NoError(t, err)
+	defer testcheck.AssertInvariants(t, st)
 
 	dead := count(t, s.db.Pool, `dead_jobs`)
-	s.exec(`UPDATE coppice.bulks SET state = 'running'`)
-	_, err := letters.Run(t.Context(), idOf("delete-kinds"), nil)
+	_, err = dlq.New(st).Run(t.Context(), id, nil)
 	require.ErrorContains(t, err, `unknown field "sorts"`)
 	assert.Equal(t, dead, count(t, s.db.Pool, `dead_jobs`))
 }

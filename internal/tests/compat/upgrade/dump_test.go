@@ -128,7 +128,7 @@ func converted() []string {
 		bulks.pace bulks.tokens bulks.withheld_tokens bulks.needs_schema bulks.filter bulks.options
 		job_bulks.pace job_bulks.tokens job_bulks.withheld_tokens job_bulks.needs_schema
 		rerun_bulks.pace rerun_bulks.tokens rerun_bulks.withheld_tokens rerun_bulks.needs_schema
-		jobs.seal_by dead_jobs.seal_by dismissed_jobs.seal_by history.seal_by history.keep_ms
+		jobs.seal_by dead_jobs.seal_by dismissed_jobs.seal_by history.seal_by history.keep_ms results.used
 		period_steps.dead_dependencies period_steps.dead_conditions need_edges.unrepaired
 		bulk_outcomes.created_before bulk_outcomes.awaiting_at
 		queues.dead_retention queues.archive_after passes.stores_retention passes.program_version archived_jobs workers.knows_run_leases

@@ -124,7 +124,7 @@ func (s stop) refuse() {
 	run := start(t, s.command(s.bin.coppice, "run", file))
 	token := s.coppice("token create remote --role worker --queue remote")
 	server := s.serve()
-	remote := server.call(http.StatusCreated, "POST /workers",
+	remote := server.call(http.StatusOK, "POST /workers",
 		`{"name": "python", "host": "app-2", "pid": 77, "queues": ["remote"], "kinds": ["echo"]}`, bearer(token)).Worker
 	s.await(3, "workers")
 
@@ -257,6 +257,7 @@ func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	for _, table := range strings.Fields("jobs dead_jobs history job_errors results workers schedules schedule_runs completions") {
 		columns[table] = table + ".*"
 	}
+	columns["schedules"] = `to_jsonb(schedules) - 'error' - 'error_at'` // the scheduler can still say why it fails
 	before := rowsOf(t, s.db.Pool, columns, []int64{})
 	_, err := io.WriteString(p.input, strings.Repeat("\n", len(endings)))
 	require.NoError(t, err)

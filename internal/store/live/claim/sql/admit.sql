@@ -77,7 +77,7 @@ WITH capacity AS MATERIALIZED (
 		SELECT place, id, group_key, limit_key, needs_slot, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
 			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS needs_slot, false AS has_waiters FROM plain
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
-	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT needs_slot AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
 		/ (SELECT greatest(count(*), 1) FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues)) FROM admitted WHERE admit)
 	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), unserved_trees AS (

@@ -6,7 +6,7 @@ WITH capacity AS MATERIALIZED (
 	WHERE q.paused_at IS NULL AND EXISTS (SELECT FROM "coppice".workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 ), plain AS MATERIALIZED (
 	SELECT found.*
-	FROM (SELECT unnest($10::smallint[]), unnest($11::timestamptz[]), unnest($12::bigint[]), unnest($13::smallint[]), unnest($14::timestamptz[]), unnest($15::bigint[]), unnest($16::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
+	FROM (SELECT unnest($9::smallint[]), unnest($10::timestamptz[]), unnest($11::bigint[]), unnest($12::smallint[]), unnest($13::timestamptz[]), unnest($14::bigint[]), unnest($15::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
 		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND j.group_key IS NULL AND j.limit_key IS NULL AND j.state || '' = 'ready'
@@ -19,7 +19,7 @@ WITH capacity AS MATERIALIZED (
 	WHERE true LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), keyed AS MATERIALIZED (
 	SELECT DISTINCT ON (j.priority, j.run_at, j.id) j.* FROM (SELECT * FROM (SELECT found.*
-	FROM (SELECT unnest($10::smallint[]), unnest($11::timestamptz[]), unnest($12::bigint[]), unnest($13::smallint[]), unnest($14::timestamptz[]), unnest($15::bigint[]), unnest($16::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
+	FROM (SELECT unnest($9::smallint[]), unnest($10::timestamptz[]), unnest($11::bigint[]), unnest($12::smallint[]), unnest($13::timestamptz[]), unnest($14::bigint[]), unnest($15::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
 		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key, j.root_id, j.tree_limit FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL) AND j.state || '' = 'ready'
@@ -32,7 +32,7 @@ WITH capacity AS MATERIALIZED (
 	WHERE true LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)) AS ranges
 	UNION ALL SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key, j.root_id, j.tree_limit FROM "coppice".jobs j WHERE true AND j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
-		AND j.unparked_at > now() - $17::bigint * interval '1 millisecond'
+		AND j.unparked_at > now() - $16::bigint * interval '1 millisecond'
 	ORDER BY j.unparked_at LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0) FOR UPDATE OF j SKIP LOCKED) AS unparked) j ORDER BY j.priority, j.run_at, j.id LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)
 ), tree_next AS MATERIALIZED (
 	SELECT t.root_id, n.id, n.parked
@@ -101,7 +101,7 @@ WITH capacity AS MATERIALIZED (
 		SELECT place, id, group_key, limit_key, needs_slot, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
 			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS needs_slot, false AS has_waiters FROM plain
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
-	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT needs_slot AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
 		/ (SELECT greatest(count(*), 1) FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues)) FROM admitted WHERE admit)
 	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), unserved_trees AS (
