@@ -3,6 +3,7 @@ package summary
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -99,17 +100,19 @@ func countFirstSQL(state, since, counted, index string) string {
 }
 
 // depthSQL reads jobs_ready, jobs_keyed, jobs_scheduled, jobs_running, jobs_roots, jobs_group_parked and jobs_limit_parked.
-var depthSQL = `SELECT queue, state, sum(jobs)::bigint, bool_or(capped), ` + age("min(since)") + `, coalesce(min(finalizer), 0),
+var depthSQL = sync.OnceValue(func() string {
+	return `SELECT queue, state, sum(jobs)::bigint, bool_or(capped), ` + age("min(since)") + `, coalesce(min(finalizer), 0),
 	sum(suspects)::bigint
 FROM (` + strings.Join([]string{
-	byQueueSQL(plainSQL, "priority, run_at, id"), byQueueSQL(keyedSQL, "priority, run_at, id"), byQueueSQL(scheduledSQL, "run_at, id"),
-	starvedSQL(plainSQL), starvedSQL(keyedSQL),
-	countFirstSQL(Running, "started_at", "true", "state = 'running' ORDER BY worker_id, id"),
-	countFirstSQL(Waiting, "created_at", "state = 'waiting' AND NOT held", "parent_id IS NULL AND round > 0 ORDER BY id"),
-	countFirstSQL(Parked, dueSQL, "NOT held", "group_key IS NOT NULL AND parked ORDER BY group_key, id DESC"),
-	countFirstSQL(Parked, dueSQL, "group_key IS NULL",
-		"limit_key IS NOT NULL AND parked AND NOT held AND NOT followed ORDER BY limit_key, queue, priority, run_at, id"),
-}, "\n\tUNION ALL ") + `) counts GROUP BY queue, state`
+		byQueueSQL(plainSQL, "priority, run_at, id"), byQueueSQL(keyedSQL, "priority, run_at, id"), byQueueSQL(scheduledSQL, "run_at, id"),
+		starvedSQL(plainSQL), starvedSQL(keyedSQL),
+		countFirstSQL(Running, "started_at", "true", "state = 'running' ORDER BY worker_id, id"),
+		countFirstSQL(Waiting, "created_at", "state = 'waiting' AND NOT held", "parent_id IS NULL AND round > 0 ORDER BY id"),
+		countFirstSQL(Parked, dueSQL, "NOT held", "group_key IS NOT NULL AND parked ORDER BY group_key, id DESC"),
+		countFirstSQL(Parked, dueSQL, "group_key IS NULL",
+			"limit_key IS NOT NULL AND parked AND NOT held AND NOT followed ORDER BY limit_key, queue, priority, run_at, id"),
+	}, "\n\tUNION ALL ") + `) counts GROUP BY queue, state`
+})
 
 // settingsSQL scans the small tables queues and workers.
 const settingsSQL = `SELECT queue, bool_or(paused), sum(workers)::bigint FROM (
@@ -151,7 +154,7 @@ func (r Gauges) Queues(ctx context.Context) (map[string]*Queue, error) {
 		}
 	)
 	if err := r.read(ctx, pgdb.TxOptions{},
-		list(r, &depths, depthSQL, int32(r.Limit), int32(lease.SuspectAfter), int32(maxQueues)),
+		list(r, &depths, depthSQL(), int32(r.Limit), int32(lease.SuspectAfter), int32(maxQueues)),
 		list(r, &settings, settingsSQL, int32(maxQueues)), list(r, &recent, recentSQL), list(r, &circuits, circuitsSQL),
 	); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -87,21 +88,22 @@ const probesSQL = `(SELECT j.*, true, true, true FROM (
 // jobGroupsSQL reads the first entries of jobs_ready, jobs_keyed, jobs_scheduled, jobs_limit_parked, jobs_group_parked and
 // jobs_unsealed, and both ends of jobs_pkey. Each group probes queues_pkey, limits_pkey, jobs_limit_running and jobs_pkey. It
 // scans workers, and the last minutes of queue_stats_pkey.
-var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
+var jobGroupsSQL = sync.OnceValue(func() string {
+	return `WITH waiting AS MATERIALIZED (
 	SELECT queue, kind, key, obstacle, finalizes, coalesce(nullif(count(*) FILTER (WHERE NOT probed), 0), count(*)) AS n,
 		coalesce(bool_or(capped) FILTER (WHERE NOT probed), true) AS capped, min(id) AS job, min(since) AS since
 	FROM (` + strings.Join([]string{
-	headsSQL("queue", `state = 'ready' AND NOT held AND group_key IS NULL AND limit_key IS NULL`, claimOrder, "true"),
-	headsSQL("queue", `state = 'ready' AND NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)`, claimOrder, "true"),
-	headsSQL("queue", `state = 'scheduled' AND NOT held`, "run_at, id", "run_at <= now() OR circuit IS NOT NULL"),
-	headsSQL("limit_key", `limit_key IS NOT NULL AND parked AND NOT held AND NOT followed`, "queue, "+claimOrder, "group_key IS NULL"),
-	firstSQL(`group_key IS NOT NULL AND parked ORDER BY group_key, id DESC`, "NOT held", "$2::integer"),
-	firstSQL(jobsql.Open+` `+jobsql.BySealDeadline, `NOT held AND kind <> '`+tree.SignalKind+`'`, "$2::integer"),
-	firstSQL(jobsql.AwaitsDecryption+` AND NOT `+jobsql.EvaluatedSoon+` ORDER BY seal_by`, "NOT held", "$2::integer"),
-	firstSQL(`true ORDER BY id`, unindexed, "$2::integer"),
-	firstSQL(`id >= (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) ORDER BY id DESC`, unindexed, "$2::integer"),
-	probesSQL,
-}, "\n\tUNION ALL ") + `) j WHERE ` + inQueues + ` GROUP BY queue, kind, key, obstacle, finalizes
+		headsSQL("queue", `state = 'ready' AND NOT held AND group_key IS NULL AND limit_key IS NULL`, claimOrder, "true"),
+		headsSQL("queue", `state = 'ready' AND NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)`, claimOrder, "true"),
+		headsSQL("queue", `state = 'scheduled' AND NOT held`, "run_at, id", "run_at <= now() OR circuit IS NOT NULL"),
+		headsSQL("limit_key", `limit_key IS NOT NULL AND parked AND NOT held AND NOT followed`, "queue, "+claimOrder, "group_key IS NULL"),
+		firstSQL(`group_key IS NOT NULL AND parked ORDER BY group_key, id DESC`, "NOT held", "$2::integer"),
+		firstSQL(jobsql.Open+` `+jobsql.BySealDeadline, `NOT held AND kind <> '`+tree.SignalKind+`'`, "$2::integer"),
+		firstSQL(jobsql.AwaitsDecryption+` AND NOT `+jobsql.EvaluatedSoon+` ORDER BY seal_by`, "NOT held", "$2::integer"),
+		firstSQL(`true ORDER BY id`, unindexed, "$2::integer"),
+		firstSQL(`id >= (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) ORDER BY id DESC`, unindexed, "$2::integer"),
+		probesSQL,
+	}, "\n\tUNION ALL ") + `) j WHERE ` + inQueues + ` GROUP BY queue, kind, key, obstacle, finalizes
 ), live AS MATERIALIZED (
 	SELECT min(id) AS id, queues, kinds, finalizes FROM {s}.workers WHERE expires_at > now() AND NOT stopping GROUP BY 2, 3, 4
 ), throughput AS MATERIALIZED (
@@ -121,3 +123,4 @@ LEFT JOIN LATERAL (
 	SELECT l.rate, l.rate > 0 AND ` + jobsql.BucketTokens + ` < 1
 		OR l.max_running <= (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running') AS is_full
 	FROM {s}.limits l WHERE l.key = g.key OFFSET 0) l ON true`
+})

@@ -118,7 +118,7 @@ type findings struct {
 func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 	args := []any{queues, int32(limit)}
 	return slices.Concat([]pgdb.Step{
-		{SQL: db.SQL(jobGroupsSQL), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
+		{SQL: db.SQL(jobGroupsSQL()), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},

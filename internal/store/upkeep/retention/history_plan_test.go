@@ -37,7 +37,7 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 			"history", "h.ctid < $2", func() error { _, err := retention.PurgeHistory(t.Context(), pgdb.Of(f), 32); return err },
 			[]string{
 				"tid range scan of history_default", "tid scan of history_default", "jobs_pkey", "jobs_tree", "dead_jobs_tree", "queues_pkey",
-				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey", "period_runs_pkey", "period_runs_period", "dead_jobs_pkey",
+				"bulk_outcomes_pkey", "selected_trees_pkey", "rerun_bulks_pkey", "period_runs_pkey", "period_runs_period", "dead_jobs_pkey", "dismissed_jobs_pkey",
 			},
 		},
 		{
