@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -24,7 +25,8 @@ type JobSummary struct {
 const summaryColumns = `root_id, coalesce(parent_id, 0) AS parent_id, created_at, started_at, progress, `
 
 // summariesSQL looks up the jobs $1 (jobs_pkey, dead_jobs_pkey, history_id). It takes no locks.
-var summariesSQL = `SELECT place, ` + summaryColumns + childColumns + `, reason, ended_at, skipped, ` + lastErrorSQL + `
+var summariesSQL = sync.OnceValue(func() string {
+	return `SELECT place, ` + summaryColumns + childColumns + `, reason, ended_at, skipped, ` + lastErrorSQL + `
 FROM unnest($1::bigint[]) WITH ORDINALITY w (job, n) CROSS JOIN LATERAL (
 	SELECT 'live' AS place, ` + summaryColumns + storedChildColumns + `, '' AS reason, NULL::timestamptz AS ended_at, NULL AS error,
 		` + errorsFrom + ` AS errors_from, false AS skipped FROM {s}.jobs WHERE id = w.job
@@ -34,10 +36,11 @@ FROM unnest($1::bigint[]) WITH ORDINALITY w (job, n) CROSS JOIN LATERAL (
 		FROM {s}.history WHERE id = w.job
 	LIMIT 1
 ) p ` + lastErrorJoin + ` ORDER BY n`
+})
 
 // Summaries reads the given jobs, in that order, and omits those that do not exist.
 func (s *Store) Summaries(ctx context.Context, ids []tree.ID) ([]JobSummary, error) {
-	out, err := pgdb.QueryStructs[JobSummary](ctx, s.db, summariesSQL, pgdb.Bigints(ids))
+	out, err := pgdb.QueryStructs[JobSummary](ctx, s.db, summariesSQL(), pgdb.Bigints(ids))
 	if err != nil {
 		return nil, fmt.Errorf("read %d jobs: %w", len(ids), err)
 	}

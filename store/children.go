@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -88,7 +89,8 @@ var lastErrorSQL = fmt.Sprintf(`coalesce(left(%[1]s, %[2]d), '') AS last_error,
 // parent_id = $2 the primary key would also provide the order, and the planner might scan all jobs. The upper bound is
 // on the parent alone, because a row comparison ends a scan only by its first column. The last error is looked up only
 // for the returned rows. It takes no locks.
-var childrenSQL = `SELECT place, ` + childColumns + `, reason, skipped, ` + lastErrorSQL + `
+var childrenSQL = sync.OnceValue(func() string {
+	return `SELECT place, ` + childColumns + `, reason, skipped, ` + lastErrorSQL + `
 FROM (
 	(SELECT 'live' AS place, ` + storedChildColumns + `, '' AS reason, false AS skipped, NULL AS error,
 		` + errorsFrom + ` AS errors_from
@@ -102,6 +104,7 @@ FROM (
 	ORDER BY id LIMIT $4
 ) p ` + lastErrorJoin + `
 ORDER BY id`
+})
 
 // Children lists a parent's live, dead and finished children with ids above after, oldest first. It returns the after
 // of the next page, or zero if there is none. limit is 1 to [MaxPage], or zero for [DefaultPage]. A parent that does
@@ -109,7 +112,7 @@ ORDER BY id`
 func (s *Store) Children(ctx context.Context, root, parent, after tree.ID, limit int) ([]ChildRow, tree.ID, error) {
 	limit = jobsql.PageSize(limit)
 	out, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByName[ChildRow],
-		childrenSQL, int64(root), int64(parent), int64(after), limit+1)
+		childrenSQL(), int64(root), int64(parent), int64(after), limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read children of job %d: %w", parent, err)
 	}
@@ -132,7 +135,8 @@ const (
 // oldest (jobs_tree), the stalled (jobs_stalled) and the running (jobs_running). It reads one page of results from
 // dead_jobs_tree and from each partition's history_tree. The last error is looked up only for the returned rows. It
 // takes no locks.
-var notableSQL = `WITH live AS MATERIALIZED (
+var notableSQL = sync.OnceValue(func() string {
+	return `WITH live AS MATERIALIZED (
 	(SELECT id FROM {s}.jobs ` + childrenInOrder + ` LIMIT $4)
 	UNION
 	(SELECT id FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 AND state = 'waiting' AND stalled_at IS NOT NULL
@@ -159,13 +163,14 @@ FROM (
 	ORDER BY rank, id LIMIT $3
 ) p ` + lastErrorJoin + `
 ORDER BY rank, id`
+})
 
 // NotableChildren lists the children of one parent in order of interest: dead, stalled, running, other waiting
 // finalizers, retrying after a failure, ready, scheduled, blocked and ended, each oldest first. limit is 1 to [MaxPage], or zero
 // for [DefaultPage]. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
 // and those that are stalled or running.
 func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {
-	out, err := pgdb.QueryStructs[NotableChild](ctx, s.db, notableSQL, int64(root), int64(parent), jobsql.PageSize(limit),
+	out, err := pgdb.QueryStructs[NotableChild](ctx, s.db, notableSQL(), int64(root), int64(parent), jobsql.PageSize(limit),
 		notableLive, notableRunning)
 	if err != nil {
 		return nil, fmt.Errorf("read notable children of job %d: %w", parent, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -152,7 +153,7 @@ func (x *explainer) deadChildren(root tree.ID, parents []int64, limit int32) []O
 // addStall completes o with the dead children of the given parents, and adds it.
 func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
 	o.Because, o.Jobs = BecauseStalled, x.deadChildren(x.job.RootID, pgdb.Bigints(parents), maxObstacleJobs)
-	if len(o.Jobs) > 0 && !x.queryRow([]any{&o.Cause, &o.Why}, causeSQL, int64(o.Jobs[0].ID)) {
+	if len(o.Jobs) > 0 && !x.queryRow([]any{&o.Cause, &o.Why}, causeSQL(), int64(o.Jobs[0].ID)) {
 		// The cause has been deleted. By dead_jobs_pkey.
 		x.queryRow([]any{&o.Cause, &o.Why}, `SELECT id, `+whyDeadSQL+` FROM {s}.dead_jobs d WHERE id = $1::bigint`, int64(o.Jobs[0].ID))
 	}
@@ -164,7 +165,8 @@ var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + jobsql.RedactText("d.e
 
 // causeSQL returns dead letter $1 (dead_jobs_pkey) or, if it failed fast, the nearest descendant that made it fail
 // (dead_jobs_tree). The search is breadth-first and ends with the first match. It takes no locks.
-var causeSQL = `WITH RECURSIVE below AS (
+var causeSQL = sync.OnceValue(func() string {
+	return `WITH RECURSIVE below AS (
 	SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE id = $1::bigint
 	UNION ALL
 	SELECT c.* FROM below b CROSS JOIN LATERAL (
@@ -174,3 +176,4 @@ var causeSQL = `WITH RECURSIVE below AS (
 )
 SELECT d.id, ` + whyDeadSQL + ` FROM (SELECT id FROM below WHERE reason <> 'fail_fast' LIMIT 1) cause
 CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = cause.id OFFSET 0) d`
+})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -48,7 +49,8 @@ type QueueRow struct {
 
 // queuesSQL scans jobs once, in parallel if the server allows it, and all dead-letter counts (one row per group). It
 // takes no locks.
-var queuesSQL = `WITH live AS (
+var queuesSQL = sync.OnceValue(func() string {
+	return `WITH live AS (
 	SELECT queue,
 		count(*) FILTER (WHERE state = 'ready' AND NOT held) AS ready,
 		count(*) FILTER (WHERE state = 'scheduled' AND NOT held AND run_at > now()) AS scheduled,
@@ -75,6 +77,7 @@ LEFT JOIN live ON live.queue = n.name
 LEFT JOIN dead ON dead.queue = n.name
 WHERE name > $2::text AND ($1::text = '' OR name = $1::text)
 ORDER BY name LIMIT $3::integer`
+})
 
 // QueueFilter selects the queues to list.
 type QueueFilter struct {
@@ -91,7 +94,7 @@ func (s *Store) Queues(ctx context.Context, f QueueFilter) ([]QueueRow, error) {
 	if err := cmp.Or(jobsql.CheckSearchTerm("queue", f.Name), jobsql.CheckSearchTerm("queue", f.After)); err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
-	out, err := pgdb.QueryAll(ctx, s.db, pgdb.AdHoc(), pgx.RowToStructByName[QueueRow], queuesSQL,
+	out, err := pgdb.QueryAll(ctx, s.db, pgdb.AdHoc(), pgx.RowToStructByName[QueueRow], queuesSQL(),
 		f.Name, f.After, int32(jobsql.PageSize(f.Limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)

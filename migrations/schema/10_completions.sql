@@ -116,7 +116,7 @@ BEGIN
     IF job.child_key IS NOT NULL THEN
       SELECT array_agg(DISTINCT queue) INTO woken FROM (
         SELECT queue FROM jobs WHERE coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = job.child_key
-          AND blocked_on IS NOT NULL AND num_nulls(closing) = 1
+          AND (blocked_on IS NOT NULL) AND num_nulls(closing) = 1
           AND coalesce(parent_id, 0) = job.parent_id OFFSET 0) d;
     END IF;
     OPEN change FOR UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id RETURNING pending, closing;

@@ -152,7 +152,8 @@ func (t Turns) Assign(runs []RestoredRun, restored []tree.ID) (out []RestoredRun
 //
 // The transaction has inserted or locked the jobs that could start. A run that had stopped also has jobs that wait for those, so the
 // statement can skip any that are locked. If an operator has held one of them, hold_below keeps that hold beyond the run's turn.
-var recordTurnsSQL = `WITH u AS (
+var recordTurnsSQL = sync.OnceValue(func() string {
+	return `WITH u AS (
 		SELECT * FROM unnest($1::bigint[], $2::text[], $3::boolean[], $4::timestamptz[], $5::text[], $6::bigint[])
 			AS u(root, name, waits, tick, cause, tree)
 	), known AS MATERIALIZED (
@@ -185,6 +186,7 @@ var recordTurnsSQL = `WITH u AS (
 		UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true
 		WHERE name = ANY (ARRAY(SELECT name FROM u WHERE waits)) AND removed_at IS NULL
 	) ` + suspendDeadlines
+})
 
 // RecordTurns writes the result of [Turns.Assign], after the jobs have been restored.
 func RecordTurns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, runs []RestoredRun) error {
@@ -192,7 +194,7 @@ func RecordTurns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, runs []RestoredRu
 		return nil
 	}
 	roots, names := keys(runs)
-	return db.ExecTx(ctx, tx, recordTurnsSQL, roots, names, pgdb.Column(runs, func(r RestoredRun) bool { return r.Waits }),
+	return db.ExecTx(ctx, tx, recordTurnsSQL(), roots, names, pgdb.Column(runs, func(r RestoredRun) bool { return r.Waits }),
 		pgdb.Column(runs, func(r RestoredRun) time.Time { return r.tick }), pgdb.Column(runs, func(r RestoredRun) string { return r.cause }),
 		pgdb.Column(runs, func(r RestoredRun) int64 { return int64(r.RootID) }))
 }

@@ -39,7 +39,7 @@ func TestKeptKeyHoldsAgainstEveryInsertUntilItExpires(t *testing.T) {
 		plan := storetest.PlanOf(t, node)
 		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 			out, err := in.InsertTx(t.Context(), tx, plan)
-			require.Equal(t, []enqueue.Inserted{want}, out, "%s: %v", name, err)
+			require.Equal(t, []store.Inserted{store.Inserted(want)}, out, "%s: %v", name, err)
 			return err
 		})
 		if enqueue.IsOneKeyed(plan) {

@@ -167,7 +167,10 @@ func finishFeatures(s site, k seeded) {
 	}
 	assert.Equal(t, k.RemoteJob, api.call(http.StatusOK, "POST /jobs", remoteJob, admin, "Idempotency-Key: k").ID.String())
 	api.call(http.StatusGone, "POST /workers/"+k.Worker+"/claim", `{"limit": 1}`, admin) // the migration has shut it out
-	s.coppice("reaper run")
+	eventually(t, "its job is rescued and due", func() bool {
+		s.coppice("reaper run")
+		return count(t, pool, `jobs WHERE id = `+k.RemoteJob+` AND state <> 'running' AND run_at <= now()`) == 1
+	})
 	worker := api.call(http.StatusOK, "POST /workers", remoteWorker, admin).Worker
 	claim := api.claim(worker, k.Admin)
 	assert.NotEqual(t, k.Claim, claim)

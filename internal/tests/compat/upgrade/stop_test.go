@@ -148,7 +148,7 @@ func (s stop) refuse() {
 	worker.stop(t)
 	require.NoError(t, os.WriteFile(end, nil, 0o600))
 	require.NoError(t, run.Wait())
-	server.call(http.StatusNoContent, "DELETE /workers/"+remote, "", bearer(token))
+	server.call(http.StatusOK, "DELETE /workers/"+remote, "", bearer(token))
 	server.stop()
 	s.next.coppice("migrate up")
 	out, _ := s.command(s.bin.coppice, "work", "--kind", "echo", "--", "cat").CombinedOutput()
