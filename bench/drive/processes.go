@@ -112,7 +112,7 @@ func (r *run) startProcess(ctx context.Context) (*workerProcess, error) {
 	}
 	cmd := exec.CommandContext(ctx, program, "run")
 	if external, ok := r.system.(ExternalWorker); ok {
-		cmd = runner.WorkerCommand(ctx)
+		cmd = external.WorkerCommand(ctx)
 	}
 	cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{writer}
 	in, err := cmd.StdinPipe()

@@ -39,9 +39,10 @@ CREATE TABLE coppice.jobs (
   -- How often its handler postponed it without using an attempt.
   snoozes integer NOT NULL DEFAULT 0,
   -- 0: the Work handler runs it. n: it has children, and the Finalize handler runs it for the nth time. A fan-out or a restored child starts a
-  -- new round.
+  -- new round. A blocked job and a signal step have round 1 too, since they wait like finalizers, with or without children.
   round integer NOT NULL DEFAULT 0,
-  -- How often it died by itself and was retried, since its insert or its last edit, snooze or fan-out. This finds jobs that always die.
+  -- How often it died and was retried, since its insert or its last edit, snooze or fan-out. Being stopped along with its tree does not count.
+  -- From 5 on, a retry must be forced.
   restores integer NOT NULL DEFAULT 0,
   -- It goes on although up to this many children are dead.
   tolerate_count integer NOT NULL DEFAULT 0,
@@ -55,15 +56,17 @@ CREATE TABLE coppice.jobs (
   held boolean NOT NULL DEFAULT false,
   -- An operator holds its whole subtree, so children that are added later are held too.
   hold_below boolean NOT NULL DEFAULT false,
-  -- It is ready, but its group, limit or tree has no capacity. Claims skip it until a row of marks unparks it.
+  -- It is ready, but its group, limit or tree has no capacity, so claims skip it. A job that frees capacity adds a row to the table marks, on
+  -- which a later claim unparks it.
   parked boolean NOT NULL DEFAULT false,
-  -- If running: others of its group may be parked behind it, so its end must write a mark. If parked: it waits for its group.
+  -- While it runs: others of its group may be parked behind it, so its end must add a row to marks. While it is parked, the column has
+  -- a second use: it waits for its group, and not for its limit.
   followed boolean NOT NULL DEFAULT false,
   -- A caller waits for its end, so the settle sends a notification.
   awaited boolean NOT NULL DEFAULT false,
   -- It is running, but was prefetched beyond its worker's free slots, and may not have begun.
   ahead boolean NOT NULL DEFAULT false,
-  -- The canary or the stop condition of the bulk retry in bulk_id counts its outcome.
+  -- The bulk retry in bulk_id watches its outcome, and stops if too many such jobs die again (07_bulks.sql).
   judged boolean NOT NULL DEFAULT false,
   -- scheduled (due later), ready (can be claimed), running, or waiting (for children, dependencies, needs or a signal).
   state text COLLATE "C" NOT NULL,
@@ -85,11 +88,12 @@ CREATE TABLE coppice.jobs (
   age_from timestamptz,
   -- Since when a dead child has held it up. It means something only while the job is waiting.
   stalled_at timestamptz,
-  -- When it was last unparked, by which a claim that has passed its place finds it.
+  -- When it was last unparked. A claim resumes its search of the queue where the last one ended, and finds such an earlier job by this time.
   unparked_at timestamptz,
   -- What is left of its subtree is cancelled then. NULL: never.
   deadline_at timestamptz,
-  -- If it is still open then, it dies, or is skipped with skip_on_timeout. NULL: it is sealed or blocked, or a signal step without a timeout.
+  -- If it still awaits more children or its signal then, it dies, or is skipped with skip_on_timeout. It is NULL in a sealed or blocked job,
+  -- and in a signal step without a timeout.
   seal_by timestamptz,
   -- The limit for one attempt. NULL: the worker's default for the kind. -1: none.
   timeout_ms bigint,
@@ -101,7 +105,7 @@ CREATE TABLE coppice.jobs (
   backoff_cap_ms bigint,
   -- How long its row of history is kept. NULL: as its queue says. 0: none is written.
   keep_ms bigint,
-  -- The bulk retry that last restored it, or that judges it with its parent. NULL: none.
+  -- The bulk retry that last restored it, or that restored its parent and watches it (see judged). NULL: none.
   bulk_id bigint,
   -- The round of its parent that gets its result. NULL: 1.
   parent_round integer,
@@ -124,10 +128,11 @@ CREATE TABLE coppice.jobs (
   child_key text COLLATE "C",
   -- Jobs of one group run one at a time, in order.
   group_key text COLLATE "C",
-  -- The row of limits that caps its concurrency and rate. A single space: only its tree has a limit.
+  -- The row of limits that caps its concurrency and rate. It is a single space if only its tree has a limit, because the fastest kind of
+  -- claim takes every job without a key.
   limit_key text COLLATE "C",
-  -- The once-only effects that have begun and not ended, with the marker coppice.once first if the whole job is once-only. A dead letter that
-  -- has any is undecided.
+  -- The names of its once-only effects that have begun and not ended, joined by ", ". If the whole job is once-only, the first is
+  -- coppice.once. A dead letter that has any is undecided: an operator must say whether that work has happened.
   effect text COLLATE "C",
   -- The open circuit breaker that postponed it. It means something only while the job is scheduled.
   circuit text COLLATE "C",
@@ -140,20 +145,22 @@ CREATE TABLE coppice.jobs (
   checkpoint json,
   -- The checkpoint at its last fan-out, from which a repeated round starts.
   round_checkpoint json,
-  -- The results of its completed once-only effects, by name, so that a later attempt does not repeat them.
+  -- The results of its completed once-only effects, by name, so that a later attempt does not repeat them. These are not a pipeline's steps.
   steps json,
   -- The handler's input, byte for byte, which jsonb would not keep. It may be encrypted.
   args json NOT NULL,
-  -- How many jobs of its tree may run at once. All jobs of such a tree have it, and the root's value applies. 0: the limit was removed.
+  -- How many jobs of its tree may run at once. The root's value applies, and the others have a copy so that an index can list them. 0: the
+  -- limit was removed. NULL, like the next two: the tree has never had one.
   tree_limit integer,
   -- Its depth in such a tree, where deeper jobs start first.
   tree_level integer,
   -- It is parked for its tree's limit, not for its group or limit_key.
   tree_parked boolean,
-  -- If blocked: the child_key of the one dependency that it watches. NULL: its last.
+  -- A blocked job is examined again when one chosen dependency ends, instead of at the end of each. This is that one's child_key. NULL: the
+  -- last in the list coppice.after of meta. Needs are in need_steps instead.
   waits_for text COLLATE "C",
-  -- After a lost attempt: how many such jobs may run on its worker, including itself, so that the one that kills workers is found. 0: it runs
-  -- alone. Ignored while lost is 0.
+  -- A job that keeps losing its worker is a suspect. Each rescue lowers this number of the suspects that may share its worker, itself
+  -- included, until the job that kills workers is found. 0: no other job at all may. It is no suspect if this is NULL, or lost is 0.
   max_suspects integer,
   -- True for a signal step that is skipped if no signal arrives by seal_by.
   skip_on_timeout boolean,
@@ -161,16 +168,18 @@ CREATE TABLE coppice.jobs (
   dedup_ms bigint,
   -- If its last fan-out skipped all its children as duplicates: a hash of their keys, which detects a handler that repeats that fan-out forever.
   skipped_hash bigint,
-  -- Set if the job is once-only: how long once_work remembers its completion, or 0 for a step or a row, which is remembered with its run.
+  -- Set if the job is once-only: how long once_work remembers its completion, or 0 for a pipeline's step or an item of its "each", which is
+  -- remembered with its run.
   once_ms bigint,
   -- The dedup key by which once_work knows it. Unlike dedup_key, it survives a retry and a rerun.
   once_key text COLLATE "C",
-  -- When an operator decided that its interrupted work had not happened, so that it may run again.
+  -- When an operator decided that its interrupted work had not happened, so that it may run again. Like the next column, it is a time because
+  -- it overrides only what once_work had recorded until then.
   once_decided_at timestamptz,
   -- When an operator asked to repeat it and the jobs below it, although their work had happened.
   once_repeat_at timestamptz,
-  -- What keeps it from starting. dependencies: its own or an ancestor's, or its needs. decryption: only its condition, whose result is encrypted.
-  -- NULL: it is not blocked. A blocked job is waiting and unsealed, and counts as a finalizer (round 1), since its children cannot make it ready.
+  -- What keeps it from starting. dependencies: its own or an ancestor's, or its needs. decryption: a process with the key must read the
+  -- encrypted result of its "if". NULL: it is not blocked. A blocked job is waiting and unsealed, so that its children cannot make it ready.
   blocked_on text COLLATE "C",
 
   -- A claim adds a second entry for its job. Pages left half empty take these without splitting; jobs_tree does the same.
