@@ -56,7 +56,7 @@ func (s *Status) NeedsAttention() bool { return s.needsAttention }
 
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters. Fields that do not apply are zero.
 type StatusProblem struct {
-	// Type is no_worker, unhandled_kind, encrypted_condition, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, failed_reload,
+	// Type is no_worker, unhandled_kind, encrypted_condition, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, failed_reload, wrong_file,
 	// different_files, lost_pause, undeclared_pipeline, dropped_ticks, undecided, blocked_steps, unmet_need, outdated_steps, possibly_outdated,
 	// missing_periods, slow_step, purge, purged_children, stalled_key, no_archive, postponed_purge or uneven_settings.
 	// docs/operations/monitoring.md defines them.

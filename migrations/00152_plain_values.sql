@@ -169,7 +169,7 @@ DROP TABLE "${COPPICE_SCHEMA:-coppice}".archived_jobs;
 -- Workers and schedules.
 
 -- A worker of an earlier release writes reads_inputs, and its scheduler writes needs_schema, so neither can work from here on.
-ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP reads_inputs, DROP checks_once;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP reads_inputs, DROP checks_once, ADD file_mistakes text[];
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP needs_schema, DROP outdated_program, DROP outdated_at;
 
 -- Release 0.5.0 may have left a step waiting for a period that never existed, because its schedule's expression has changed since.
@@ -749,6 +749,14 @@ BEGIN
   END IF;
   RETURN NULL;
 END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".is_true_result(value json) RETURNS boolean
+IMMUTABLE LANGUAGE sql AS
+-- +goose ENVSUB OFF
+$$ SELECT value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false|f|no|off)?( |\\\\[nrt])*")\\s*$' $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
 
@@ -1741,6 +1749,22 @@ BEGIN
     WHEN coalesce((w.failed).started_at, (w.failed).ended_at) > coalesce((w.done).started_at, (w.done).ended_at)
       AND (w.failed).ended_at > (w.done).ended_at THEN 'doubtful'
     ELSE 'completed' END AS standing OFFSET 0) x;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._went_on_without(dependent "${COPPICE_SCHEMA:-coppice}".period_steps, input "${COPPICE_SCHEMA:-coppice}".period_steps) RETURNS boolean
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  IF (SELECT kind = 'coppice.signal' FROM history WHERE id = dependent.job_id LIMIT 1)
+    AND (SELECT (strpos(meta::text, '"coppice.optional":') > 0) IS NOT TRUE FROM history WHERE id = input.job_id LIMIT 1) THEN
+    RETURN false;
+  END IF;
+  RETURN NOT dependent.by_operator AND (dependent.started_at <= input.started_at
+    OR least((SELECT age_from FROM history WHERE id = dependent.job_id LIMIT 1), dependent.ended_at)
+      < CASE WHEN input.by_operator OR EXISTS (SELECT FROM history WHERE id = input.job_id) THEN input.ended_at ELSE input.started_at END);
 END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd

@@ -268,11 +268,11 @@ groups:
           description: Run "coppice status" for the cause, and for the command that makes it up.
 
       - alert: CoppiceReloadFailed
-        expr: max by (database, schema, queue) (coppice_problems{type="failed_reload"}) > 0
+        expr: max by (database, schema, queue) (coppice_problems{type=~"failed_reload|wrong_file"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A worker of {{ $labels.queue }} has refused its new files
+          summary: A worker of {{ $labels.queue }} has refused its new files, or has a file with a mistake
           description: Run "coppice status" to see the errors. Correct the files, and reload again.
 
       - alert: CoppicePurgeResumesFinalizers

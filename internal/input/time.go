@@ -36,6 +36,10 @@ var (
 		return regexp.MustCompile(`^(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})` +
 			`(?:(?:T|_|,? )(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?([AP])M\b)? ?(.*)| UTC)?$`)
 	})
+	// hoursForm is how people write a range of hours. After a T, only an offset that no zone has is taken for one.
+	hoursForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`( \d\d?:\d\d ?- ?\d\d?|T\d\d:\d\d-(1[3-9]|2\d)):\d\d$`)
+	})
 	compactForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`) })
 	weekday     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]*,? `) })
 	dayFirst    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d{1,2})[ -]([A-Z]{3,9})[ -](\d{4})\b`) })
@@ -118,6 +122,11 @@ func absolute(text, s string) (at time.Time, err error) {
 		return at, invalid("time", text, "there is no such date or time of day")
 	}
 	offset, err := zoneOffset(text, m[9])
+	clock := time.Duration(hour)*time.Hour + time.Duration(minute)*time.Minute
+	if -offset > clock && hoursForm().MatchString(s) {
+		return at, ambiguous("time", text, "the part after the dash may be a second time or an offset; "+
+			"name two times separately, or for an offset, add the seconds, as in 2026-01-31T09:00:00-10:00")
+	}
 	return at.Add(-offset), err
 }
 

@@ -44,6 +44,7 @@ CREATE TABLE coppice.workers (
   files_changed_at     timestamptz, -- since when the files on disk differ from the loaded ones; NULL: they do not
   files_read_at        timestamptz, -- when its last finished reload began, by its own clock; NULL: it cannot reload
   refused_secret_names text[], -- the same as secret_names, for the files that it refused to load
+  file_mistakes        text[], -- the certain mistakes in the files that it has loaded, for the status; NULL: none
   CONSTRAINT workers_pkey PRIMARY KEY (id)
 ) WITH (fillfactor = 50);
 

@@ -3,7 +3,7 @@
 -- Reports whether a result is other than empty or false. Package control has the same pattern, for encrypted results.
 CREATE FUNCTION coppice.is_true_result(value json) RETURNS boolean
 IMMUTABLE LANGUAGE sql AS
-$$ SELECT value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$' $$;
+$$ SELECT value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false|f|no|off)?( |\\\\[nrt])*")\\s*$' $$;
 GRANT EXECUTE ON FUNCTION coppice.is_true_result TO PUBLIC;
 
 -- Reports whether any condition in a step's metadata has a result other than empty or false. It returns NULL if that depends on an

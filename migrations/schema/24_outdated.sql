@@ -11,10 +11,15 @@
 
 -- Reports whether a step began without the result of its input, although both ran in one tree. That happens when an
 -- optional input is retried. A start is the time of its transaction, so it alone does not prove the order. Nor does an end without
--- history, which is that of the commit. It uses history_id.
+-- history, which is that of the commit. A signal may arrive before a required input has ended, but the steps after it still wait for that.
+-- It uses history_id.
 CREATE FUNCTION coppice._went_on_without(dependent coppice.period_steps, input coppice.period_steps) RETURNS boolean
 LANGUAGE plpgsql AS
 $$ BEGIN
+  IF (SELECT kind = 'coppice.signal' FROM history WHERE id = dependent.job_id LIMIT 1)
+    AND (SELECT (strpos(meta::text, '"coppice.optional":') > 0) IS NOT TRUE FROM history WHERE id = input.job_id LIMIT 1) THEN
+    RETURN false;
+  END IF;
   RETURN NOT dependent.by_operator AND (dependent.started_at <= input.started_at
     OR least((SELECT age_from FROM history WHERE id = dependent.job_id LIMIT 1), dependent.ended_at)
       < CASE WHEN input.by_operator OR EXISTS (SELECT FROM history WHERE id = input.job_id) THEN input.ended_at ELSE input.started_at END);

@@ -101,7 +101,7 @@ func newProblemGroup(g summary.Group) ProblemGroup {
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
 type StatusProblem struct {
 	// Type is no_worker, unhandled_kind, encrypted_condition, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, missing_periods,
-	// failed_reload, different_files, lost_pause, undeclared_pipeline, blocked_steps, unmet_need, outdated_steps, slow_step, purge,
+	// failed_reload, wrong_file, different_files, lost_pause, undeclared_pipeline, blocked_steps, unmet_need, outdated_steps, slow_step, purge,
 	// purged_children, dropped_ticks, stalled_key, undecided, possibly_outdated, no_archive, postponed_purge or uneven_settings.
 	Type           string   `json:"type"`
 	NeedsAttention bool     `json:"needs_attention"`   // false while it may well pass by itself

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -200,9 +201,14 @@ func (s *Schedule) checkDays(dates, weekdays string) error {
 		return errors.New("with a step after * in one day field, some crons require both day fields to match and others either; " +
 			"restrict only one, or write the step as a range such as 1-31/2 to fire when either matches")
 	}
-	s.notes = append(s.notes, "It fires on days that match either the day of month or the day of week, not only on those that match both.")
+	s.notes = append(s.notes, eitherDayNote)
 	return nil
 }
+
+// MatchesEitherDay reports whether the expression restricts both day fields. It then fires on the days of each.
+func (s *Schedule) MatchesEitherDay() bool { return slices.Contains(s.notes, eitherDayNote) }
+
+const eitherDayNote = "It fires on days that match either the day of month or the day of week, not only on those that match both."
 
 // skipsMonths reports whether one of the months has none of the days of the month, in a common year.
 func (s *Schedule) skipsMonths() bool {

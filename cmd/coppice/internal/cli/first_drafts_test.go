@@ -3,8 +3,10 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,8 +21,7 @@ func TestAStrictCheckFailsOnWarningsAndShowsNeeds(t *testing.T) {
 	check := func(flags ...string) result {
 		return d.run(append([]string{"work", "--config", d.path(""), "--dry-run"}, flags...)...)
 	}
-	check().ok()
-	check("--strict").fails(1, "not for the newer run")
+	check().fails(2, "not for the newer run")
 
 	d.write("p.yaml", report+"{step: sync:load, latest: true}")
 	assert.Regexp(t, `p:sum for \S+ starts (\w+ \S+) 04:00 UTC, and waits for sync:load of \w+ \S+ 02:00 UTC`, check("--strict", "--show-needs").ok())
@@ -34,42 +35,81 @@ func TestAStrictCheckFailsOnWarningsAndShowsNeeds(t *testing.T) {
 	d.run("work", "--config", d.path(""), "--strict").fails(2, "requires --dry-run")
 }
 
-func TestARunWarnsOfResultsThatAreReadOtherwiseThanMeant(t *testing.T) {
+func TestAStepFailsIfItsResultCanBeReadInTwoWays(t *testing.T) {
+	t.Parallel()
+	var steps strings.Builder
+	add := func(use string, scripts map[string]string) {
+		for name, script := range scripts {
+			fmt.Fprintf(&steps, "  %s: {script: %q}\n  %[1]s_user: {%[3]s: %[1]s, script: cat}\n", name, script, use)
+		}
+	}
+	add("if", map[string]string{
+		"psql": "echo f", "word": "echo No", "switch": "echo off", "plain": "echo false", "one": "echo 1", "text": "echo false; echo done",
+		"count": "echo 0", "chatty": "echo checking; echo false",
+	})
+	add("each", map[string]string{
+		"regions": `echo '["eu",null,"us"]'`, "objects": `echo '{"id":7}'`, "quoted": `echo '"rome"'`, "quotes": `echo '"rome"'; echo '"oslo"'`,
+		"arrays": `echo '["eu",7]'; echo '["us",8]'`, "single": `echo '["eu",7]'`, "large": "head -c 300000 /dev/zero | tr '\\0' x",
+	})
+	d := newServedDir(t, "name: p\nsteps:\n"+steps.String())
+	d.insertRun()
+	d.run("work", "--config", d.path("p.yaml"), "--until-idle").fails(1, "")
+
+	keys := func(from string) string {
+		return d.column(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM {s}.` + from)
+	}
+	assert.Equal(t, "arrays chatty count large single", keys(`dead_jobs WHERE reason = 'bad_result'`))
+	assert.Equal(t, "plain_user psql_user switch_user word_user", keys(`history WHERE skipped`))
+	assert.Equal(t, "objects_user one_user quoted_user quotes_user regions_user text_user", keys(`history WHERE child_key ~ '_user' AND NOT skipped`))
+	assert.Contains(t, d.column(`SELECT error FROM {s}.dead_jobs WHERE child_key = 'count'`), "print only the word true or false")
+	assert.Equal(t, "oslo rome rome", d.column(`SELECT string_agg(args ->> 'line', ' ' ORDER BY args ->> 'line') FROM {s}.history WHERE kind ~ 'p:quote'`))
+}
+
+func TestWhoeverCanCorrectAMistakeIsRefused(t *testing.T) {
+	t.Parallel()
+	const text = "name: p\nparams: {day: {date: -1d}}\nsteps:\n  s: {script: echo $dya}\n"
+	d := newServedDir(t, text)
+	file := d.path("p.yaml")
+	for _, command := range [][]string{
+		{"work", "--config", file, "--dry-run"}, {"work", "--config", file, "--until-idle"}, {"run", file, "--yes"}, {"run", file, "--dry-run"},
+		{"tree", "insert", file, "--yes"}, {"schedule", "create", "copy", "--cron", "@daily", "--job", "@" + file},
+	} {
+		got := d.run(command...)
+		assert.NotZero(t, got.code, command)
+		assert.Contains(t, got.err, "p.yaml: line 4: steps.s: $dya is empty; did you mean $day?", command)
+	}
+	assert.Equal(t, "0", d.column(`SELECT (SELECT count(*) FROM {s}.jobs) + (SELECT count(*) FROM {s}.schedules)`))
+	d.run("run", file, "--env", "dya=1").ok()
+	d.write("p.yaml", strings.Replace(text, "$dya", "$day", 1))
+	d.run("run", file, "--new").ok()
+}
+
+func TestAnEarlySignalOutdatesNothing(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, `name: p
+params: {day: {date: -1d}}
 steps:
-  psql: {script: echo f}
-  chatty: {script: echo checking; echo false}
-  plain: {script: echo false}
-  list: {script: "echo '[\"eu\",7]'; echo '[\"us\",8]'"}
-  single: {script: "echo '[\"eu\",7]'"}
-  regions: {script: "echo '[\"eu\",null,\"us\"]'"}
-  objects: {script: "echo '{\"region\":\"eu\",\"id\":7}'"}
-  a: {if: psql, script: ":"}
-  b: {if: chatty, script: ":"}
-  c: {if: plain, script: ":"}
-  d: {each: list, script: ":"}
-  e: {each: single, script: ":"}
-  f: {each: regions, script: ":"}
-  g: {each: objects, script: ":"}
+  pre: {script: echo 1}
+  go: {wait_for: go, after: pre}
+  post: {script: echo 2, after: go}
 `)
-	root := d.insertRun()
 	d.serveFile()
-	shown := d.run("tree", "show", root)
-	text := shown.ok() + shown.err
-	assert.Contains(t, text, "line 3: steps.psql: the result looks false")
-	assert.Contains(t, text, "steps.chatty: the result looks false")
-	assert.Contains(t, text, "steps.list: each line is an array")
-	assert.Contains(t, text, "line 7: steps.single: the result is one array of different types")
-	assert.NotRegexp(t, `steps\.(plain|regions|objects)`, text)
-	assert.Equal(t, "1", d.column(`SELECT count(*) FROM {s}.history WHERE kind = 'p:g' AND args ->> 'region' = 'eu'`), "the remedy gives one row")
+	d.do("queue pause p")
+	d.do("schedule trigger p")
+	d.serveFile()
+	d.do("signal send %s --yes", d.column(`SELECT id FROM {s}.jobs WHERE child_key = 'go'`))
+	d.do("queue resume p")
+	d.serveFile()
+	assert.Equal(t, "completed", d.column(`SELECT state FROM {s}.periods`))
+	assert.NotContains(t, d.run("status", "--strict").ok(), "outdated")
 }
 
 func TestADateSelectsAllItsHoursHoweverItIsWritten(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, "name: p\nschedule: {cron: '@hourly', end: 2026-04-01}\nparams: {hour: {time: -1h}}\nsteps: {s: {script: x}}")
 	d.serveFile()
-	for period, want := range map[string]string{"2026-3-5": "24 ticks", "2026-03-05": "24 ticks", "2026-03-05T15": "1 tick "} {
+	assert.Contains(t, d.run("schedule", "backfill", "p", "--period", "2026-03-05 14:00-16:00", "--dry-run").err, "write a range as FIRST..LAST")
+	for period, want := range map[string]string{"2026-03-05 14:00..2026-03-05 16:00": "3 ticks", "2026-3-5": "24 ticks", "2026-03-05": "24 ticks", "2026-03-05T15": "1 tick "} {
 		got := d.run("schedule", "backfill", "p", "--period", period, "--dry-run")
 		assert.Contains(t, got.ok()+got.err, want, period)
 	}
@@ -105,4 +145,21 @@ func TestRunsThatPileUpBehindALaterPeriodAreAProblem(t *testing.T) {
 	status := d.run("status", "--strict")
 	assert.Equal(t, 1, status.code)
 	assert.Contains(t, status.out, `add "latest: true" to the need`)
+}
+
+func TestAFileWithTooManyColumnsIsNotReadAsOne(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "")
+	insert := func(columns int) result {
+		names := make([]string, columns)
+		for i := range names {
+			names[i] = fmt.Sprint("c", i)
+		}
+		d.write("wide.csv", strings.Join(names, ",")+"\n"+strings.Repeat("1,", columns-1)+"1\n")
+		return d.run("run", "--each", d.path("wide.csv"), "--dry-run", "--", "cat")
+	}
+	insert(16_384).ok()
+	got := insert(16_385)
+	assert.NotZero(t, got.code)
+	assert.Contains(t, got.err, "more than 16,384 cells")
 }

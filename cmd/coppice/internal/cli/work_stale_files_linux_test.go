@@ -16,7 +16,7 @@ import (
 func TestTheStatusReportsFilesThatAWorkerOrAScheduleHasNotTakenUp(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const first = "steps:\n  load: {script: ':'}\n"
+	const first = "steps:\n  load: {script: ':'}\n  approve: {wait_for: go}\n"
 	w := startReloading(t, newFixture(t))
 	w.deploy("sales", first)
 	w.run("schedule", "create", "yearly", "--cron", "@yearly", "--job", w.path("p/sales.yaml")).ok()
@@ -29,7 +29,7 @@ func TestTheStatusReportsFilesThatAWorkerOrAScheduleHasNotTakenUp(t *testing.T) 
 	awaitStatus("the files on disk have differed", true)
 	w.reload()
 	awaitStatus("the files on disk have differed", false)
-	awaitStatus("schedule yearly was created from an older file, and runs without sales:check", true)
+	awaitStatus("schedule yearly was created from an older file, and runs without sales:check;", true)
 	w.run("schedule", "update", "yearly", "--job", w.path("p/sales.yaml"), "--yes").ok()
 	awaitStatus("older file", false)
 }

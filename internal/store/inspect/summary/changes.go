@@ -42,7 +42,7 @@ func (p *Problem) related() (name string, actions []string) {
 	switch {
 	case slices.Contains([]string{MissingPeriods, DroppedTicks, SlowStep, BlockedSteps, UnmetNeed, OutdatedSteps, PossiblyOutdated}, p.Type):
 		// The last change is rarely their cause.
-	case slices.Contains([]string{FailedReload, DifferentFiles, LostPause, UndeclaredPipeline}, p.Type): // the cause is in a file
+	case slices.Contains([]string{FailedReload, WrongFile, DifferentFiles, LostPause, UndeclaredPipeline}, p.Type): // the cause is in a file
 	case p.Schedule != "":
 		return p.Schedule, []string{"schedule_create", "schedule_update", "schedule_resume", "schedule_trigger", "hold", "dead_letter"}
 	case p.Limit != "":

@@ -95,7 +95,8 @@ func (f *pipelineFindings) addProblems(problems []Problem) []Problem {
 			problems = append(problems, undeclared)
 		}
 	}
-	return slices.Concat(problems, reloadProblems(f.workers), notReloadedProblems(f.workers), pgdb.Column(f.oldCopies, oldCopy.problem))
+	return slices.Concat(problems, reloadProblems(f.workers), wrongFileProblems(f.workers), notReloadedProblems(f.workers),
+		pgdb.Column(f.oldCopies, oldCopy.problem))
 }
 
 // withdrawBackfill changes the advice on the missing periods of a pipeline that the running workers lack. If it was renamed, its

@@ -41,6 +41,7 @@ const (
 	PostponedPurge   = "postponed_purge"   // likewise
 
 	FailedReload       = "failed_reload"
+	WrongFile          = "wrong_file"
 	DifferentFiles     = "different_files"
 	UndeclaredPipeline = "undeclared_pipeline"
 	LostPause          = "lost_pause"
@@ -50,7 +51,7 @@ const (
 func ProblemTypes() []string {
 	return []string{
 		NoWorker, UnhandledKind, EncryptedCondition, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler,
-		FailedReload, DifferentFiles, LostPause, UndeclaredPipeline,
+		FailedReload, WrongFile, DifferentFiles, LostPause, UndeclaredPipeline,
 		BlockedSteps, UnmetNeed, OutdatedSteps, MissingPeriods, DroppedTicks, SlowStep, Purge, NoArchive,
 	}
 }
@@ -90,7 +91,7 @@ type Problem struct {
 // only at times.
 func (p Problem) isSerious() bool {
 	switch p.Type {
-	case MissingPeriods, DroppedTicks, OutdatedSteps, PurgedChildren, FailedReload:
+	case MissingPeriods, DroppedTicks, OutdatedSteps, PurgedChildren, FailedReload, WrongFile:
 		return p.NeedsAttention && !p.underRepair
 	case UnhandledKind:
 		return p.Wait > restartTime

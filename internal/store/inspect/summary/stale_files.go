@@ -45,12 +45,15 @@ type oldCopy struct {
 }
 
 // oldCopiesSQL reads the first entries of schedules_pkey. For each that an operator has made from a pipeline file, it scans workers.
+// A signal step has no kind of its own there, so its key counts.
 const oldCopiesSQL = `SELECT s.name, s.queues[1], k.kinds FROM (SELECT name, queues, kind, job FROM {s}.schedules
 		WHERE owner IS NULL AND removed_at IS NULL AND starts_with(kind, '` + params.RootKindPrefix + `')
 			AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 	CROSS JOIN LATERAL (SELECT array_agg(DISTINCT step) AS kinds FROM {s}.workers w CROSS JOIN unnest(w.kinds) AS step
 		WHERE w.expires_at > now() AND NOT w.stopping AND s.kind = ANY (w.kinds || w.finalizes)
-			AND starts_with('` + params.RootKindPrefix + `' || step, s.kind || ':') AND strpos(s.job::text, to_json(step)::text) = 0) k
+			AND starts_with('` + params.RootKindPrefix + `' || step, s.kind || ':') AND strpos(s.job::text, to_json(step)::text) = 0
+			AND NOT jsonb_path_exists(s.job::jsonb, '$.children[*] ? (@.key == $key && exists(@.wait_for))',
+				jsonb_build_object('key', substr(step, strpos(step, ':') + 1)))) k
 	WHERE k.kinds IS NOT NULL`
 
 func (c oldCopy) problem() Problem {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ type workerFiles struct {
 	FailingFor         time.Duration
 	ServesFolder       bool
 	ChangedFor         *time.Duration // since its files on disk have differed; nil: they do not
+	Mistakes           []string       // in its files, if the status covers them
 }
 
 // workerFilesSQL scans workers, without locks. It leaves out those that are dead or draining, whose files will soon be gone.
@@ -36,8 +38,9 @@ func workerFilesSQL() string {
 	return `SELECT id, host, pid, coalesce((SELECT min(queue) FROM unnest(queues) AS u(queue) WHERE ` + inQueues + `), ''),
 		pipelines, file_digests, ARRAY(SELECT ` + age("u.at") + ` FROM unnest(files_loaded_at) AS u(at)),
 		CASE WHEN $1::text[] IS NULL OR queues && $1::text[] THEN reload_errors END, ` + age("reload_failed_at") + `, serves_folder IS TRUE,
-		CASE WHEN files_changed_at IS NOT NULL THEN ` + age("files_changed_at") + ` END
-	FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND (pipelines IS NOT NULL OR reload_errors IS NOT NULL) ORDER BY id`
+		CASE WHEN files_changed_at IS NOT NULL THEN ` + age("files_changed_at") + ` END,
+		CASE WHEN $1::text[] IS NULL OR queues && $1::text[] THEN file_mistakes END
+	FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND num_nonnulls(pipelines, reload_errors, file_mistakes) > 0 ORDER BY id`
 }
 
 // workersOfCluster returns the records on all nodes that answer, or nil for a single server. A worker has its record on one node.
@@ -92,6 +95,25 @@ func reloadProblems(workers []workerFiles) (problems []Problem) {
 			Type: FailedReload, NeedsAttention: true, Queue: failed[0].Queue, Wait: wait, Count: Count{N: int64(len(failed))},
 			Text: describe(nameWorkers(failed)), anonymous: describe(human.Plural(len(failed), "worker")),
 			Command: []string{"worker", "reload"}, Workers: workerIDs(failed), Errors: failed[0].Errors,
+		})
+	}
+	return problems
+}
+
+// wrongFileProblems returns one problem for all workers whose files have the same mistakes.
+func wrongFileProblems(workers []workerFiles) (problems []Problem) {
+	byMistakes := map[string][]workerFiles{}
+	for _, w := range pgdb.Without(workers, func(w workerFiles) bool { return len(w.Mistakes) == 0 }) {
+		key := strings.Join(w.Mistakes, "\n")
+		byMistakes[key] = append(byMistakes[key], w)
+	}
+	for _, key := range slices.Sorted(maps.Keys(byMistakes)) {
+		wrong := byMistakes[key]
+		const text = "the files of %s have mistakes that give wrong results; correct them, and reload or restart"
+		problems = append(problems, Problem{
+			Type: WrongFile, NeedsAttention: true, Queue: wrong[0].Queue, Count: Count{N: int64(len(wrong))},
+			Text: fmt.Sprintf(text, nameWorkers(wrong)), anonymous: fmt.Sprintf(text, human.Plural(len(wrong), "worker")),
+			Command: []string{"worker", "list"}, Workers: workerIDs(wrong), Errors: wrong[0].Mistakes,
 		})
 	}
 	return problems

@@ -17,7 +17,7 @@ import (
 
 // falseResult matches the JSON of a result that is empty or false. The SQL function conditions_hold has the same pattern.
 var falseResult = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)^\s*(null|false|\[\s*\]|\{\s*\}|"( |\\[nrt])*(false)?( |\\[nrt])*")\s*$`)
+	return regexp.MustCompile(`(?i)^\s*(null|false|\[\s*\]|\{\s*\}|"( |\\[nrt])*(false|f|no|off)?( |\\[nrt])*")\s*$`)
 })
 
 const (

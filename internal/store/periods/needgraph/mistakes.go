@@ -26,9 +26,7 @@ func (l Link) Warning(now time.Time) string {
 	if l.Need.Previous {
 		return ""
 	}
-	timeless := l
-	timeless.Own = period.Timetable{Calendar: l.Own.Calendar}
-	timeless.Upstream = period.Timetable{Calendar: l.Upstream.Calendar}
+	timeless := l.withoutStartAndEnd()
 	if sample := timeless.firstMistake(sampleTime()); sample != "" {
 		return cmp.Or(timeless.firstMistake(l.upcoming(now)), sample)
 	}
@@ -36,6 +34,32 @@ func (l Link) Warning(now time.Time) string {
 		return cmp.Or(l.latestBeforeStart(now), l.latestAfterEnd(now))
 	}
 	return ""
+}
+
+// PassesOverNewerRun reports the one mistake of [Link.Warning] that gives wrong results without a sign: a need without offsets takes an
+// older copy, although a newer one is there.
+func (l Link) PassesOverNewerRun() bool {
+	if l.Need.Previous || l.Need.Latest {
+		return false
+	}
+	after := sampleTime()
+	for range sampledTicks {
+		w, ok := l.withoutStartAndEnd().waitAfter(after)
+		if !ok || w.hasOffsets() {
+			return false
+		}
+		if _, passes := w.passedOver(); passes {
+			return true
+		}
+		after = w.run.Tick
+	}
+	return false
+}
+
+func (l Link) withoutStartAndEnd() Link {
+	l.Own = period.Timetable{Calendar: l.Own.Calendar}
+	l.Upstream = period.Timetable{Calendar: l.Upstream.Calendar}
+	return l
 }
 
 func (l Link) firstMistake(after time.Time) string {
@@ -81,7 +105,7 @@ func (w wait) wrongDefault() string {
 //
 // Most needs pass over newer runs, and rightly: a report on yesterday does not need this morning's hours. It is a mistake only if the needed
 // run cannot have the period's data. That run then began before its own period was over, as a copy or a snapshot does, and before the end
-// of the period that waits, which has just ended.
+// of the period that waits, which has just ended. If the run has several dates, as with "since" and "day", the latest one tells that.
 func (w wait) passedOver() (time.Time, bool) {
 	latest, _ := w.Upstream.LastTicked(w.run.Tick) // a schedule that is only triggered has none
 	last := w.last()
@@ -90,7 +114,7 @@ func (w wait) passedOver() (time.Time, bool) {
 	}
 	end := w.Own.EndOf(w.run.Key)
 	isSnapshot := last.Tick.Before(w.Upstream.EndOf(last.Key)) && last.Tick.Before(end)
-	hasJustEnded := w.run.Tick.Sub(end) < day
+	hasJustEnded := w.run.Tick.Sub(w.Own.LatestEnd(w.run)) < day
 	return latest[0].Tick, isSnapshot && hasJustEnded
 }
 

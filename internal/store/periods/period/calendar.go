@@ -16,6 +16,7 @@ import (
 type Calendar struct {
 	cron  *cron.Schedule
 	param scheduletype.Param
+	all   []scheduletype.Param
 	kind  Kind
 	last  Period // the latest result of Of, from which the next tick's position follows
 }
@@ -23,7 +24,7 @@ type Calendar struct {
 // NewCalendar returns the calendar of a schedule whose params have been checked.
 func NewCalendar(c *cron.Schedule, declared []scheduletype.Param) *Calendar {
 	param, _ := params.Period(declared)
-	return &Calendar{cron: Ticks(c, declared), param: param, kind: KindOf(declared)}
+	return &Calendar{cron: Ticks(c, declared), param: param, all: declared, kind: KindOf(declared)}
 }
 
 // Ticks returns the ticks that an expression has in a schedule with these params. An hour that the clock skips has no value of a

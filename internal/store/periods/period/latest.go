@@ -30,6 +30,21 @@ func (c *Calendar) EndOf(k Key) time.Time {
 	return end
 }
 
+// LatestEnd is the latest [Calendar.EndOf] among the values that the date and time params have in the run of a tick.
+func (c *Calendar) LatestEnd(run Period) time.Time {
+	end := c.EndOf(run.Key)
+	for i, p := range c.all {
+		if !p.FromClock() {
+			continue
+		}
+		other := NewCalendar(c.cron, c.all[i:i+1])
+		if its := other.EndOf(other.At(run.Tick).Key); its.After(end) {
+			end = its
+		}
+	}
+	return end
+}
+
 // tickOfRun returns the time from which a run of a period looks back.
 //
 // That is the period's tick, so that a backfill needs what the night would have needed. The run's own tick counts if it is later and has

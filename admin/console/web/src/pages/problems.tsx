@@ -68,6 +68,7 @@ const icons: Record<string, IconNode> = {
   blocked_schedule: CalendarClock,
   no_scheduler: CalendarClock,
   failed_reload: FileX,
+  wrong_file: FileX,
   different_files: FileDiff,
   lost_pause: CirclePause,
   undeclared_pipeline: CalendarClock,
@@ -132,7 +133,7 @@ function NextSteps({ problem: { type, cause, queue, kind, limit, schedule, job, 
       </>
     );
   if (workers) return <Button href={href("/workers")}>Show workers</Button>;
-  if (type === "failed_reload") return null; // the reader may not list workers
+  if (type === "failed_reload" || type === "wrong_file") return null; // the reader may not list workers
   if (schedule && type === "missing_periods") return <Button href={scheduleLink(schedule)}>Show missing periods</Button>;
   if (job && type === "slow_step") return <Button href={href(`/jobs/${job}`)}>Show the step</Button>;
   if (schedule || type === "no_scheduler")

@@ -25,6 +25,9 @@ func readRun(path string, flags []string) (*Document, error) {
 }
 
 func runOf(file *pipelinefile.File, path string, flags []string) (*Document, error) {
+	if err := file.CheckWith(nil); err != nil {
+		return nil, err
+	}
 	given, err := params.ParseFlags(flags)
 	if err != nil {
 		return nil, err

@@ -125,6 +125,9 @@ func confirm(a *app.App, cmd *cobra.Command, r *localrun.Run, runsNothing bool) 
 	if r == nil {
 		return nil
 	}
+	if err := r.CheckWith(r.Env); err != nil {
+		return app.Usage(cmd, "%v", err)
+	}
 	for _, s := range r.Steps {
 		if rows, _ := r.Rows(s); len(rows) > 0 {
 			r.NoteRow(s, rows[0].Args, r.Values)

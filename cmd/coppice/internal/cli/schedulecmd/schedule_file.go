@@ -23,7 +23,10 @@ func (f *scheduleFlags) readPipeline(a *app.App, cmd *cobra.Command, path string
 	if f.kind+f.queue+f.args != "" {
 		return app.Usage(cmd, "--kind, --queue and --args cannot change a pipeline; edit %s instead", path)
 	}
-	if f.pipeline, err = pipelinefile.Read(path); err != nil {
+	if f.pipeline, err = pipelinefile.Read(path); err == nil {
+		err = f.pipeline.CheckWith(nil)
+	}
+	if err != nil {
 		return app.Usage(cmd, "--job: %v", err)
 	}
 	f.fileWarnings = f.pipeline.WarningsWith(nil)

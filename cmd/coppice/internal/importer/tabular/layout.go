@@ -37,6 +37,7 @@ type reading struct {
 	dialect
 	records []sampled // without the blank ones
 	failure error     // what ended the sample
+	tooWide bool      // that was a row with too many cells
 	header  int       // an index in records
 	single  bool      // the delimiter does not divide the file into columns
 	doubt   error     // why the header is not certain
@@ -122,6 +123,9 @@ func (t *Table) bestReading(ctx context.Context, candidates []byte, start int) (
 	if best != nil || err != nil {
 		return best, err
 	}
+	if i := slices.IndexFunc(readings, func(r *reading) bool { return r.tooWide && len(r.records) == 0 }); i >= 0 {
+		return nil, readings[i].failure
+	}
 	if best, err = t.sample(ctx, NoDelimiter, start); err != nil {
 		return nil, err
 	}
@@ -173,6 +177,7 @@ func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, e
 	for size, blank := 0, false; err == nil && len(r.records) < sampleRecords && (size < sampleBytes || len(r.records) < 3); {
 		var next record
 		if next, err = s.next(d); err != nil {
+			r.tooWide = len(next.cells) == maxColumns
 			break
 		}
 		if next.extent() > 0 {

@@ -122,10 +122,13 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) runner.
 			return nil, engine.Fatal(confidential(job, err))
 		}
 		result, err := programs.Handler(f.withFlags(*command))(withInputs(ctx, values.Inputs), job, kids)
-		if err == nil && !isRow(job) {
-			f.warnOfResult(ctx, s, job, result)
+		if err == nil {
+			err = checkResult(s, job, result)
 		}
-		return result, err
+		if err != nil {
+			return nil, err
+		}
+		return result, nil
 	}
 }
 

@@ -83,7 +83,7 @@ func rowsOf(result json.RawMessage) (rows []tabular.Row) {
 	var values []json.RawMessage
 	if json.Unmarshal(result, &values) != nil {
 		for line := range strings.Lines(placeholder.Text(result)) {
-			if strings.HasPrefix(line, `{"`) && json.Valid([]byte(line)) {
+			if (strings.HasPrefix(line, `{"`) || strings.HasPrefix(line, `"`)) && json.Valid([]byte(line)) { // as if it were the only line
 				values = append(values, encode(json.RawMessage(line)))
 			} else if strings.TrimSpace(line) != "" {
 				values = append(values, encode(strings.TrimRight(line, "\r\n")))

@@ -18,11 +18,11 @@ var (
 	endsWithArrayFilter = regexp.MustCompile(`\bjq [^'|\n]*'` + arrayPerItem + `'[^|>;&)\n]*\s*$`)
 )
 
-// warnOfArrayRows warns of the steps that certainly print an array for each of another step's rows.
-func (l *pipelineLoader) warnOfArrayRows() {
+// findArrayRows reports the steps that certainly print an array for each of another step's rows.
+func (l *pipelineLoader) findArrayRows() {
 	for _, s := range l.Steps {
 		if s.ListsRows && s.Each == nil && s.Kind.template.printsArrays() {
-			l.advisef(s.at, `this prints an array for each row, and if there is only one, "each" takes its elements for the rows; `+
+			l.mistakef(s.at, `this prints an array for each row, and if there is only one, "each" takes its elements for the rows; `+
 				`print an object for each row, as in jq -c '.[] | {region, id}'`)
 		}
 	}

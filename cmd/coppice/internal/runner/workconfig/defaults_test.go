@@ -73,8 +73,8 @@ func TestMistakesInDefaultsAndDescriptionsNameTheirLine(t *testing.T) {
 	const steps = "params: {day: x}\nsteps: {a: {command: [go], env: {B: b}, pass_env: SET}, b: {command: [go]}}\n"
 	p, err := parsePipeline(steps + "defaults: {env: {A: $day, B: c}}")
 	require.NoError(t, err)
-	require.Len(t, p.Warnings, 1)
-	assert.Contains(t, p.Warnings[0], "line 3: defaults.env.A: no shell reads this")
+	require.Len(t, p.MistakesWith(nil), 1)
+	require.ErrorContains(t, p.CheckWith(nil), "line 3: defaults.env.A: no shell reads this")
 	_, err = LoadPipeline(writePipeline(t, steps+"defaults: {pass_env: UNSET}"), func(name string) string { return strings.TrimPrefix(name, "UNSET") })
 	assert.ErrorContains(t, err, "line 3: defaults.pass_env: ")
 }

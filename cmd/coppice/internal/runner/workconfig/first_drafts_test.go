@@ -22,15 +22,10 @@ func TestMistakesOfAFirstDraftGetAWarningThatAsksNoQuestion(t *testing.T) {
 		berlin    = "zone: Europe/Berlin\n"
 	)
 	for _, c := range []struct{ step, top, want string }{
-		{"{command: [test, -f, x]}" + dependent, "", `line 3: steps.s: this prints nothing, so the steps with "if: s" never run`},
-		{"{script: '[[ -s x ]] && grep -q a x'}" + dependent, "", "this prints nothing"},
-		{"{command: [sh, -c, test -f x]}" + dependent, "", "this prints nothing"},
 		{"{script: 'if test -f x; then echo true; else echo false; fi'}" + dependent, "", ""},
 		{"{command: [grep, a, x]}" + dependent, "", ""},
 		{"{command: [test, -f, x]}", "", ""},
 
-		{`{command: [jq, -c, '.shops[] | [.region, .id]', f]}` + rows, "", "line 3: steps.s: this prints an array for each row"},
-		{`{script: "./list | jq -c '.[] | select(.open) | [.region, .id]'"}` + rows, "", "this prints an array for each row"},
 		{`{script: "jq -c '.[] | {region, id}' f"}` + rows, "", ""},
 		{`{script: "jq -c '[.[] | [.region, .id]]' f"}` + rows, "", ""},
 		{`{script: "jq -r '.[] | [.region, .id] | @tsv' f"}` + rows, "", ""},
@@ -51,6 +46,9 @@ func TestMistakesOfAFirstDraftGetAWarningThatAsksNoQuestion(t *testing.T) {
 		{"{script: x}", "schedule: '* * * * *'\nparams: {p: {time: -1m}}", ""},
 		{"{script: x, needs: {step: o:load, from: -1m}}", "params: {p: {date: -1d}}", "line 3: steps.s.needs.step: -1m counts minutes"},
 
+		{"{script: x}", "schedule: 0 10 1-7 * MON", "line 4: schedule: this fires on days that match either"},
+		{"{script: x}", "schedule: 0 10 1-7 * *", ""},
+
 		{"{script: x}", berlin + "schedule: '0 */6 * * *'\nparams: {p: {time: -6h}}", "two ticks are 7h apart, and -6h leaves 1h in no run"},
 		{"{script: x}", berlin + "schedule: '0 * * * *'\nparams: {p: {time: -1h}}", ""},
 		{"{script: x}", berlin + "schedule: '0 3 * * *'\nparams: {p: {time: -1d}}", ""},
@@ -60,7 +58,7 @@ func TestMistakesOfAFirstDraftGetAWarningThatAsksNoQuestion(t *testing.T) {
 		require.NoError(t, err, c)
 		assert.False(t, p.AsksWith(nil), c)
 		if c.want == "" {
-			assert.Empty(t, p.Warnings, c)
+			assert.Empty(t, remarksOf(p), c)
 		} else if assert.Len(t, p.Warnings, 1, c) {
 			assert.Contains(t, p.Warnings[0], c.want)
 		}
@@ -81,26 +79,15 @@ func TestAMachineThatRunsAFileWarnsOfBrokenScriptsAndPlainSecrets(t *testing.T) 
 	assert.False(t, p.AsksWith(nil))
 }
 
-func TestTheRemediesOfAWarningAboutPeriodsWork(t *testing.T) {
+func TestLatestTakesNeitherOffsetsNorPrevious(t *testing.T) {
 	t.Parallel()
-	warnings := func(need string) string {
-		sync, err := parsePipeline("name: sync\nschedule: 0 2 * * *\nsteps: {load: {script: x}}")
-		require.NoError(t, err)
-		report, err := parsePipeline("name: report\nschedule: 0 4 * * *\nparams: {day: {date: -1d}}\nsteps:\n  sum: {script: x, needs: " + need + "}")
-		require.NoError(t, err)
-		require.NoError(t, CheckNeeds([]*Pipeline{sync, report}))
-		return strings.Join(report.Warnings, "\n")
-	}
-	assert.Regexp(t, `line 5: steps.sum.needs: report for .* and not for the newer run of .* add "latest: true" to the need`, warnings("sync:load"))
-	assert.Empty(t, warnings("{step: sync:load, latest: true}"))
-	assert.Empty(t, warnings("{step: sync:load, from: 0d}"))
 	for _, need := range []string{"{step: sync:load, latest: true, from: -1d}", "{step: previous, latest: true}", "{latest: true}"} {
 		_, err := parsePipeline("name: n\nsteps: {s: {script: x, needs: " + need + "}}")
 		assert.Error(t, err, need)
 	}
 }
 
-// checkTogether returns the warnings of files that are served together, and what their next runs wait for, on Wednesday, March 4, 2026.
+// checkTogether returns the mistakes and warnings of files that are served together, and what their next runs wait for, on Wednesday, March 4, 2026.
 func checkTogether(t *testing.T, texts ...string) (warnings, waits string) {
 	t.Helper()
 	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
@@ -112,7 +99,7 @@ func checkTogether(t *testing.T, texts ...string) (warnings, waits string) {
 	}
 	require.NoError(t, checkNeedsAt(now, pipelines, nil))
 	for _, p := range pipelines {
-		warnings += strings.Join(p.Warnings, "\n")
+		warnings += strings.Join(remarksOf(p), "\n")
 	}
 	return warnings, strings.Join(DescribeNextWaits(pipelines, now), "\n")
 }
@@ -153,7 +140,7 @@ func TestAFirstDraftIsRightOrTheCheckSaysWhyNot(t *testing.T) {
 		{
 			folder:  "transplant-list",
 			waits:   "7 runs of warehouse:patients, from Mon 2026-03-02 04:40 PST to Sun 2026-03-08 04:40 PDT",
-			warning: `line 9: .* not for the newer run of Mon 2026-03-09 04:40 PDT; .* such as \{date: -1d\}; .* add "latest: true"`,
+			warning: `^error: .* not for the newer run of Mon 2026-03-09 04:40 PDT; .* such as \{date: -1d\}; .* add "latest: true"`,
 			remedies: []remedy{
 				{
 					"[warehouse:patients, warehouse:transactions]", "[{step: warehouse:patients, latest: true}, {step: warehouse:transactions, latest: true}]",

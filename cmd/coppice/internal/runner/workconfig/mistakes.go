@@ -57,7 +57,7 @@ func (r review) check(values *commandValues) {
 	for _, env := range present(values.defaultEnv, values.env) {
 		_ = env.entries(func(name, entry value) error { // it has been read before
 			r.config.noteSetting(name.node.Value, setting{r.positionOf(name), &entry.node.Value})
-			r.filledText(entry, entry.node.Value)
+			r.filledText(entry, entry.node.Value, readLater.MatchString(name.node.Value) || hasSpace(entry.node.Value))
 			if !readLater.MatchString(name.node.Value) {
 				r.workersVariables(entry, entry.node.Value)
 			}
@@ -66,10 +66,12 @@ func (r review) check(values *commandValues) {
 	}
 }
 
+func hasSpace(text string) bool { return strings.ContainsAny(text, " \t\n") }
+
 // filledText checks a value of "env" or "each", in which only the placeholders of params are replaced.
-func (r review) filledText(v value, text string) {
+func (r review) filledText(v value, text string, mayBeCode bool) {
 	r.resultsInBraces(v, text)
-	r.variablesWithoutShell(v, text)
+	r.variablesWithoutShell(v, text, !mayBeCode)
 	for _, match := range bracedName.FindAllStringSubmatch(text, -1) {
 		name := match[2]
 		isMeant := r.isParam(name) && !strings.Contains(match[0], " ")
@@ -166,8 +168,10 @@ func (r review) arguments(v value, args []string, sample placeholder.Values) {
 		r.resultsInBraces(v, line)
 	}
 	if strings.Contains(line, "$") && args[0] != "envsubst" && !placeholder.HasScript(args) {
-		r.variablesWithoutShell(v, line)
-		r.workersVariables(v, strings.Join(withoutCode(args), " "))
+		plain := strings.Join(withoutCode(args), " ")
+		r.variablesWithoutShell(v, plain, true)
+		r.variablesWithoutShell(v, line, false) // it repeats none of the mistakes
+		r.workersVariables(v, plain)
 	}
 	for i := 1; i < len(args)-1; i++ {
 		isOperand := strings.HasPrefix(args[i-1], "-") && len(args[i]) == 1 // as in cut -d '|'
@@ -209,13 +213,13 @@ func (r review) calledFile(v value, words []string, caller *shellscript.Facts) {
 	}
 }
 
-// variablesWithoutShell warns of $NAME for a param or a dependency, in a text that no shell reads.
-func (r review) variablesWithoutShell(v value, text string) {
+// variablesWithoutShell reports $NAME for a param or a dependency, in a text that no shell reads. isPlain: nor does another language.
+func (r review) variablesWithoutShell(v value, text string, isPlain bool) {
 	for _, match := range dollarName.FindAllStringSubmatch(text, -1) {
 		if name := match[1]; r.isParam(name) {
-			r.config.warnf(r.positionOf(v), "no shell reads this, so $%s stays text; for the param, write {%[1]s}", name)
+			r.config.reportf(isPlain, r.positionOf(v), "no shell reads this, so $%s stays text; for the param, write {%[1]s}", name)
 		} else if step := r.stepNamed(name); slices.Contains(r.after, step) && isVariableName(name) {
-			r.config.warnf(r.positionOf(v), "no shell reads this, so $%s stays text; %s", name, r.howToRead(step))
+			r.config.reportf(isPlain, r.positionOf(v), "no shell reads this, so $%s stays text; %s", name, r.howToRead(step))
 		}
 	}
 }
@@ -282,8 +286,12 @@ func (r review) shellCode(v value) *shellscript.Facts {
 			continue
 		}
 		seen[read.Word] = true
-		if problem := r.whyEmpty(read, v.node.Value, facts.Sources); problem != "" {
-			put(&r.config.unset, r.config.warnf(r.positionIn(v, read.Line), "%s", problem), read.Name)
+		problem, isCertain := r.whyEmpty(read, v.node.Value, facts.Sources)
+		switch at := r.positionIn(v, read.Line); {
+		case isCertain:
+			r.config.addMistake(at, problem, Mistake{key: read.Word, variable: read.Name})
+		case problem != "":
+			put(&r.config.unset, r.config.warnf(at, "%s", problem), read.Name)
 		}
 	}
 	return facts
@@ -309,23 +317,25 @@ func (r review) stepNamed(name string) (step string) {
 }
 
 // whyEmpty describes an unset variable that resembles a step, a param or a row. Any other may come from the environment of a worker.
-func (r review) whyEmpty(read shellscript.Read, script string, sources bool) string {
+// So may one in capitals, and a script that sources a file may get any from there. Apart from those, the mistake is certain.
+func (r review) whyEmpty(read shellscript.Read, script string, sources bool) (problem string, isCertain bool) {
+	isUpper := read.Name == strings.ToUpper(read.Name) // as the variables of a worker usually are
+	isCertain = !isUpper && !sources
 	for word := read.Word; len(word) > len(read.Name); word = word[:max(0, strings.LastIndexAny(word, ".-"))] {
 		if step := r.stepNamed(word); step != "" {
-			return "the shell ends the name in $" + word + " after $" + read.Name + "; " + r.howToRead(step)
+			return "the shell ends the name in $" + word + " after $" + read.Name + "; " + r.howToRead(step), isCertain && !read.HasDefault
 		}
 	}
 	if read.HasDefault || !isVariableName(read.Name) {
-		return ""
+		return "", false
 	}
 	empty := "$" + read.Name + " is empty; "
 	if step := r.stepNamed(read.Name); step != "" {
-		return empty + r.howToRead(step)
+		return empty + r.howToRead(step), isCertain
 	}
 	if sources || shellscript.IsBuiltIn(read.Name) {
-		return ""
+		return "", false
 	}
-	isUpper := read.Name == strings.ToUpper(read.Name) // as the variables of a worker usually are
 	names := r.paramNames()
 	if r.template.script != "" {
 		for _, step := range r.after {
@@ -334,16 +344,16 @@ func (r review) whyEmpty(read shellscript.Read, script string, sources bool) str
 	}
 	for _, name := range names {
 		if rest, ok := strings.CutPrefix(read.Name, name+"_"); ok && !isUpper {
-			return empty + "did you mean ${" + name + "}_" + rest + "?"
+			return empty + "did you mean ${" + name + "}_" + rest + "?", isCertain
 		}
 	}
 	if meant := resembling(read.Name, names); isVariableName(meant) && (!isUpper || !expands(script, meant)) {
-		return empty + "did you mean $" + meant + "?"
+		return empty + "did you mean $" + meant + "?", isCertain
 	}
 	if r.hasRows && script == r.template.script && !isUpper && !usesArgument.MatchString(script) {
-		return empty + `a script gets its row as "$1", which is a JSON object if the row has several columns`
+		return empty + `a script gets its row as "$1", which is a JSON object if the row has several columns`, false
 	}
-	return ""
+	return "", false
 }
 
 // howToRead says how the command can get the result of a step.

@@ -57,9 +57,12 @@ func warnOfPeriods(pipelines []*Pipeline, now time.Time) {
 		if isSound[key] || len(p.Warnings) > maxWarnings {
 			return
 		}
-		if text := link.Warning(now); text != "" {
+		switch text := link.Warning(now); {
+		case text != "" && link.PassesOverNewerRun():
+			p.addMistake(at, text, Mistake{key: link.Need.Schedule})
+		case text != "":
 			p.advisef(at, "%s", text)
-		} else if !link.DependsOnOtherNeeds() {
+		case !link.DependsOnOtherNeeds():
 			isSound[key] = true
 		}
 	})

@@ -16,8 +16,8 @@ func (l *pipelineLoader) checkOnce(s *Step, v value) {
 		return
 	}
 	if ticks := l.timetable(); ticks.Calendar != nil && sharesValues(ticks.Calendar) {
-		l.Mistakes = append(l.Mistakes, v.errorf(`several ticks have the same %[1]s, so "once" stops the step in all but the first of them; `+
-			`use a cron with one tick for each %[1]s, or make that param a time, as in "%[1]s: {time: 0h}"`, ticks.Param()))
+		l.mistakef(l.positionOf(v), `several ticks have the same %[1]s, so "once" stops the step in all but the first of them; `+
+			`use a cron with one tick for each %[1]s, or make that param a time, as in "%[1]s: {time: 0h}"`, ticks.Param())
 	}
 }
 

@@ -38,9 +38,6 @@ type Pipeline struct {
 	Steps     []*Step              // in the order of the file
 	OnFailure *Step                // may be nil
 
-	// Mistakes fail the check of the file. They do not keep a worker from starting, because the pipeline may be in service.
-	Mistakes []error
-
 	Description string // may be empty
 	Path        string // of the file; absolute
 	Digest      string // of its text, apart from the name and line endings
@@ -107,6 +104,9 @@ func LoadPipeline(path string, getenv func(name string) string) (*Pipeline, erro
 	secrets.Add(l.SecretsIn(getenv)...)
 	for i, warning := range l.Warnings {
 		l.Warnings[i] = secrets.Mask(warning)
+	}
+	for i, m := range l.mistakes {
+		l.mistakes[i].Problem = secrets.Mask(m.Problem)
 	}
 	return l.Pipeline, secrets.MaskError(err)
 }
@@ -213,8 +213,8 @@ func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
 		return root.errorf(`"steps" must have at least one step`)
 	}
 	if list.orNil() == nil {
-		l.warnOfSilentConditions()
-		l.warnOfArrayRows()
+		l.findSilentConditions()
+		l.findArrayRows()
 		l.warnOfTimes(time.Now())
 	}
 	return list.orNil()

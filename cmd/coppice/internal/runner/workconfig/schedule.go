@@ -63,6 +63,11 @@ func (l *pipelineLoader) readSchedule(v value) error {
 		at, _ := v.field("cron")
 		return at.wrap(err)
 	}
+	if ticks.MatchesEitherDay() {
+		at, _ := v.field("cron")
+		l.advisef(l.positionOf(at), "this fires on days that match either the day of month or the day of week, not only on those that match both; "+
+			`for a day such as the first Monday, fire on the weekday, and test the date in a step that the others name in "if"`)
+	}
 	if s.Start, err = fixedTime(start, ticks.Location(), false); err != nil {
 		return err
 	}

@@ -12,11 +12,11 @@ import (
 // In a shell, "if" takes an exit code, but here it takes a result. A step that only runs "test -f x" prints nothing if the file is there,
 // so the steps that depend on it are skipped. If the file is missing, it fails. They never run.
 
-// warnOfSilentConditions warns of the conditions that can answer only by their exit codes.
-func (l *pipelineLoader) warnOfSilentConditions() {
+// findSilentConditions reports the conditions that can answer only by their exit codes.
+func (l *pipelineLoader) findSilentConditions() {
 	for _, s := range l.Steps {
 		if c := l.Step(s.If); c != nil && c.Each == nil && l.onlyTests(&c.Kind.template) {
-			l.advisef(c.at, `this prints nothing, so the steps with "if: %s" never run: a condition is a result, and not an exit code; `+
+			l.mistakef(c.at, `this prints nothing, so the steps with "if: %s" never run: a condition is a result, and not an exit code; `+
 				`write script: if TEST; then echo true; else echo false; fi`, c.Name)
 		}
 	}

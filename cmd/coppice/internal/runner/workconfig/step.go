@@ -175,7 +175,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	r.check(&command)
 	if s.Each != nil {
 		at, _ := v.field("each")
-		r.filledText(at, s.Each.name+strings.Join(s.Each.List, " "))
+		r.filledText(at, s.Each.name+strings.Join(s.Each.List, " "), slices.ContainsFunc(s.Each.List, hasSpace)) // a row may be a line of code
 	}
 	return command.work().wrap(l.findResults(s))
 }

@@ -32,6 +32,8 @@ type warningState struct {
 	silent map[int]bool         // the places in Warnings of those that ask no question
 	unset  map[string]string    // for a warning about an empty variable, the variable's name
 	setAt  map[string][]setting // where the file sets each variable
+
+	mistakes []Mistake
 }
 
 // setting is a place where the file gives a variable its value.

@@ -13,13 +13,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// warningsOf returns the warnings about a step whose fields begin on line 6.
+// warningsOf returns the warnings and the mistakes of a step whose fields begin on line 6.
 func warningsOf(t *testing.T, fields, top string, env ...string) []string {
 	t.Helper()
 	const others = "steps:\n  total: {script: x}\n  1_extract: {script: x}\n  list-shops: {script: x}\n  s:\n    "
 	p, err := parsePipeline(others + strings.ReplaceAll(fields, "\n", "\r\n    ") + "\n" + top)
 	require.NoError(t, err, fields)
-	return p.WarningsWith(env)
+	warnings := p.WarningsWith(env)
+	for _, m := range p.MistakesWith(env) {
+		warnings = append(warnings, m.Error())
+	}
+	return warnings
 }
 
 func TestLikelyMistakesGetOneWarningWithTheirLine(t *testing.T) {

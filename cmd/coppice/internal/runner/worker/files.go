@@ -20,6 +20,9 @@ type setup struct {
 	slots     map[string]int       // the concurrency that pipelines give their queues
 	only      []string             // the kinds that --kind selects; nil: all
 
+	mistakes map[string][]workconfig.Mistake // by the same names as versions
+	leftOut  []string                        // the pipelines that it lacks because of those
+
 	// These are for comparing setups at a reload.
 	versions     map[string]fileVersion // of each file, by the name of its pipeline or else by its path
 	hashes       map[string]fileVersion // by path, from before the files were read

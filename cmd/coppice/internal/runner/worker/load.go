@@ -65,11 +65,19 @@ func (l *Loading) mask(secrets *secret.Masker) {
 	for i, warning := range l.warnings {
 		l.warnings[i] = secrets.Mask(warning)
 	}
+	for _, mistakes := range l.mistakes {
+		for i, m := range mistakes {
+			mistakes[i].Problem = secrets.Mask(m.Problem)
+		}
+	}
 }
 
 func (f *Options) newLoading() *Loading {
 	return &Loading{
-		setup: &setup{Config: &workconfig.Config{}, slots: map[string]int{}, versions: map[string]fileVersion{}, emptyFolders: map[string]bool{}},
+		setup: &setup{
+			Config: &workconfig.Config{}, slots: map[string]int{}, mistakes: map[string][]workconfig.Mistake{},
+			versions: map[string]fileVersion{}, emptyFolders: map[string]bool{},
+		},
 		flags: f, machine: workconfig.Machine{Env: f.Getenv, ResolvesLinks: f.Reload}, missing: map[string][]string{},
 	}
 }
@@ -102,6 +110,7 @@ func (f *Options) load(old *setup, secrets *secret.Masker, last *reading) (*setu
 	l := f.read(secrets)
 	last.secrets = namesOf(l.declared)
 	l.checkReplaces(old)
+	l.refuseNewMistakes(old)
 	if len(l.errs) > 0 {
 		return nil, errors.New(strings.Join(l.ErrorLines(), "\n"))
 	}
@@ -183,17 +192,14 @@ func (l *Loading) selectKinds() {
 func (l *Loading) share(shared *program.Command) {
 	for _, file := range l.configs {
 		l.warnings = append(l.warnings, file.WarningsWith(shared.Env)...)
+		if mistakes := file.MistakesWith(shared.Env); len(mistakes) > 0 {
+			l.noteMistakes(mistakes[0].File, mistakes)
+		}
 		l.secretVariables = append(l.secretVariables, file.SecretVariables(shared.Env)...)
 	}
 	for _, file := range l.pipelines {
 		l.warnings = append(l.warnings, file.WarningsWith(shared.Env)...)
-		for _, mistake := range file.Mistakes {
-			if l.flags.DryRun {
-				l.fail(file.Path, mistake)
-			} else {
-				l.warnings = append(l.warnings, fmt.Sprintf("%s: %v", file.Path, mistake))
-			}
-		}
+		l.noteMistakes(file.Name, file.MistakesWith(shared.Env))
 		l.secretVariables = append(l.secretVariables, file.SecretVariables(shared.Env)...)
 		file.Env = shared.Env
 		file.FatalCodes = shared.FatalCodes

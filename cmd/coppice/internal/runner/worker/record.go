@@ -42,6 +42,7 @@ type fileRecord struct {
 	loadedAt      map[[2]string]time.Time // by pipeline and digest
 	reading       reading                 // of the last reload that has ended
 	errors        []string
+	mistakes      []string
 	failedAt      time.Time
 	changedOnDisk bool
 	changed       chan struct{} // nil until keep runs
@@ -66,7 +67,7 @@ func (r *fileRecord) reloadEnded(last reading, err error) {
 		if r.errors == nil {
 			r.failedAt = time.Now()
 		}
-		r.errors = storedErrors(err)
+		r.errors = storedErrors(strings.Split(strings.TrimSpace(err.Error()), "\n"))
 	}
 	r.signal()
 }
@@ -93,6 +94,7 @@ func (r *fileRecord) loaded(config *setup) {
 		r.loadedAt[key] = at
 	}
 	r.errors = nil
+	r.mistakes = storedErrors(config.mistakeLines())
 	r.changedOnDisk = false
 	r.signal()
 }
@@ -107,8 +109,7 @@ func (r *fileRecord) setChangedOnDisk(changed bool) {
 	}
 }
 
-func storedErrors(err error) []string {
-	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
+func storedErrors(lines []string) []string {
 	if more := len(lines) - maxReloadErrors; more > 1 {
 		lines = append(lines[:maxReloadErrors], "and "+human.Count(more)+" more in the worker's log")
 	}
@@ -183,6 +184,7 @@ func (r *fileRecord) snapshot() (*schedules.Load, lease.Files) {
 	defer r.mu.Unlock()
 	record := lease.Files{
 		ReadAt: r.reading.began, ReloadErrors: r.errors, Secrets: r.secrets, ServesFolder: r.servesFolder, ChangedOnDisk: r.changedOnDisk,
+		Mistakes: r.mistakes,
 	}
 	if r.errors != nil {
 		record.RefusedSecrets = r.reading.secrets

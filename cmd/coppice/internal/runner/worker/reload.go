@@ -143,6 +143,7 @@ func (r *workRun) switchTo(ctx context.Context, next *setup) error {
 	if err == nil {
 		r.adopt(next, &config)
 		r.warnOfDataLeftBehind(ctx, db, old, next)
+		r.printMistakes(next)
 	}
 	// This deletes the limits that the files no longer have or, after an error, restores the old ones. watchPipelines tries again.
 	if r.limitsSet {

@@ -99,7 +99,8 @@ func Run(ctx context.Context, l *Loading, connect func(context.Context) (*Databa
 	r.addConditionHook(config)
 	r.probes.worker.Store(r.service.Worker())
 	if f.UntilIdle {
-		return r.runUntilIdle(ctx, f.DueWithin)
+		summary, err := r.runUntilIdle(ctx, f.DueWithin)
+		return summary, cmp.Or(err, r.config.Load().checkNoneLeftOut())
 	}
 	return nil, r.run(ctx, "; press Ctrl-C to stop", func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
@@ -183,6 +184,9 @@ func (r *workRun) newService(ctx context.Context, config *setup) error {
 		return err
 	}
 	defer cluster.Close(pgdb.Of(st)) // the service has its own connections to the nodes
+	if err := r.leaveOutNewMistakes(ctx, st, config); err != nil {
+		return err
+	}
 	parts, err := r.configure(ctx, st, config)
 	if err != nil {
 		return err
