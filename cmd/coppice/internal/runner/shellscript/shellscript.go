@@ -15,6 +15,8 @@ import (
 type Facts struct {
 	Reads   []Read // of the variables that the script never sets
 	Sources bool   // it runs other text in its own shell, which may set any variable
+	// ComputesVariables is true if it sets variables whose names it computes, as "export $(cat .env)" does.
+	ComputesVariables bool
 	// Calls has the first two words of each command, without repeats. A word with quotes or expansions is empty.
 	Calls [][]string
 	// ComputesCommand is true if the name of a command has quotes or expansions.
@@ -118,6 +120,8 @@ func (f *Facts) visit(node syntax.Node, text string) {
 	case *syntax.Assign:
 		if n.Name != nil {
 			f.set[n.Name.Value] = true
+		} else if n.Value != nil && n.Value.Lit() == "" {
+			f.ComputesVariables = true
 		}
 	case *syntax.ArithmExp:
 		f.arithmetic(n.X, false)

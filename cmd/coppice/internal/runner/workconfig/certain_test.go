@@ -3,6 +3,7 @@
 package workconfig
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -47,6 +48,9 @@ func TestOnlyCertainMistakesAreErrors(t *testing.T) {
 		{step: "{script: x, each: [$day]}", mistake: "write {day}"},
 		{step: "{command: [jq, --arg, day, '{day}', '.d == $day']}"},
 		{step: "{command: [psql, -c, 'SELECT $day']}"},
+		{step: "{command: [mail, -s, Report of $day]}", mistake: "write {day}"},
+		{step: "{command: [cp, 'in/{day}', out/$day]}", mistake: "write {day}"},
+		{step: "{command: [gh, api, graphql, -F, 'day={day}', -f, 'query=query($day:Date)']}", warning: "$day stays text"},
 		{step: "{script: x, env: {HOOK: echo $day}}", warning: "$day stays text"},
 	} {
 		p, err := parsePipeline("params: {day: {date: -1d}}\nsteps:\n  total: {script: x}\n  list-shops: {script: x}\n  s: " + c.step)
@@ -63,6 +67,22 @@ func TestOnlyCertainMistakesAreErrors(t *testing.T) {
 		} else {
 			require.NoError(t, err, c)
 		}
+	}
+}
+
+func TestCorrectScriptsAreNoMistakes(t *testing.T) {
+	t.Parallel()
+	for _, script := range []string{
+		`printf -v days %s 1; echo $days`, `mapfile -t days < f; echo ${days[0]}`, `readarray days < f; echo "${days[@]}"`,
+		`while getopts a days; do echo $days; done`, `: ${days:=7}; echo $days`, `declare -i days=1; echo $days`, `let days=1; echo $days`,
+		`f() { local days; days=1; echo $days; }; f`, `read -ra days <<< "a b"; echo $days`, `IFS=, read -r a days; echo $days`,
+		`eval "$(./settings)"; echo $days`, `export $(cat .env); echo $days`, `for ((days=0; days<3; days++)); do echo $days; done`,
+		`select days in a; do echo $days; done`, `days+=x; echo $days`, `echo $((days = 1)) $days`,
+		`"$PYTHON" check.py`, `$CHECK`, `test -f x && "$(which check)"`, `exec ./check`, `. ./lib.sh; check`, `time ./check`,
+	} {
+		p, err := parsePipeline(fmt.Sprintf("params: {day: x}\nsteps:\n  s: {script: %q}\n  then: {if: s, script: x}", script))
+		require.NoError(t, err, script)
+		assert.NoError(t, p.CheckWith(nil), script)
 	}
 }
 

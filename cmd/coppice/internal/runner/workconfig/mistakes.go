@@ -168,10 +168,12 @@ func (r review) arguments(v value, args []string, sample placeholder.Values) {
 		r.resultsInBraces(v, line)
 	}
 	if strings.Contains(line, "$") && args[0] != "envsubst" && !placeholder.HasScript(args) {
-		plain := strings.Join(withoutCode(args), " ")
-		r.variablesWithoutShell(v, plain, true)
+		plain := withoutCode(args)
+		for _, arg := range plain {
+			r.variablesWithoutShell(v, arg, !r.mayBeQuery(arg, line))
+		}
 		r.variablesWithoutShell(v, line, false) // it repeats none of the mistakes
-		r.workersVariables(v, plain)
+		r.workersVariables(v, strings.Join(plain, " "))
 	}
 	for i := 1; i < len(args)-1; i++ {
 		isOperand := strings.HasPrefix(args[i-1], "-") && len(args[i]) == 1 // as in cut -d '|'
@@ -181,6 +183,12 @@ func (r review) arguments(v value, args []string, sample placeholder.Values) {
 		}
 	}
 	r.calledFile(v, args, &shellscript.Facts{})
+}
+
+// mayBeQuery reports whether an argument may have variables of its own, as in GraphQL or SQL, to which the command line passes a param.
+func (r review) mayBeQuery(arg, line string) bool {
+	isPassed := func(name string) bool { return strings.Count(line, "{"+name+"}") > strings.Count(line, "${"+name+"}") }
+	return strings.ContainsAny(arg, " \n(") && slices.ContainsFunc(r.paramNames(), isPassed)
 }
 
 // calledFile warns if words run a shell file that reads the result of a step, but does not get it.
@@ -286,10 +294,11 @@ func (r review) shellCode(v value) *shellscript.Facts {
 			continue
 		}
 		seen[read.Word] = true
-		problem, isCertain := r.whyEmpty(read, v.node.Value, facts.Sources)
+		problem, isCertain := r.whyEmpty(read, v.node.Value, facts.Sources || facts.ComputesVariables)
 		switch at := r.positionIn(v, read.Line); {
 		case isCertain:
-			r.config.addMistake(at, problem, Mistake{key: read.Word, variable: read.Name})
+			const wayOut = ` (if the worker has such a variable, list it in "pass_env")`
+			r.config.addMistake(at, problem+wayOut, Mistake{key: read.Word, variable: read.Name})
 		case problem != "":
 			put(&r.config.unset, r.config.warnf(at, "%s", problem), read.Name)
 		}
