@@ -58,7 +58,7 @@ func TestAStepFailsIfItsResultCanBeReadInTwoWays(t *testing.T) {
 	keys := func(from string) string {
 		return d.column(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM {s}.` + from)
 	}
-	assert.Equal(t, "arrays chatty count large single", keys(`dead_jobs WHERE reason = 'bad_result'`))
+	assert.Equal(t, "arrays chatty count large single", keys(`dead_jobs`))
 	assert.Equal(t, "plain_user psql_user switch_user word_user", keys(`history WHERE skipped`))
 	assert.Equal(t, "objects_user one_user quoted_user quotes_user regions_user text_user", keys(`history WHERE child_key ~ '_user' AND NOT skipped`))
 	assert.Contains(t, d.column(`SELECT error FROM {s}.dead_jobs WHERE child_key = 'count'`), "print only the word true or false")

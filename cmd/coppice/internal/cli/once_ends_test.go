@@ -34,7 +34,6 @@ func TestWhatTheEndOfAProgramSaysOfOnceOnlyWork(t *testing.T) {
 		{say("not_done retry 1s"), "attempts_spent"},
 		{say("not_done") + "; exit 65", "fatal"},
 		{say("not_done fatal no such account"), "fatal"},
-		{say("not_done cancel"), ""},
 		{say("skip"), ""},
 	}
 	var pipeline strings.Builder
@@ -53,4 +52,8 @@ func TestWhatTheEndOfAProgramSaysOfOnceOnlyWork(t *testing.T) {
 		assert.Equal(t, end.want, reasonOf(fmt.Sprint("end", i)), end.script)
 	}
 	assert.Equal(t, "attempts_spent", reasonOf("unstartable"))
+
+	d = newPayroll(t, yearlyPeriodsHeader+"  end: {once: true, script: '"+say("not_done cancel")+"'}\n") // it would cancel the others too
+	d.runAndServe(triggerPayday)
+	assert.Equal(t, "cancelled", d.column("SELECT state FROM {s}.history WHERE kind = 'p:end'"))
 }

@@ -59,7 +59,9 @@ func TestNewOnceOnlyWorkBesideTheOldRuns(t *testing.T) {
 
 func TestSecondTickOfADateAsks(t *testing.T) {
 	t.Parallel()
-	d := newPayroll(t, strings.Replace(payrollPipeline, "0 0 1 1 *", "0 6,18 1 1 *", 1))
+	d := newPayroll(t, payrollPipeline)
+	d.edit("0 0 1 1 *", "0 6,18 1 1 *") // a worker runs such a file only because it knows the pipeline
+	d.serveFile()
 	d.run("work", "--config", d.path("p.yaml"), "--dry-run").fails(exitUsage, `"day: {time: 0h}"`)
 	d.runAndServe(backfillPayday)
 	d.ran("book-pay load load pay")

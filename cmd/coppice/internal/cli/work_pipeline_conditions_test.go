@@ -39,8 +39,8 @@ func withAndWithoutKeys(t *testing.T, pipeline string, test func(*pipelineDir)) 
 
 func TestIfSkipsAStepForAnEmptyOrFalseResult(t *testing.T) {
 	t.Parallel()
-	skips := []string{"", " \n", "false\n", "False\r\n", " FALSE \n\n", "null\n", `""`, `"false"`, "[ ]\n", "{}"}
-	outputs := slices.Concat([]string{"true\n", "0\n", "no\n", "false\nfalse\n", "[false]", `\n`}, skips)
+	skips := []string{"", " \n", "false\n", "False\r\n", " FALSE \n\n", "null\n", `""`, `"false"`, "[ ]\n", "{}", "f\n", "No\n", " off"}
+	outputs := slices.Concat([]string{"true\n", "1\n", "not\n", "false\ntrue\n", "[false]", `\n`}, skips)
 	var file strings.Builder
 	for i := range outputs {
 		fmt.Fprintf(&file, "  c%d: {command: [cat, out%[1]d]}\n  s%[1]d: {if: c%[1]d, each: [%[1]d], command: [sh, do, '{}']}\n", i)
@@ -92,7 +92,7 @@ func TestLongChainIsSkippedAtOnce(t *testing.T) {
 	for i := range 600 {
 		fmt.Fprintf(&file, "  s%d: {after: s%d, command: [sh, do, x]}\n", i+1, i)
 	}
-	d := newServedDir(t, "steps:\n  c: {command: ['true']}\n  s0: {if: c, command: [sh, do, x]}\n"+file.String())
+	d := newServedDir(t, "steps:\n  c: {command: [echo, 'false']}\n  s0: {if: c, command: [sh, do, x]}\n"+file.String())
 	d.start().ok()
 	d.ran("")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/placeholder"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,7 +26,7 @@ func checkResult(s *workconfig.Step, job *runner.Job, result json.RawMessage) er
 	var problem string
 	switch {
 	case isTooLarge(result): // the worker's own limit is higher, for the array of all rows
-		problem = fmt.Sprintf("the result is larger than %s; write the data to a file, and print its name", human.Bytes(tree.MaxResultBytes))
+		return runner.BadResult(fmt.Errorf("it is larger than %s; write the data to a file, and print its name", human.Bytes(tree.MaxResultBytes)))
 	case isRow(job):
 		return nil
 	case s.IsCondition && mayMeanFalse(result):
@@ -40,7 +41,7 @@ func checkResult(s *workconfig.Step, job *runner.Job, result json.RawMessage) er
 	default:
 		return nil
 	}
-	return runner.BadResult(errors.New(problem))
+	return engine.Fatal(errors.New(problem))
 }
 
 func isTooLarge(result json.RawMessage) bool {
