@@ -71,8 +71,12 @@ func TestWhoeverCanCorrectAMistakeIsRefused(t *testing.T) {
 	d := newServedDir(t, text)
 	file := d.path("p.yaml")
 	for _, command := range [][]string{
-		{"work", "--config", file, "--dry-run"}, {"work", "--config", file, "--until-idle"}, {"run", file, "--yes"}, {"run", file, "--dry-run"},
-		{"tree", "insert", file, "--yes"}, {"schedule", "create", "copy", "--cron", "@daily", "--job", "@" + file},
+		{"work", "--config", file, "--dry-run"},
+		{"work", "--config", file, "--until-idle"},
+		{"run", file, "--yes"},
+		{"run", file, "--dry-run"},
+		{"tree", "insert", file, "--yes"},
+		{"schedule", "create", "copy", "--cron", "@daily", "--job", "@" + file},
 	} {
 		got := d.run(command...)
 		assert.NotZero(t, got.code, command)

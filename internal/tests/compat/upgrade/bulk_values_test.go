@@ -59,22 +59,22 @@ func TestBulkOperationsKeepTheirPacesFiltersAndOptions(t *testing.T) {
 func TestAConvertedFilterWithAnUnknownKeyDeletesNothing(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	s := site{t: t, db: testdb.NewWith(t, testdb.Empty{})}
-	restore(t, s.db, filepath.Join("testdata", "bulks", "0.6.0.sql"))
-	id := list[dlqtype.BulkID](t, s.db.Pool, `UPDATE coppice.bulks SET filter = replace(filter::text, '"kinds"', '"sorts"')::json, state = 'running'
+	db := testdb.NewWith(t, testdb.Empty{})
+	restore(t, db, filepath.Join("testdata", "bulks", "0.6.0.sql"))
+	id := list[dlqtype.BulkID](t, db.Pool, `UPDATE coppice.bulks SET filter = replace(filter::text, '"kinds"', '"sorts"')::json, state = 'running'
 		WHERE filter ->> 'queue' = 'delete-kinds' RETURNING id`)[0]
-	m, err := migrations.ForPool(s.db.Pool, s.db.Schema)
+	m, err := migrations.ForPool(db.Pool, db.Schema)
 	require.NoError(t, err)
 	_, err = m.Up(t.Context())
 	require.NoError(t, err)
-	st, err := store.New(s.db.Pool, s.db.Schema)
+	st, err := store.New(db.Pool, db.Schema)
 	require.NoError(t, err)
 	defer testcheck.AssertInvariants(t, st)
 
-	dead := count(t, s.db.Pool, `dead_jobs`)
+	dead := count(t, db.Pool, `dead_jobs`)
 	_, err = dlq.New(st).Run(t.Context(), id, nil)
 	require.ErrorContains(t, err, `unknown field "sorts"`)
-	assert.Equal(t, dead, count(t, s.db.Pool, `dead_jobs`))
+	assert.Equal(t, dead, count(t, db.Pool, `dead_jobs`))
 }
 
 // An operation from before 0.6.0 has no list of its matches, so only its converted filter keeps it from the other dead letters.
