@@ -257,7 +257,8 @@ func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	for _, table := range strings.Fields("jobs dead_jobs history job_errors results workers schedules schedule_runs completions") {
 		columns[table] = table + ".*"
 	}
-	columns["schedules"] = `to_jsonb(schedules) - 'seen_at' - 'error' - 'error_at'` // the scheduler can still say that it is there, and why it fails
+	// The scheduler can still say that it is there, and why it fails.
+	columns["schedules"] = `to_jsonb(schedules) - '{seen_at,version_seen_at,error,error_at}'::text[]`
 	before := rowsOf(t, s.db.Pool, columns, []int64{})
 	_, err := io.WriteString(p.input, strings.Repeat("\n", len(endings)))
 	require.NoError(t, err)
