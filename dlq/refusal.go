@@ -143,7 +143,7 @@ const (
 	RefusedNotEnded      RefusedBecause = "not_ended"      // the tree, or another of its runs, has live jobs
 	RefusedNoSuchJob     RefusedBecause = "no_such_job"    // none of its jobs has the key FromKey, or a key of Skip
 	RefusedDismissed     RefusedBecause = "dismissed"      // it needs a job that an operator has dismissed, or completed in a later run
-	RefusedAbsentInput   RefusedBecause = "absent_input"   // a step would run without a result; Allow accepts that
+	RefusedAbsentInput   RefusedBecause = "absent_input"   // a step would run without a result; like any finding that stops, Allow accepts that
 	RefusedNotRepeatable RefusedBecause = "not_repeatable" // any other refusal of store.Store.RerunTree, which Detail explains
 )
 

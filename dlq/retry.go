@@ -34,7 +34,8 @@ type Options struct {
 	Release bool `json:"release,omitempty"`
 	// AllowUndone accepts trees whose undo job has ended; see [RefusedUndone] and [RefusedUndoFailed].
 	AllowUndone bool `json:"allow_undone,omitempty"`
-	// Allow, with [tree.FindingUndecided], says that the once-only work of the selected dead letters has not happened, as a retry by id does.
+	// Allow lists the findings that do not stop a tree. The dead letters of a stopped tree are refused, with the code as the reason.
+	// [tree.FindingUndecided] says that the once-only work of the selected dead letters has not happened, as a retry by id does.
 	// Otherwise a retry by filter leaves them dead ([RefusedUndecided]). It covers only the dead letters that the filter matches when the retry
 	// starts, and not the others of their trees.
 	Allow tree.Allow `json:"allow,omitempty"`

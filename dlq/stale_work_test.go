@@ -28,6 +28,13 @@ func TestEachHolderOfAStalledKeyIsReported(t *testing.T) {
 
 		plan, err := letters.Plan(ctx, dlq.Options{}, ids[2])
 		require.NoError(t, err)
+		require.Empty(t, plan.StalledKeys, "no insert has been refused")
+		if holder != 2 { // a dead letter holds no key
+			require.Equal(t, ids[holder], k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("sync")))[0])
+		}
+
+		plan, err = letters.Plan(ctx, dlq.Options{}, ids[2])
+		require.NoError(t, err)
 		var want *tree.StalledKey
 		if reported {
 			require.Len(t, plan.StalledKeys, 1, holder)

@@ -21,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestTwinsHaveTheSameFields(t *testing.T) {
@@ -80,6 +81,6 @@ func TestRefusalsHaveTheValuesOfTheProtocols(t *testing.T) {
 	}
 	want := values("../internal/store/recovery/deadletter/refusal.go")
 	want["RefusedCutShort"] = strconv.Quote(string(rerun.RefusedCutShort))
-	want["RefusedAbsentInput"] = strconv.Quote(string(rerun.RefusedAbsentInput))
+	want["RefusedAbsentInput"] = strconv.Quote(string(tree.FindingAbsentInput))
 	assert.Equal(t, want, values("refusal.go"))
 }

@@ -239,6 +239,12 @@ FROM "${COPPICE_SCHEMA:-coppice}".dismissed_jobs d WHERE h.id = d.id;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps DROP COLUMN dead_dependencies, DROP COLUMN dead_conditions;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".need_edges DROP COLUMN unrepaired;
 
+-- A retried job remembers its dedup key, and a parent that it has fanned out in its handler's transaction.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD dropped_key text COLLATE "C", ADD fanned_out_in_tx boolean;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".history ADD dropped_key text COLLATE "C", ADD fanned_out_in_tx boolean;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD fanned_out_in_tx boolean;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD fanned_out_in_tx boolean;
+
 -- (end of: facts that statements record.)
 
 
@@ -508,7 +514,7 @@ BEGIN
     END IF;
     setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
-  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
+  IF OLD.state <> 'running' OR num_nulls(coalesce(OLD.dedup_key, OLD.dropped_key), OLD.dedup_ms) > 0 THEN
     RETURN NULL;
   END IF;
   SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
@@ -525,7 +531,7 @@ BEGIN
       SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
     END IF;
     INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at, worked_at)
-    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
+    VALUES (coalesce(OLD.dedup_key, OLD.dropped_key), OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
       CASE WHEN did_work THEN statement_timestamp() END)
     ON CONFLICT (dedup_key)
     DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at,
@@ -562,6 +568,26 @@ END $$;
 -- +goose ENVSUB ON
 -- +goose StatementEnd
 GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".free_repeated_keys TO PUBLIC;
+
+-- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".note_refused_inserts(keys text[], in_schema "${COPPICE_SCHEMA:-coppice}".notify_flag DEFAULT true) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+BEGIN
+  IF schema_name <> '$user' THEN
+    INSERT INTO audit (root_id, job_id, action, queue, actor) SELECT j.root_id, j.id, 'refuse_insert', j.queue, 'coppice' FROM jobs j
+    CROSS JOIN LATERAL (SELECT min(stalled_at) AS at FROM jobs
+      WHERE root_id = j.root_id AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL) stalled
+    WHERE j.dedup_key = ANY (keys COLLATE "C") AND j.state = 'waiting' AND j.closing IS NULL AND stalled.at IS NOT NULL
+      AND (SELECT bool_or(job_id = j.id AND action = 'refuse_insert' AND at >= stalled.at) FROM audit WHERE root_id = j.root_id) IS NOT TRUE;
+  END IF;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".note_refused_inserts TO PUBLIC;
 
 -- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".unmet_dependents(schema_name text, parent bigint, keys text[], kinds text[], restored bigint[])
@@ -1770,6 +1796,52 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._changed_inputs(run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS TABLE (job bigint, inputs text[])
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ BEGIN
+  RETURN QUERY WITH steps AS MATERIALIZED (
+    SELECT (step).name, * FROM standing_steps((current_schemas(false))[2], ARRAY[run.root_id], NULL)
+  ), uses AS MATERIALIZED ( -- a step that its condition skipped has used only that condition
+    SELECT d.step, n.name COLLATE "C" AS input, CASE WHEN c.skipped THEN d.step ELSE d.done END AS work, c.skipped
+    FROM steps d CROSS JOIN LATERAL (SELECT json_array_elements_text((d.step).dependencies::json) UNION SELECT unnest((d.step).conditions)) n(name)
+    CROSS JOIN LATERAL (SELECT (d.step).state = 'skipped' AND NOT (d.step).by_operator AND n.name = ANY ((d.step).conditions)
+      AND NOT ((d.step).once AND (d.step).started_at IS NOT NULL) AS skipped) c -- such a step has found its work done
+    WHERE (d.step).state IN ('completed', 'skipped', 'cancelled')
+      AND (d.standing = 'completed' OR c.skipped OR (d.standing = 'doubtful' AND (d.step).state = 'skipped'))
+    UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND (d.standing = 'doubtful'
+      OR d.standing = 'completed' AND cardinality((d.step).conditions) > 0 AND NOT (d.step).by_operator AND (d.step).started_at IS NULL)
+  ), elsewhere AS MATERIALIZED ( -- the steps of the other runs in which such work was done
+    SELECT DISTINCT ON (root_id, name) root_id, name, s AS step FROM period_steps s
+    WHERE root_id = ANY (ARRAY(SELECT DISTINCT (work).root_id FROM uses WHERE (work).root_id <> run.root_id)) ORDER BY root_id, name, job_id
+  ) SELECT (u.step).job_id, array_agg(DISTINCT i.name::text COLLATE "default") FROM uses u JOIN steps i ON i.name = u.input
+  LEFT JOIN elsewhere o ON o.root_id = (u.work).root_id AND o.name = i.name
+  CROSS JOIN LATERAL (SELECT CASE WHEN (u.work).root_id = run.root_id THEN i.step ELSE o.step END AS given) g WHERE CASE
+    WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
+    WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
+    WHEN i.name = (u.step).name AND i.standing = 'completed' THEN true
+    WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
+    WHEN CASE WHEN (u.work).once AND (u.work).children > 0 AND i.standing = 'completed' THEN i.changed_at > ( -- an earlier run has done some rows
+      SELECT min(least(w.done_at, began.at)) FROM period_runs r
+      CROSS JOIN LATERAL (SELECT min(started_at) FROM period_steps WHERE root_id = r.root_id AND name = (u.work).name AND root_id <> (u.work).ran_in) began(at)
+      CROSS JOIN LATERAL (SELECT * FROM once_work WHERE done_in = r.root_id OFFSET 0) w
+      WHERE (r.schedule, r.starts_at, r.position, r.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND w.name = (u.work).name AND w.item > ''
+      HAVING count(*) FILTER (WHERE w.done_in = (u.work).ran_in) < (u.work).children) END THEN true
+    WHEN i.changed_at <= coalesce((u.work).started_at, (u.work).ended_at) THEN -- unless it was given the copy of an older result
+      CASE (g.given).state
+        WHEN 'completed' THEN (g.given).ended_at < i.changed_at AND ((g.given).has_result OR i.standing = 'doubtful')
+        WHEN 'skipped' THEN (g.given).once AND (g.given).started_at < i.changed_at AND i.standing = 'completed' -- it found its work done
+          AND ((g.given).has_result OR (i.done).has_result) END
+    WHEN u.skipped THEN (i.done).has_result AND _went_on_without(u.work, i.done)
+      AND (SELECT is_true_result(result) FROM history WHERE id = (i.done).job_id LIMIT 1) IS NOT FALSE
+    WHEN i.standing = 'completed' AND i.changed_in = (u.work).ran_in THEN i.name = ANY ((u.step).outdated_by) OR _went_on_without(u.work, i.done)
+    ELSE true END
+  GROUP BY 1;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".apply_once_steps(schema_name text, run "${COPPICE_SCHEMA:-coppice}".period_runs) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -1971,10 +2043,15 @@ END $$;
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._holder(key text, OUT id bigint, OUT replaceable boolean)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
 -- +goose ENVSUB OFF
-$$ BEGIN
+$$ DECLARE
+  waits boolean;
+BEGIN
   SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
-    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE, j.state = 'waiting' INTO id, replaceable, waits
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
+  IF waits THEN
+    PERFORM note_refused_inserts(ARRAY[key]);
+  END IF;
   IF NOT FOUND THEN
     SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
   END IF;

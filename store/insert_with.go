@@ -13,7 +13,7 @@ type InsertOptions struct {
 	DryRun bool
 	// Strict inserts nothing if there is a finding, or if a job would be left out as a duplicate. A dry run does not check dedup keys.
 	Strict bool
-	// Allow with [tree.FindingAbsentInput] lets steps run without the expired result of a once-only step. Otherwise the run is invalid.
+	// Allow lists the findings that do not stop the run. The audit log records them.
 	Allow tree.Allow
 }
 
@@ -28,15 +28,16 @@ type InsertResult struct {
 func (r InsertResult) Findings() []tree.Finding { return r.findings.All() }
 
 // InsertWith is [Store.Insert] for a plan that may be the run of a pipeline file. If the run's params name a period of the file's
-// schedule, it is first compared with that period's other runs. Other trees have no findings. Errors: also [tree.ErrStrict].
+// schedule, it is first compared with that period's other runs. Other trees have no findings. Errors: also [tree.ErrStrict],
+// [tree.ErrStopped].
 func (s *Store) InsertWith(ctx context.Context, plan *tree.Plan, o InsertOptions) (r InsertResult, err error) {
-	if r.findings, err = enqueue.Preview(ctx, s.db, plan, o.Strict, o.Allow); err != nil || o.DryRun {
+	options := enqueue.Options{Strict: o.Strict, Allow: o.Allow}
+	if o.DryRun {
+		r.findings, err = enqueue.Preview(ctx, s.db, plan, options)
 		return r, err
 	}
-	insert := enqueue.Insert
-	if o.Strict {
-		insert = enqueue.InsertStrict
-	}
-	r.Jobs, err = inserted(insert(ctx, s.db, plan))
+	jobs, findings, err := enqueue.InsertWith(ctx, s.db, plan, options)
+	r.findings = findings
+	r.Jobs, err = inserted(jobs, err)
 	return r, err
 }

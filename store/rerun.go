@@ -38,8 +38,8 @@ type RerunOptions struct {
 	// Repeat names once-only jobs (tree.Once, tree.OnceFor) that run although their work has happened, with the jobs below them. A name is
 	// a key, or the kind of a job without one. An unknown name is refused.
 	Repeat []string
-	// Allow with [tree.FindingAbsentInput] lets steps run without the result of a step that is skipped, or whose result has expired. Otherwise
-	// the rerun is refused, unless that step is optional or is known to have no result.
+	// Allow lists the findings that do not stop the rerun. If another does, the error is both [ErrRerunRefused] and a [*tree.StopError].
+	// A bulk rerun leaves that tree out, with the code as the reason.
 	Allow tree.Allow
 	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
 	// whose work is repeated. That starts no failure job.

@@ -13,9 +13,9 @@ func TestAllowAcceptsOnlyCodesThatStopAnAction(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, tree.Allow(nil).Check())
 	require.NoError(t, tree.Allow{tree.FindingAbsentInput, tree.FindingPlaintext, tree.FindingUndecided}.Check())
-	for _, code := range []tree.FindingCode{"", "all", "Undecided", tree.FindingPaused} {
+	for _, code := range []tree.FindingCode{"", "all", "Undecided", tree.FindingInterrupted} {
 		err := tree.Allow{tree.FindingUndecided, code}.Check()
 		require.ErrorContains(t, err, `cannot allow "`+string(code)+`"`)
-		assert.ErrorContains(t, err, "absent_input, plaintext, undecided")
+		assert.ErrorContains(t, err, "pending, plaintext, undecided")
 	}
 }

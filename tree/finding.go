@@ -7,21 +7,24 @@ import (
 )
 
 // Finding is something that an action would do to earlier work, and that its caller may not expect. For example, a trigger of last
-// Monday would send a mail that an operator has dismissed. The action still goes ahead, unless it has the option Strict.
-// What the caller plainly asked for is no finding, so an ordinary retry, rerun or backfill has none.
+// Monday would send a mail that an operator has dismissed. A harmful finding stops its tree or period, unless the option Allow has its code.
+// Any other is a note, and the action goes ahead unless it has the option Strict. What the caller plainly asked for is no finding.
 type Finding struct {
 	Code   FindingCode `json:"code" doc:"A stable word, such as decided, interrupted or outdated_input. Later releases may add codes."`
 	Steps  []StepRef   `json:"steps,omitempty" doc:"The steps or runs concerned, each with the tree in which it was found."`
 	Count  int         `json:"count,omitempty" doc:"How many jobs or trees it concerns, if it sums up several."`
 	Text   string      `json:"text" doc:"For people. Its wording may change."`
 	Remedy Remedy      `json:"remedy,omitzero" doc:"What to do first or instead, if one action helps."`
+
+	Stops   bool `json:"stops,omitempty" doc:"The action leaves out this work, unless it is asked again with the code in allow."`
+	Allowed bool `json:"allowed,omitempty" doc:"It would stop, but the request allows its code."`
 }
 
 // FindingCode says what kind of finding it is. Besides the constants, a retry has codes of its own, such as "keys_held", which
-// docs/reference/dead-letters.md lists.
+// docs/reference/findings.md lists.
 type FindingCode string
 
-// The codes that all ways of running work again share. Each comment says what the action would do.
+// The codes that can stop an action, and those that all ways of running work again share. Each comment says what the action would do.
 const (
 	FindingDecided           FindingCode = "decided"            // overrule a dismissal, a completion by hand, a cancellation or a give-up
 	FindingInterrupted       FindingCode = "interrupted"        // repeat a step that may have half happened
@@ -31,7 +34,10 @@ const (
 	FindingPending           FindingCode = "pending"            // add a second unfinished run of a period
 	FindingPaused            FindingCode = "paused"             // start work in a paused schedule
 	FindingChangedDefinition FindingCode = "changed_definition" // run an old tree whose steps or dependencies differ from its schedule's
-	FindingMixedDates        FindingCode = "mixed_dates"        // run another period than today's, with other dates counted from today
+	FindingLaterRun          FindingCode = "later_run"          // retry a run after a later run of its schedule has completed
+	FindingKeysCompleted     FindingCode = "keys_completed"     // retry a job after a newer one with its dedup key has completed
+	FindingLaterRounds       FindingCode = "later_rounds"       // retry a child without the later rounds of its finalizer
+	FindingAbandonedChildren FindingCode = "abandoned_children" // cancel children that engine.FanOutTx added, and that no handler adds again
 	FindingOnceOnly          FindingCode = "once_only"          // not repeat once-only work that has happened
 	FindingUndecided         FindingCode = "undecided"          // make a dead letter of a once-only step whose work may have happened
 )
@@ -39,11 +45,8 @@ const (
 // FindingPlaintext is the code with which "--allow" lets a command that has no keys store plaintext among encrypted jobs.
 const FindingPlaintext FindingCode = "plaintext"
 
-// FindingKeysDropped says that a retry would run a job without the key that it keeps with [DedupFor].
-const FindingKeysDropped FindingCode = "keys_dropped"
-
 // Informs reports whether findings with this code only say what the jobs' own options will do, so that a strict action goes ahead.
-func (c FindingCode) Informs() bool { return c == FindingOnceOnly || c == FindingKeysDropped }
+func (c FindingCode) Informs() bool { return c == FindingOnceOnly }
 
 // Remedy is an action that resolves a finding or a problem, or avoids it. A finding without one has an empty Action.
 type Remedy struct {

@@ -81,6 +81,8 @@ func TestStrictActionsWithARemoteWorkerAndALimit(t *testing.T) {
 	refuses(trigger, tuesday, tree.FindingDoneElsewhere)
 	w.settle(ending(w.claimOne(), "fatal"))
 	monday["strict"] = false
+	f.post(trigger, monday).requireProblem(409, "stopped")
+	monday["allow"] = []string{"pending"}
 	decode[object](f.post(trigger, monday))
 	w.settle(ending(w.claimOne(), "complete"))
 	refuses("/dead-letters/retry", retry, tree.FindingDoneElsewhere)

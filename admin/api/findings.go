@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,19 +35,20 @@ func (c *call) concealFindings(ctx context.Context, findings []*tree.Finding, ou
 	for _, f := range findings {
 		if !mayRead || slices.ContainsFunc(f.Steps, isHidden) || isHidden(tree.StepRef{Schedule: f.Remedy.Schedule}) {
 			*f = tree.Finding{
-				Code: f.Code, Steps: []tree.StepRef{{Schedule: jobsql.Hidden}},
+				Code: f.Code, Steps: []tree.StepRef{{Schedule: jobsql.Hidden}}, Stops: f.Stops, Allowed: f.Allowed,
 				Text: "the finding " + string(f.Code) + " concerns a schedule that these credentials cannot read",
 			}
 		}
 	}
 }
 
-// concealStrict conceals the findings in the error of a strict request.
+// concealStrict conceals the findings in the error of a request that is strict, or was stopped.
 func (c *call) concealStrict(ctx context.Context, err error) error {
 	if strict, ok := errors.AsType[*tree.StrictError](err); ok {
-		if err := c.conceal(ctx, strict); err != nil {
-			return err
-		}
+		return cmp.Or(c.conceal(ctx, strict), err)
+	}
+	if stop, ok := errors.AsType[*tree.StopError](err); ok {
+		return cmp.Or(c.conceal(ctx, stop), err)
 	}
 	return err
 }

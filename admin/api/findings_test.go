@@ -43,6 +43,7 @@ func TestFindingsOfAnInsertRevealOnlyWhatItsCallerMayRead(t *testing.T) {
 	require.NoError(t, err)
 	limited := f.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT ALL ON ALL TABLES IN SCHEMA coppice TO {role};
 		GRANT ALL ON ALL SEQUENCES IN SCHEMA coppice TO {role}; REVOKE ALL ON coppice.dismissed_jobs FROM {role}`)
+	require.ErrorIs(t, storetest.ErrorOf(f.InsertWith(t.Context(), plan, store.InsertOptions{})), tree.ErrStopped)
 	require.NoError(t, storetest.ErrorOf(limited.InsertWith(t.Context(), plan, store.InsertOptions{})))
 	require.True(t, pgdb.IsForbidden(storetest.ErrorOf(limited.InsertWith(t.Context(), plan, store.InsertOptions{Strict: true}))))
 }

@@ -68,7 +68,7 @@ type insertInput[Document any] struct {
 	DryRun bool `query:"dry_run" doc:"Only return the findings about the run of a pipeline file. All IDs are 0."`
 	Strict bool `query:"strict" doc:"Insert nothing if there is a finding, or if a job would be left out as a duplicate."`
 
-	Allow []tree.FindingCode `query:"allow" doc:"absent_input: steps may run without an expired result. plaintext: args need no keys."`
+	Allow []tree.FindingCode `query:"allow" doc:"The codes of the findings that do not stop the run of a pipeline file. plaintext: args need no keys."`
 
 	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
@@ -214,33 +214,29 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 	if err := c.plaintextGuard(in.allow).CheckPlan(ctx, c.store, in.plan); err != nil {
 		return out, err
 	}
-	// A strict insert checks in its transaction instead, or a repeat with the same key would be refused because of its own run.
-	findings, err := enqueue.Preview(ctx, c.db, in.plan, in.strict && in.dryRun, in.allow)
-	if err != nil {
-		return out, err
-	}
+	options := enqueue.Options{Strict: in.strict, Allow: in.allow, Actor: c.Actor}
 	if in.dryRun {
+		findings, err := enqueue.Preview(ctx, c.db, in.plan, options)
+		if err != nil {
+			return out, err
+		}
 		return respond(view.NewInserts(in.plan, make([]enqueue.Inserted, len(in.plan.Specs))).WithFindings(findings)), nil
 	}
-	insert := enqueue.Insert
-	insertTx := enqueue.InsertTx
-	if in.strict {
-		insert = enqueue.InsertStrict
-		insertTx = enqueue.InsertStrictTx
-	}
-	write := func(insert func(*tree.Plan) ([]enqueue.Inserted, error)) (out Out, err error) {
+	write := func(insert func(*tree.Plan) ([]enqueue.Inserted, enqueue.Findings, error)) (out Out, err error) {
 		plan, err := in.takePlan(c)
 		if err != nil {
 			return out, err
 		}
-		jobs, err := insert(plan)
+		jobs, findings, err := insert(plan)
 		if err != nil {
 			return out, err
 		}
 		return respond(view.NewInserts(plan, jobs).WithFindings(findings)), nil
 	}
 	if in.key == "" {
-		return write(func(plan *tree.Plan) ([]enqueue.Inserted, error) { return insert(ctx, c.db, plan) })
+		return write(func(plan *tree.Plan) ([]enqueue.Inserted, enqueue.Findings, error) {
+			return enqueue.InsertWith(ctx, c.db, plan, options)
+		})
 	}
 	var content bytes.Buffer
 	if err := json.Compact(&content, in.body); err != nil {
@@ -253,7 +249,9 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 	}
 	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
 	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx pgdb.Tx) ([]byte, error) {
-		out, err = write(func(plan *tree.Plan) ([]enqueue.Inserted, error) { return insertTx(ctx, c.db, tx, plan) })
+		out, err = write(func(plan *tree.Plan) ([]enqueue.Inserted, enqueue.Findings, error) {
+			return enqueue.InsertWithTx(ctx, c.db, tx, plan, options)
+		})
 		if err != nil {
 			return nil, err
 		}

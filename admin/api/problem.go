@@ -52,6 +52,7 @@ const (
 	problemSignalRefused   problemType = "signal-refused"
 	problemRerunRefused    problemType = "rerun-refused"
 	problemStrict          problemType = "strict"
+	problemStopped         problemType = "stopped"
 	problemMoveRefused     problemType = "move-refused"
 	problemIncomplete      problemType = "incomplete-results"
 	problemDuplicate       problemType = "duplicate-job"
@@ -95,6 +96,7 @@ func problemStatuses() map[problemType]int {
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemPlanChanged: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409, problemStrict: 409, problemEditConflict: 409, problemUnconfirmed: 409,
+		problemStopped:    409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
 		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemMoveRefused: 409, problemIncomplete: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
@@ -210,6 +212,11 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	if strict, ok := errors.AsType[*tree.StrictError](err); ok {
 		p := problemStrict.errorf("%v", strict)
 		p.Findings = strict.Findings
+		return p
+	}
+	if stop, ok := errors.AsType[*tree.StopError](err); ok {
+		p := problemStopped.errorf("%v", stop)
+		p.Findings = stop.Findings
 		return p
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {

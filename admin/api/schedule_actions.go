@@ -45,14 +45,10 @@ func (s *server) scheduleActionRoutes() {
 func pauseSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	changed := s.PausedAt.IsZero() || s.Note != by.Reason
-	var warnings []string
-	if err == nil {
-		warnings, err = schedules.PauseWarnings(ctx, c.db, in.Name)
-	}
 	if err == nil && !in.Body.DryRun {
 		s, err = c.scheduler().Pause(ctx, in.Name, by)
 	}
-	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s), Warnings: warnings}, err
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s)}, err
 }
 
 func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
@@ -76,7 +72,7 @@ type triggerRequest struct {
 	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, wait, cancel or allow."`
 	Params  map[string]string `json:"params,omitempty" doc:"Values for declared params. The others get their defaults."`
 	Strict  bool              `json:"strict,omitempty" doc:"Change nothing if there is a finding, and fail if the run is skipped."`
-	Allow   tree.Allow        `json:"allow,omitempty" doc:"absent_input: steps may run without an expired result. plaintext: params need no keys."`
+	Allow   tree.Allow        `json:"allow,omitempty" doc:"The codes of the findings that do not stop the run. plaintext: params need no keys."`
 }
 
 func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequest]) (out view.ScheduleTrigger, err error) {
@@ -138,7 +134,7 @@ type backfillRequest struct {
 
 	RepeatOnceOnly bool `json:"repeat_once_only,omitempty" doc:"Accept that once-only effects of earlier runs happen again. Otherwise such a backfill is refused."`
 
-	Allow tree.Allow `json:"allow,omitempty" doc:"With absent_input, steps may run without the result of a step that is skipped, or whose result has expired."`
+	Allow tree.Allow `json:"allow,omitempty" doc:"The codes of the findings that stop no period."`
 }
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {

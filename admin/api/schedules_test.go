@@ -43,7 +43,7 @@ func TestSchedules(t *testing.T) { //nolint:tparallel // the subtests share a da
 	f := newFixture(t)
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"ticks": testTicks, "edits": testScheduleEdits, "actions": testScheduleActions, "backfill": testBackfill, "rights": testScheduleRights,
-		"params": testScheduleParams, "queued tick": testPauseOfAQueuedTick,
+		"params": testScheduleParams,
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := f.in(t)
@@ -94,22 +94,6 @@ func testScheduleEdits(t *testing.T, f *fixture) {
 
 	decode[object](f.post("/schedules/a:b@c/delete", nil))
 	update(object{"cron": "@daily"}).requireProblem(404, "not-found")
-}
-
-func testPauseOfAQueuedTick(t *testing.T, f *fixture) {
-	t.Helper()
-	decode[object](f.post("/schedules", newSchedule("s", object{"kind": "k"}, nil)))
-	warnings := func() []string {
-		return decode[view.ScheduleChange](f.post("/schedules/s/pause", object{"dry_run": true})).Warnings
-	}
-	for range 2 {
-		decode[object](f.post("/schedules/s/trigger", object{"overlap": "queue"}))
-	}
-	require.Empty(t, warnings(), "a pause does not skip a trigger")
-	f.Exec(`UPDATE coppice.schedule_runs SET cause = 'tick', (scheduled_at, through_at) = (SELECT cursor_at, cursor_at FROM coppice.schedules)
-		WHERE state = 'queued'`)
-	require.Len(t, warnings(), 1)
-	require.Contains(t, warnings()[0], "the pause skips the queued tick")
 }
 
 func testScheduleActions(t *testing.T, f *fixture) {

@@ -25,7 +25,7 @@ const (
 // Tick is what a job was scheduled for.
 type Tick struct {
 	Schedule string    // the schedule's name
-	Time     time.Time // in UTC and without jitter, however late the job runs; for a trigger, when it was requested
+	Time     time.Time // in UTC and without jitter, however late the job runs; for a trigger, when it was requested, or the tick of another period that it names
 	Cause    scheduletype.Cause
 	Zone     string // the schedule's time zone when the run started, such as Europe/Berlin or +05:30; "": UTC
 }

@@ -300,6 +300,9 @@ func TestBackfill(t *testing.T) { //nolint:tparallel // the scenarios share a da
 			require.NotZero(f.t, f.get().Backfill.FinishedAt)
 			require.Zero(f.t, backfill(f, o).Ticks)
 			o.Rerun = true
+			_, err = f.Backfill(f.t.Context(), "s", o, ann())
+			require.ErrorIs(f.t, err, tree.ErrStopped, "the runs have not ended")
+			o.Allow = "pending"
 			require.EqualValues(f.t, 5, backfill(f, o).Ticks)
 		},
 		"a tick that it ran first does not run again": func(f *fixture) {

@@ -35,7 +35,7 @@ type TriggerOptions struct {
 	DryRun bool
 	// Strict fails with tree.ErrStrict and changes nothing if there is a finding, or if the run would be skipped at once.
 	Strict bool
-	// Allow with tree.FindingAbsentInput lets steps run without the expired result of a once-only step. Otherwise the trigger is refused.
+	// Allow lists the findings that do not stop the trigger. If another does, the error is a [*tree.StopError].
 	Allow tree.Allow
 }
 
@@ -131,7 +131,7 @@ type BackfillOptions struct {
 	Missing  bool   // only the missing periods
 	Skip     string // the keys of steps to leave out of every run, separated by commas
 	Repeat   string // the same, for once-only steps that run although their work has happened
-	Allow    string // "absent_input" lets steps run without the result of a skipped or expired step; otherwise the backfill is refused
+	Allow    string // the same, for the codes of findings that do not stop a period; if all periods are stopped, the error is a [*tree.StopError]
 	MaxTicks int64  // refuse to run more than a dry run has counted; 0: no limit
 	Strict   bool   // return the plan with tree.ErrStrict if it has a finding or leaves out a period
 

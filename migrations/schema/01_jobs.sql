@@ -124,6 +124,8 @@ CREATE TABLE coppice.jobs (
   closing_why text,
   -- No two live jobs have the same. A dead letter gives it up, and a retry does not bring it back.
   dedup_key text COLLATE "C",
+  -- The dedup key that it held until it died. A retry keeps it here only if dedup_ms is set, so that kept_keys remembers the completion.
+  dropped_key text COLLATE "C",
   -- Its name among its siblings, by which dependencies and its parent refer to it.
   child_key text COLLATE "C",
   -- Jobs of one group run one at a time, in order.
@@ -164,7 +166,9 @@ CREATE TABLE coppice.jobs (
   max_suspects integer,
   -- True for a signal step that is skipped if no signal arrives by seal_by.
   skip_on_timeout boolean,
-  -- How long kept_keys remembers dedup_key after the job has completed. NULL: not at all.
+  -- True if it has added children in its handler's transaction, which may have marked their rows as queued. It would not add them again.
+  fanned_out_in_tx boolean,
+  -- How long kept_keys remembers dedup_key or dropped_key after the job has completed. NULL: not at all.
   dedup_ms bigint,
   -- If its last fan-out skipped all its children as duplicates: a hash of their keys, which detects a handler that repeats that fan-out forever.
   skipped_hash bigint,

@@ -7,7 +7,6 @@ CREATE TABLE coppice.dead_jobs (
   kept        boolean NOT NULL DEFAULT false,       -- An operator has exempted it from retention.
   reason      text COLLATE "C" NOT NULL,            -- A tree.Reason.
   fingerprint text COLLATE "C" NOT NULL DEFAULT '', -- The tree.Fingerprint of the error, which groups similar errors.
-  dropped_key text COLLATE "C",                     -- The dedup key that it held while it was live.
   error       text,
   app_version text,                                 -- The application's version on the worker that last ran it.
   CONSTRAINT dead_jobs_parent CHECK (parent_id < id),

@@ -37,7 +37,7 @@ BEGIN
     END IF;
     setting := _end_once_work(OLD.id, OLD.root_id, OLD.effect); -- an assignment is cheaper than PERFORM, which runs a query
   END IF;
-  IF OLD.state <> 'running' OR num_nulls(OLD.dedup_key, OLD.dedup_ms) > 0 THEN
+  IF OLD.state <> 'running' OR num_nulls(coalesce(OLD.dedup_key, OLD.dropped_key), OLD.dedup_ms) > 0 THEN
     RETURN NULL;
   END IF;
   SELECT state = 'completed', NOT skipped INTO completed, did_work FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
@@ -54,7 +54,7 @@ BEGIN
       SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
     END IF;
     INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at, worked_at)
-    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
+    VALUES (coalesce(OLD.dedup_key, OLD.dropped_key), OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond',
       CASE WHEN did_work THEN statement_timestamp() END)
     ON CONFLICT (dedup_key)
     DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at,
@@ -160,3 +160,22 @@ BEGIN
   END IF;
 END $$;
 GRANT EXECUTE ON FUNCTION coppice.renamed_kinds TO PUBLIC;
+
+-- Records that inserts were duplicates of the live jobs with some keys, if their trees have stalled. The status reports that, since such a
+-- key is held until somebody acts. It writes one row for each stall, however many inserts follow. It uses jobs_dedup, jobs_stalled and
+-- audit_tree, and locks only new rows.
+CREATE FUNCTION coppice.note_refused_inserts(keys text[], in_schema coppice.notify_flag DEFAULT true) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+BEGIN
+  IF schema_name <> '$user' THEN
+    INSERT INTO audit (root_id, job_id, action, queue, actor) SELECT j.root_id, j.id, 'refuse_insert', j.queue, 'coppice' FROM jobs j
+    CROSS JOIN LATERAL (SELECT min(stalled_at) AS at FROM jobs
+      WHERE root_id = j.root_id AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL) stalled
+    WHERE j.dedup_key = ANY (keys COLLATE "C") AND j.state = 'waiting' AND j.closing IS NULL AND stalled.at IS NOT NULL
+      AND (SELECT bool_or(job_id = j.id AND action = 'refuse_insert' AND at >= stalled.at) FROM audit WHERE root_id = j.root_id) IS NOT TRUE;
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION coppice.note_refused_inserts TO PUBLIC;

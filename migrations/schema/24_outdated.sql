@@ -29,7 +29,8 @@ REVOKE ALL ON FUNCTION coppice._went_on_without FROM PUBLIC;
 -- Lists the steps of a run whose inputs in that run, by after or if, have changed since the step's work began. Work from before
 -- the upgrade has no ran_in, and outdates nothing. A doubtful step that was skipped meets needs, like any skipped step. It is listed
 -- as its own input, so that all that is built on it inherits the doubt. Its other inputs still count, since accepting the doubt does
--- not accept their later changes. The work of once-only rows began with the first of them, in whichever run. In another run, that is
+-- not accept their later changes. So is a step that had completed before its condition skipped it, because what it wrote then is still
+-- there. The work of once-only rows began with the first of them, in whichever run. In another run, that is
 -- when their step started there, since an operator may confirm a row long after it has happened.
 -- It uses the primary keys, history_id, period_runs_period and once_work_tree.
 CREATE FUNCTION coppice._changed_inputs(run coppice.period_runs) RETURNS TABLE (job bigint, inputs text[])
@@ -44,7 +45,8 @@ $$ BEGIN
       AND NOT ((d.step).once AND (d.step).started_at IS NOT NULL) AS skipped) c -- such a step has found its work done
     WHERE (d.step).state IN ('completed', 'skipped', 'cancelled')
       AND (d.standing = 'completed' OR c.skipped OR (d.standing = 'doubtful' AND (d.step).state = 'skipped'))
-    UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND d.standing = 'doubtful'
+    UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND (d.standing = 'doubtful'
+      OR d.standing = 'completed' AND cardinality((d.step).conditions) > 0 AND NOT (d.step).by_operator AND (d.step).started_at IS NULL)
   ), elsewhere AS MATERIALIZED ( -- the steps of the other runs in which such work was done
     SELECT DISTINCT ON (root_id, name) root_id, name, s AS step FROM period_steps s
     WHERE root_id = ANY (ARRAY(SELECT DISTINCT (work).root_id FROM uses WHERE (work).root_id <> run.root_id)) ORDER BY root_id, name, job_id
@@ -53,6 +55,7 @@ $$ BEGIN
   CROSS JOIN LATERAL (SELECT CASE WHEN (u.work).root_id = run.root_id THEN i.step ELSE o.step END AS given) g WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
+    WHEN i.name = (u.step).name AND i.standing = 'completed' THEN true
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
     WHEN CASE WHEN (u.work).once AND (u.work).children > 0 AND i.standing = 'completed' THEN i.changed_at > ( -- an earlier run has done some rows
       SELECT min(least(w.done_at, began.at)) FROM period_runs r

@@ -39,10 +39,15 @@ REVOKE ALL ON FUNCTION coppice._insert_rows FROM PUBLIC;
 -- PostgreSQL 17. Catching the lack of its privilege would take a subtransaction id.
 CREATE FUNCTION coppice._holder(key text, OUT id bigint, OUT replaceable boolean)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
-$$ BEGIN
+$$ DECLARE
+  waits boolean;
+BEGIN
   SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
-    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
+    OR blocked_on IS NOT NULL AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE, j.state = 'waiting' INTO id, replaceable, waits
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
+  IF waits THEN
+    PERFORM note_refused_inserts(ARRAY[key]);
+  END IF;
   IF NOT FOUND THEN
     SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
   END IF;

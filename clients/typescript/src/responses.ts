@@ -325,12 +325,16 @@ export interface ActionFinding {
   code: string;
   /** For people. Its wording may change. */
   text: string;
+  /** It would stop, but the request allows its code. */
+  allowed?: boolean;
   /** How many jobs or trees it concerns, if it sums up several. */
   count?: number;
   /** What to do first or instead, if one action helps. */
   remedy?: Remedy;
   /** The steps or runs concerned, each with the tree in which it was found. */
   steps?: StepRef[];
+  /** The action leaves out this work, unless it is asked again with the code in allow. */
+  stops?: boolean;
 }
 
 /** What a signal did. */

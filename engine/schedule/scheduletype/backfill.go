@@ -53,6 +53,7 @@ type Backfill struct {
 	PartlyDone      string `json:"-"` // left out: their runs did some work and cannot be continued, so they need Rerun
 	GivenUp         string `json:"-"` // left out: see Scheduler.GiveUp
 	WithheldPeriods string `json:"-"` // left out: see SkipWithheld
+	Stopped         string `json:"-"` // left out: a finding stops them
 	OutOfBounds     string `json:"-"` // left out: their ticks are outside the schedule's Start and End
 
 	Preview Preview `json:"-"`
@@ -77,7 +78,7 @@ func (b Backfill) Shortfall() string {
 }
 
 // Err returns an error if the backfill was cancelled, or Dropped or Failed is not zero. For a backfill that is being started, it also
-// does if the plan leaves out a period that has failed or is half done, or if Rerun repeats nothing or leaves out a period that is
+// does if the plan leaves out a period that has failed, is half done or is stopped, or if Rerun repeats nothing or leaves out a period that is
 // named alone.
 func (b Backfill) Err() error {
 	if text := b.Shortfall(); text != "" {

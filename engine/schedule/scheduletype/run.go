@@ -41,8 +41,7 @@ type Preview struct {
 
 	// The rest is only for a backfill.
 
-	BeyondWarning   []tree.Finding // the findings that [Backfill.Warning] does not sum up
-	Shortfall       string         // why the periods that it leaves out make it incomplete; "": they do not
-	RetryTrees      []tree.ID      // the runs of [Backfill.Retryable]
-	UnfinishedTrees []tree.ID      // the earlier trees of its uncompleted periods, which it continues or supersedes
+	Shortfall       string    // why the periods that it leaves out make it incomplete; "": they do not
+	RetryTrees      []tree.ID // the runs of [Backfill.Retryable]
+	UnfinishedTrees []tree.ID // the earlier trees of its uncompleted periods, which it continues or supersedes
 }

@@ -88,7 +88,7 @@ func Actions(texts []string) (actions []string, err error) {
 func AuditActions() []string {
 	return []string{
 		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
-		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning",
+		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning", "insert", "refuse_insert",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
 		"dismiss", "undismiss", "complete",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",

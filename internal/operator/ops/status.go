@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -31,6 +32,7 @@ const statusListed = 10
 type Status struct {
 	*summary.Status
 	MissingNodes []string
+	Checker      *advice.Checker // plans further advice; nil for several nodes
 }
 
 // View returns the JSON shape, in which a missing node needs attention.
@@ -77,7 +79,7 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 		return out, err
 	}
 	if parts[0].leases == nil { // a single server
-		return Status{Status: parts[0].Status}, nil
+		return Status{Status: parts[0].Status, Checker: &advice.Checker{DB: s.db(), Queues: queues}}, nil
 	}
 	causes, err := s.Causes(ctx, deadletter.DeadFilter{Queues: queues}, summary.MaxCauses) // a cause may be large only in total
 	if err != nil {

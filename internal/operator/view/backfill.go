@@ -31,7 +31,7 @@ type ScheduleBackfill struct {
 	Failed    int64  `json:"failed"`              // those that have failed, were cancelled or could not start, unless they were given up
 	Shortfall string `json:"shortfall,omitempty"` // the selected work that it leaves undone; if set, it has failed
 
-	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
+	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: runs are cancelled, or steps are skipped
 	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
 	Outdates    int64  `json:"outdates,omitempty"`     // likewise: the steps that needed these periods; omitted for limited credentials
 
@@ -44,13 +44,12 @@ type ScheduleBackfill struct {
 	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
 	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
 
-	Findings []tree.Finding `json:"findings,omitempty"`          // at the start and in a dry run
-	Unstated []tree.Finding `json:"unstated_findings,omitempty"` // those that the warning does not sum up
+	Findings []tree.Finding `json:"findings,omitempty"` // at the start and in a dry run
 }
 
 // BackfillNote names periods that a backfill leaves out, or does not run from the start.
 type BackfillNote struct {
-	Reason  string   `json:"reason"` // continued (they run), retryable, partly_done, withheld, given_up or out_of_bounds
+	Reason  string   `json:"reason"` // continued (they run), retryable, partly_done, withheld, given_up, out_of_bounds or stopped
 	Periods []string `json:"periods"`
 	Text    string   `json:"text"`              // for people
 	Command string   `json:"command,omitempty"` // the usual next step
@@ -90,7 +89,6 @@ const maxCommandItems = 50
 func NewBackfillPlan(name string, b scheduletype.Backfill) ScheduleBackfill {
 	out := NewScheduleBackfill(b)
 	out.Findings = b.Findings()
-	out.Unstated = b.Preview.BeyondWarning
 	note := func(reason, list, text, command string) {
 		if periods := schedule.SplitList(list); periods != nil {
 			out.Notes = append(out.Notes, BackfillNote{reason, periods, DescribePeriods(b.Param, periods) + ": " + text, command})
@@ -123,9 +121,11 @@ func NewBackfillPlan(name string, b scheduletype.Backfill) ScheduleBackfill {
 	note("partly_done", b.PartlyDone,
 		"left out, because the run did some work and cannot be continued; a rerun repeats that work, so skip any step that must not run twice", rerun)
 	note("withheld", b.WithheldPeriods, "left out, because an operator dismissed or completed a job, or an undo did not complete; "+
-		`"coppice tree rerun" repeats a run that has no dismissed job, and a trigger with the same params runs all steps that are not once-only`, giveUp(b.WithheldPeriods))
+		`"coppice tree rerun" repeats a run that has no dismissed job, and a trigger with the same params runs all steps that are not once-only, `+
+		"if you allow the finding decided", giveUp(b.WithheldPeriods))
 	note("given_up", b.GivenUp, "left out as given up; to run such a period after all, name it alone instead of in a range, "+
 		"and ask for a rerun if it has dead letters", "")
+	note("stopped", b.Stopped, "left out, because a finding stops the run", "")
 	note("out_of_bounds", b.OutOfBounds, "left out, because the tick is outside the schedule's start and end", giveUp(b.OutOfBounds))
 	return out
 }

@@ -11,21 +11,21 @@ import (
 
 // The type of a [Warning] is the code of its note. Front ends add examples or commands to these.
 const (
-	WarnUnselected          = string(deadletter.FindingUnselected)    // examples: unselected.causes
-	WarnKept                = string(deadletter.FindingKept)          // examples: unselected.kept_ids
-	WarnRejected            = string(deadletter.FindingRejected)      // examples: unselected.rejected_ids
-	WarnHeld                = string(deadletter.FindingHeld)          // examples: held_trees
-	WarnOrphans             = string(deadletter.FindingOrphans)       // examples: orphan_groups
-	WarnKeysHeld            = string(deadletter.FindingKeysHeld)      // examples: held_keys
-	WarnKeysCompleted       = string(deadletter.FindingKeysCompleted) // examples: completed_keys
-	WarnLaterRun            = string(deadletter.FindingLaterRun)      // one for each schedule; it has parts
-	WarnFurther             = string(deadletter.FindingFurther)       // it has parts
-	WarnFinalizers          = string(deadletter.FindingFinalizers)    // examples: finalizers
-	WarnInFlight            = string(deadletter.FindingInFlight)      // examples: half_done
-	WarnLocalRun            = string(deadletter.FindingLocalRun)      // one for each of the first few runs of "coppice run"
-	WarnOverlap             = string(deadletter.NoteOverlap)          // examples: waiting_runs
-	WarnCanary              = string(deadletter.FindingCanary)        // examples: canary
-	WarnRefused             = string(deadletter.FindingRefused)       // one for each reason other than being an orphan; examples: refusals
+	WarnUnselected          = string(deadletter.FindingUnselected) // examples: unselected.causes
+	WarnKept                = string(deadletter.FindingKept)       // examples: unselected.kept_ids
+	WarnRejected            = string(deadletter.FindingRejected)   // examples: unselected.rejected_ids
+	WarnHeld                = string(deadletter.FindingHeld)       // examples: held_trees
+	WarnOrphans             = string(deadletter.FindingOrphans)    // examples: orphan_groups
+	WarnKeysHeld            = string(deadletter.FindingKeysHeld)   // examples: held_keys
+	WarnKeysCompleted       = string(tree.FindingKeysCompleted)    // examples: completed_keys
+	WarnLaterRun            = string(tree.FindingLaterRun)         // one for each schedule; it has parts
+	WarnFurther             = string(deadletter.FindingFurther)    // it has parts
+	WarnFinalizers          = string(deadletter.FindingFinalizers) // examples: finalizers
+	WarnInFlight            = string(deadletter.FindingInFlight)   // examples: half_done
+	WarnLocalRun            = string(deadletter.FindingLocalRun)   // one for each of the first few runs of "coppice run"
+	WarnOverlap             = string(deadletter.NoteOverlap)       // examples: waiting_runs
+	WarnCanary              = string(deadletter.FindingCanary)     // examples: canary
+	WarnRefused             = string(deadletter.FindingRefused)    // one for each reason other than being an orphan; examples: refusals
 	WarnUnselectedCancelled = string(deadletter.FindingUnselectedCancelled)
 	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores
 )

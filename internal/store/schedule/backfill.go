@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -64,20 +63,22 @@ func (b *backfillState) finish(now time.Time) {
 }
 
 // StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers. It also returns
-// the plan with a [*tree.StrictError], and has then started nothing.
+// the plan with a [*tree.StrictError], or with a [*tree.StopError] if findings leave nothing to run. It has then started nothing.
 func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by storetype.By) (scheduletype.Backfill, error) {
-	p, err := planBackfill(ctx, r.DB, name, o, backfillRules{continueRun: r.Client.Continue})
+	p, err := PlanBackfill(ctx, r.DB, name, o, r.Client.Continue)
 	if err != nil {
 		return scheduletype.Backfill{}, err
 	}
 	p.state.Actor = by.Actor
 	p.state.Plan.Reason = by.Reason
-	p.state.Plan.Allow = AllowOf(o.Allow)
-	if err := cmp.Or(p.checkInputs(), p.checkEffects(ctx, r.DB, o)); err != nil {
+	if err := p.checkEffects(ctx, r.DB, o); err != nil {
 		return scheduletype.Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	if err := gate.StrictPlan(o.Strict, p.state.Findings(), p.LeftOut()); err != nil || o.DryRun {
 		return p.Plan(), err
+	}
+	if err := gate.Stop(p.state.Findings()); err != nil && p.state.Ticks == 0 {
+		return p.Plan(), wrap(r.DB, "backfill", name, conflictf("%w", err))
 	}
 	if err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, p.state, by) }); err != nil {
 		return scheduletype.Backfill{}, err

@@ -13,8 +13,10 @@ import (
 )
 
 // intent says what a backfill would do in a period that it runs.
-func (c *BackfillPeriod) intent(schedule string) gate.Intent {
-	in := gate.Intent{Path: gate.Backfill, Tree: c.record.Root, Schedule: schedule, Period: c.Period, FromDefinition: true}
+func (r *backfillRules) intent(c *BackfillPeriod, turn *gate.Turn) gate.Intent {
+	b := r.state
+	in := gate.Intent{Path: gate.Backfill, Turn: turn, Tree: c.record.Root, Schedule: r.Name, Period: c.Period, FromDefinition: true, Repeat: SplitList(b.Repeat)}
+	in.Asked = gate.Request{Allow: b.Plan.Allow, NamesRun: c.Named, NamesSchedule: true, FillsIn: !b.Rerun}
 	for _, name := range c.Skip {
 		in.Steps = append(in.Steps, gate.Step{Name: name, Action: gate.Skip})
 	}
@@ -26,40 +28,44 @@ func (c *BackfillPeriod) intent(schedule string) gate.Intent {
 	return in
 }
 
-// assess takes the periods that would run through the gate, together, and withholds those that must not.
-func (r *backfillRules) assess(ctx context.Context, periods ...*BackfillPeriod) error {
+// assess takes the periods that would run through the gate, together, and leaves out those that must not. The others may have counted on
+// one of them to repeat an outdated step, so they then pass it again.
+func (r *backfillRules) assess(ctx context.Context, turn *gate.Turn, periods ...*BackfillPeriod) error {
 	running := pgdb.Without(periods, func(c *BackfillPeriod) bool { return !c.Runs() })
-	assessed, err := gate.Assess(ctx, r.db, r.tx, pgdb.Column(running, func(c *BackfillPeriod) gate.Intent {
-		in := c.intent(r.Name)
-		in.Repeat = SplitList(r.state.Repeat)
-		return in
-	})...)
+	assessed, err := gate.Assess(ctx, r.db, r.tx, pgdb.Column(running, func(c *BackfillPeriod) gate.Intent { return r.intent(c, turn) })...)
 	if err != nil {
 		return err
 	}
 	for i, c := range running {
 		c.assessed = assessed.Of(i)
-		if slices.ContainsFunc(c.assessed.Overruled(), c.isWithheldBy) {
+		switch {
+		case slices.ContainsFunc(c.assessed.Overruled(), c.isWithheldBy):
 			c.verdict = leaveWithheld
+		case len(c.stops()) > 0 && !r.downstream: // a repair repeats more, and has its own plan judged
+			c.verdict = leaveStopped
 		}
+	}
+	if slices.ContainsFunc(running, func(c *BackfillPeriod) bool { return !c.Runs() }) {
+		return r.assess(ctx, turn, running...)
 	}
 	return nil
 }
 
-// assessTurn does that again at a period's turn, which may come days after the plan. Nobody is there to read a warning, so the facts
-// are read only if they can leave the period out.
+func (c *BackfillPeriod) stops() []tree.Finding { return gate.Stopping(c.assessed.Findings()) }
+
+// assessTurn does that again at a period's turn, which may come days after the plan.
 func (r *backfillRules) assessTurn(ctx context.Context, c *BackfillPeriod) error {
 	b := r.state
-	if !b.Plan.Strict && len(c.skipped()) == 0 {
-		c.assessed = gate.Accepted(c.intent(r.Name))
-		return nil
-	}
-	if err := r.assess(ctx, c); err != nil || !c.Runs() {
+	if err := r.assess(ctx, &gate.Turn{}, c); err != nil {
 		return err
 	}
-	if found := c.assessed.Findings(); b.Plan.Strict && len(found) > 0 {
+	name := r.timeline().name(c.Period)
+	switch found := c.assessed.Findings(); {
+	case c.verdict == leaveStopped:
+		b.Warning = "the finding " + string(c.stops()[0].Code) + " has stopped " + name + " at its turn; a dry run of that period shows it"
+	case c.Runs() && gate.Strict(b.Plan.Strict, found, "") != nil:
 		c.verdict = leaveForFinding
-		b.Warning = "the backfill is strict, and left out " + r.timeline().name(c.Period) + " for a finding with the code " + string(found[0].Code)
+		b.Warning = "the backfill is strict, and left out " + name + " for a finding with the code " + string(found[0].Code)
 	}
 	return nil
 }
@@ -77,16 +83,15 @@ func AllowOf(list string) tree.Allow {
 	return pgdb.Column(SplitList(list), func(code string) tree.FindingCode { return tree.FindingCode(strings.TrimSpace(code)) })
 }
 
-// checkInputs refuses a backfill if one of its steps would run without a result that it may read.
-func (s *Selection) checkInputs() error {
-	allow := s.state.Plan.Allow
-	if err := allow.Check(); err != nil {
-		return invalidf("%w", err)
-	}
+// findings returns those of the periods that run, and the stops of the others.
+func (s *Selection) findings() []tree.Finding {
+	var all []tree.Finding
 	for _, c := range s.Periods {
-		if err := c.assessed.CheckInputs(allow); err != nil && c.Runs() {
-			return conflictf("%w", err)
+		if c.Runs() {
+			all = append(all, c.assessed.Findings()...)
+		} else if c.verdict == leaveStopped {
+			all = append(all, c.stops()...)
 		}
 	}
-	return nil
+	return gate.Merge(all)
 }

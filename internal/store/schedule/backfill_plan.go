@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -29,6 +30,11 @@ type Selection struct {
 // SelectBackfill plans a backfill for a caller that runs it, and that repeats outdated steps first. It takes no locks.
 func SelectBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (*Selection, error) {
 	return planBackfill(ctx, db, name, o, backfillRules{continueRun: continueRun, downstream: true})
+}
+
+// PlanBackfill plans a plain backfill. It takes no locks.
+func PlanBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (*Selection, error) {
+	return planBackfill(ctx, db, name, o, backfillRules{continueRun: continueRun})
 }
 
 // planBackfill decides which periods a backfill runs, and what it must warn of. It needs no lock, because each period is checked
@@ -51,6 +57,10 @@ func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 	s.takesAllMissing = o.Missing && o.Periods == "" && o.From.IsZero()
 	b.Plan.ByPeriod = o.Missing || o.Periods != ""
 	b.Plan.Strict = o.Strict
+	b.Plan.Allow = AllowOf(o.Allow)
+	if err := b.Plan.Allow.Check(); err != nil {
+		return invalidf("%w", err)
+	}
 	list, err := t.parseList(o.Periods)
 	if err := cmp.Or(err, s.checkBackfill(b, o.MaxTicks), s.checkCanBackfill(), s.checkSkip(ctx, SplitList(b.Skip))); err != nil {
 		return err
@@ -74,15 +84,16 @@ func (s *Selection) plan(ctx context.Context, o BackfillOptions) error {
 		return err
 	}
 	for _, c := range s.Periods {
-		c.named = list.single[c.Start]
-		c.overruled = c.isGivenUp() && c.named
+		c.Named = list.single[c.Start]
+		c.overruled = c.isGivenUp() && c.Named
 		if err := s.decide(ctx, c); err != nil {
 			return err
 		}
 	}
-	if err := s.assess(ctx, s.Periods...); err != nil {
+	if err := s.assess(ctx, nil, s.Periods...); err != nil {
 		return err
 	}
+	b.Preview.Findings = s.findings()
 	running := s.count()
 	if o.MaxTicks > 0 && b.Ticks > o.MaxTicks {
 		return conflictf("%d ticks would run by now, but the plan had %d; make a new plan", b.Ticks, o.MaxTicks)
@@ -231,7 +242,8 @@ func (s *Selection) count() (running []*BackfillPeriod) {
 }
 
 func (c *BackfillPeriod) stretch() stretch {
-	return stretch{First: c.Period, Last: c.Period, GivenUp: c.overruled, Withheld: c.verdict == leaveWithheld}
+	overrules := c.Named && len(c.assessed.Overruled()) > 0
+	return stretch{First: c.Period, Last: c.Period, Named: overrules, GivenUp: c.overruled, Withheld: c.verdict == leaveWithheld}
 }
 
 // list names the periods that have one of the verdicts.
@@ -245,10 +257,30 @@ func (s *Selection) list(verdicts ...verdict) string {
 	return s.timeline().format(all)
 }
 
+// NameOf returns a period as an operator names it.
+func (s *Selection) NameOf(c *BackfillPeriod) string { return s.timeline().name(c.Period) }
+
+// Names names each of the periods that meet a condition, without ranges.
+func (s *Selection) Names(match func(*BackfillPeriod) bool) []string {
+	return slices.Compact(pgdb.Column(pgdb.Without(s.Periods, func(c *BackfillPeriod) bool { return !match(c) }), s.NameOf))
+}
+
+// CompletedSteps names the steps whose work stands in the periods that meet a condition, and that a new run would do again.
+func (s *Selection) CompletedSteps(match func(*BackfillPeriod) bool) (names []string) {
+	for _, c := range s.Periods {
+		if match(c) && c.states.Find(endstate.Undone) == nil {
+			names = append(names, c.stepsThat(func(step period.Step) bool {
+				return step.State == period.Completed && !step.Once && !slices.Contains(c.Skip, step.Name)
+			})...)
+		}
+	}
+	return pgdb.SortedUnique(names)
+}
+
 // LeftOut names the selected periods that do not run, or returns "". Those that have already run do not count: without Rerun, nobody
 // has asked for them.
 func (s *Selection) LeftOut() string {
-	list := s.list(leaveToRetry, leavePartlyDone, leaveWithheld, leaveGivenUp, leaveOutOfBounds)
+	list := s.list(leaveToRetry, leavePartlyDone, leaveWithheld, leaveGivenUp, leaveOutOfBounds, leaveStopped)
 	if list == "" && s.takesAllMissing && len(s.otherUnit) > 0 {
 		return human.Plural(len(s.otherUnit), "missing period") + " in another unit"
 	}
@@ -279,6 +311,7 @@ func (s *Selection) Plan() scheduletype.Backfill {
 	b.GivenUp = s.list(leaveGivenUp)
 	b.WithheldPeriods = s.list(leaveWithheld)
 	b.OutOfBounds = s.list(leaveOutOfBounds)
+	b.Stopped = s.list(leaveStopped)
 	for _, c := range s.Periods {
 		if c.verdict == leaveToRetry {
 			b.Preview.RetryTrees = append(b.Preview.RetryTrees, c.old.retry)

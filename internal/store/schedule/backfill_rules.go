@@ -24,6 +24,7 @@ const (
 	leaveToRetry                    // a retry of its dead letters can finish it
 	leavePartlyDone                 // its run did some work, and cannot be continued
 	leaveOutOfBounds                // of the schedule's start and end
+	leaveStopped                    // by a finding
 	leaveForFinding                 // that a strict backfill's plan did not have
 )
 
@@ -32,13 +33,13 @@ type BackfillPeriod struct {
 	period.Period
 	Trees []tree.ID // the runs that a new one supersedes
 	Skip  []string  // the steps that a new run leaves out
+	Named bool      // the operator has named it alone, instead of in a range
 
 	record    period.Record // its State is empty if there is none
 	runs      []period.Run  // oldest first
 	states    endstate.Tree // of its current run
 	steps     []period.Step // likewise
 	old       oldRun        // likewise
-	named     bool          // the operator has named it alone, instead of in a range
 	overruled bool          // the operator wants it to run although it was given up
 
 	verdict  verdict
@@ -67,6 +68,15 @@ func (c *BackfillPeriod) Runs() bool { return c.verdict <= runLater }
 
 // Continues reports whether that tree finishes a cancelled run, instead of starting from the current definition.
 func (c *BackfillPeriod) Continues() bool { return c.verdict == runRest }
+
+// StartsOver reports whether it gets a tree that does not.
+func (c *BackfillPeriod) StartsOver() bool { return c.Runs() && !c.Continues() }
+
+// IsStopped reports whether a finding leaves it out.
+func (c *BackfillPeriod) IsStopped() bool { return c.verdict == leaveStopped }
+
+// IsPartlyDone reports whether it is left out because its run did some work, and cannot be continued.
+func (c *BackfillPeriod) IsPartlyDone() bool { return c.verdict == leavePartlyDone }
 
 func (c *BackfillPeriod) hasRun(root tree.ID) bool {
 	return slices.ContainsFunc(c.runs, func(r period.Run) bool { return r.Root == root })

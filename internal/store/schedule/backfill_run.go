@@ -128,6 +128,7 @@ func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timelin
 	}
 	c := found[0]
 	c.overruled = next.GivenUp
+	c.Named = next.Named || next.GivenUp
 	c.verdict = leaveWithheld
 	if !next.Withheld {
 		if err := rules.decide(ctx, c); err != nil {

@@ -17,7 +17,7 @@ import (
 // A period that someone has dismissed or given up is no failure, or a nightly "backfill --missing" would fail forever. Nor is a tick from
 // before the schedule's start, in a range that merely reaches too far. But whoever asks for the rerun of one period expects it to run.
 func (c *BackfillPeriod) failure(rerun bool) string {
-	mustRun := c.named && rerun
+	mustRun := c.Named && rerun
 	switch {
 	case c.verdict == leaveAlreadyRun:
 		return ""
@@ -25,11 +25,13 @@ func (c *BackfillPeriod) failure(rerun bool) string {
 		return "retryable"
 	case c.verdict == leavePartlyDone:
 		return "partly_done"
+	case c.verdict == leaveStopped:
+		return string(c.stops()[0].Code)
 	case c.verdict == leaveForFinding:
 		return "strict"
 	case c.verdict == leaveWithheld && (mustRun || c.old.halfUndone):
 		return "withheld"
-	case c.verdict == leaveOutOfBounds && (c.named || c.record.Missing):
+	case c.verdict == leaveOutOfBounds && (c.Named || c.record.Missing):
 		return "out_of_bounds"
 	case c.verdict == leaveGivenUp && mustRun:
 		return "given_up"

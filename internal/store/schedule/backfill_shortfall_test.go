@@ -25,7 +25,7 @@ func TestWhichPeriodsFailABackfillThatLeavesThemOut(t *testing.T) {
 		"a repair refuses": {BackfillPeriod{verdict: runWhole}, "", "refused"},
 	} {
 		assert.Equal(t, c.inRange, c.period.failure(true), name)
-		c.period.named = true
+		c.period.Named = true
 		assert.Equal(t, c.one, c.period.failure(true), name)
 		if c.period.verdict != leaveOutOfBounds {
 			assert.Equal(t, c.inRange, c.period.failure(false), name)

@@ -7,14 +7,13 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// warn sets the warning of a plan, and the counts and findings that go with it.
+// warn sets the warning of a plan, and the counts that go with it.
 func (s *Selection) warn(ctx context.Context, running []*BackfillPeriod) error {
 	otherUnit, err := s.warnOfOtherUnit(ctx)
 	if err != nil || len(running) == 0 {
@@ -32,55 +31,8 @@ func (s *Selection) warn(ctx context.Context, running []*BackfillPeriod) error {
 		return err
 	}
 	stalled, err := s.warnOfStalled(ctx, running)
-	s.warning = strings.Join(slices.Concat(stalled, s.sumUpFindings(running), s.warnOfSkips(running), otherUnit), ". Also, ")
+	s.warning = strings.Join(slices.Concat(stalled, s.warnOfSkips(running), otherUnit), ". Also, ")
 	return err
-}
-
-// sumUpFindings sets the findings of the plan, and returns the sentences that its warning has for some kinds of them.
-func (r *backfillRules) sumUpFindings(running []*BackfillPeriod) []string {
-	b := r.state
-	t := r.timeline()
-	var all, interrupted, beyond []tree.Finding
-	var stopped, otherParams, outdated []string
-	for _, c := range running {
-		stops := pgdb.Without(c.assessed.Overruled(), func(d standing.Decision) bool { return d.Withholds() || d.Kind == standing.GiveUp })
-		if len(stops) > 0 {
-			stopped = append(stopped, t.name(c.Period)+": "+stops[0].String())
-		}
-		for _, f := range c.assessed.Findings() {
-			all = append(all, f)
-			switch {
-			case len(stops) > 0 && strings.HasSuffix(f.Text, stops[0].String()):
-			case f.Code == tree.FindingInterrupted:
-				interrupted = append(interrupted, f)
-			case c.isAboutOtherParams(f):
-				otherParams = append(otherParams, fmt.Sprintf("%s in tree %d", c.Value, f.Steps[0].Tree))
-			case f.Code == tree.FindingOutdatedInput && c.Continues() && !r.downstream:
-				outdated = append(outdated, t.name(c.Period))
-			default:
-				beyond = append(beyond, f)
-			}
-		}
-	}
-	b.Preview.Findings, b.Preview.BeyondWarning = gate.Merge(all), gate.Merge(beyond)
-	var warnings []string
-	if len(stopped) > 0 {
-		remedy := "to leave a tick out, narrow the range"
-		if b.Missing {
-			remedy = "to leave a period out, give it up"
-		}
-		warnings = append(warnings, fmt.Sprintf("work that an operator stopped runs again in %d of the ticks, as in that of %s; %s", len(stopped), stopped[0], remedy))
-	}
-	return slices.Concat(warnings, pgdb.Column(gate.Merge(interrupted), func(f tree.Finding) string { return f.Text }),
-		warnOfAny("this may repeat the work of "+human.Plural(len(pgdb.SetOf(otherParams)), "run")+
-			" with other params (%s); skip the steps that must not run twice, or leave such a period out", otherParams),
-		warnOfAny("runs may continue from the old results of outdated steps (%s); the option downstream repeats those steps first", outdated))
-}
-
-// isAboutOtherParams reports whether a finding names a run that only may be the period's work.
-func (c *BackfillPeriod) isAboutOtherParams(f tree.Finding) bool {
-	namesRun := f.Code == tree.FindingDoneElsewhere || f.Code == tree.FindingPending
-	return namesRun && slices.ContainsFunc(f.Steps, func(s tree.StepRef) bool { return s.Tree != 0 && !c.hasRun(s.Tree) })
 }
 
 // warnOfAny returns a warning that lists some items, if there are any.

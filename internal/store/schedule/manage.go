@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
@@ -245,19 +243,6 @@ func Pause(ctx context.Context, db *pgdb.DB, name string, by storetype.By) error
 	return modify(ctx, db, "pause", name, func(s *locked) error { return s.pause(ctx, by) })
 }
 
-// queuedTickSQL finds the tick that [locked.pause] would skip. It uses schedule_runs_pkey, without locks.
-const queuedTickSQL = `SELECT scheduled_at FROM {s}.schedule_runs
-	WHERE schedule = $1::text AND state = 'queued' AND cause = 'tick' AND on_overlap IS DISTINCT FROM 'wait'`
-
-// PauseWarnings names the tick that a pause would skip although it came before the pause. Like the ticks of the pause, it does not count
-// as missing, so nothing else would tell the operator.
-func PauseWarnings(ctx context.Context, db *pgdb.DB, name string) ([]string, error) {
-	ticks, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[time.Time], queuedTickSQL, name)
-	return pgdb.Column(ticks, func(tick time.Time) string {
-		return "the pause skips the queued tick of " + tick.UTC().Format(time.RFC3339) + ", which will not count as missing; to run it, backfill it"
-	}), err
-}
-
 func (s *locked) pause(ctx context.Context, by storetype.By) error {
 	if !s.paused() {
 		s.PausedAt = s.now
@@ -267,8 +252,8 @@ func (s *locked) pause(ctx context.Context, by storetype.By) error {
 	if queued := s.queuedAhead(); queued != nil && queued.Cause == CauseTick {
 		s.skip(queued, SkipPaused, 0)
 	}
-	if period.KindOf(s.Params) != period.ByTick { // the periods that were lost before the pause must stay missing during it
-		s.skipLeading(SkipPaused, func(tick time.Time) bool { return s.timing.isMissed(tick, s.PausedAt) })
+	if period.KindOf(s.Params) != period.ByTick { // the periods that were due before the pause are missing during it
+		s.skipLeading(SkipPaused, func(tick time.Time) bool { return s.timing.isDue(tick, s.PausedAt) })
 	}
 	return s.audit(ctx, by, "schedule_pause")
 }

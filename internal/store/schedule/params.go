@@ -121,9 +121,22 @@ func CheckGiven(declared []scheduletype.Param, given map[string]string) error {
 	return nil
 }
 
-// setParams resolves the params of a run into the args of its root. Dates count from the run's scheduled time in the schedule's zone,
-// however late it starts. Errors: errParamsUnfit, [payload.ErrDecrypt].
-func (s *step) setParams(root *treedoc.Job, r *run) error {
+// givenTo returns the params that a trigger was given, and the tick of its run. That is the time of the request, unless they name
+// another period. Errors: [payload.ErrDecrypt].
+func (s *locked) givenTo(r *run) (given map[string]string, tick time.Time, _ error) {
+	switch {
+	case r.given == nil:
+		return nil, r.ScheduledAt, nil
+	case s.timing == nil:
+		return nil, tick, s.timingErr
+	}
+	err := s.db.Cipher().Decode(GivenField(), r.given, &given)
+	return given, s.calendar().TimeOf(given, r.ScheduledAt), err
+}
+
+// setParams resolves the params of a run into the args of its root. Dates count from its tick in the schedule's zone, however late it
+// starts. Errors: errParamsUnfit, [payload.ErrDecrypt].
+func (s *step) setParams(root *treedoc.Job, r *run, given map[string]string, tick time.Time) error {
 	if len(s.Params) == 0 && r.given == nil {
 		return nil
 	}
@@ -131,13 +144,7 @@ func (s *step) setParams(root *treedoc.Job, r *run) error {
 		return s.timingErr
 	}
 	cipher := s.db.Cipher()
-	var given map[string]string
-	if r.given != nil {
-		if err := cipher.Decode(GivenField(), r.given, &given); err != nil {
-			return err
-		}
-	}
-	values, err := params.Resolve(s.Params, given, r.ScheduledAt.In(s.timing.cron.Location()))
+	values, err := params.Resolve(s.Params, given, tick.In(s.timing.cron.Location()))
 	if err != nil {
 		return errParamsUnfit
 	}

@@ -150,6 +150,7 @@ type stretch struct {
 	First    period.Period `json:"first"`
 	Last     period.Period `json:"last"`
 	Withheld bool          `json:"withheld,omitempty"` // they are only recorded as skipped
+	Named    bool          `json:"named,omitempty"`    // they overrule a decision, and were named alone
 	GivenUp  bool          `json:"given_up,omitempty"` // they run although they were given up
 }
 
@@ -172,7 +173,7 @@ func (t timeline) extend(all []stretch, s stretch) []stretch {
 	last := &all[len(all)-1]
 	next := t.after(last.Last)
 	follows := next.Tick.Equal(s.First.Tick) && next.Value == s.First.Value && next.Position == s.First.Position
-	if !follows || !t.fitsTick(last.Last) || last.Withheld != s.Withheld || last.GivenUp != s.GivenUp {
+	if !follows || !t.fitsTick(last.Last) || last.Withheld != s.Withheld || last.GivenUp != s.GivenUp || last.Named != s.Named {
 		return append(all, s)
 	}
 	last.Last = s.Last

@@ -64,13 +64,16 @@ func (s *locked) noteNotStarted(r *run, state period.State, reason scheduletype.
 		return
 	}
 	if r.State == RunQueued {
+		if reason == SkipPaused { // it was due before the pause began
+			reason = SkipMissed
+		}
 		s.added.dequeued = append(s.added.dequeued, period.Record{Period: period.Period{Tick: r.ScheduledAt}, Reason: string(reason)})
 		s.added.dropped = append(s.added.dropped, period.Record{Period: s.calendar().Of(r.ScheduledAt), State: state, Reason: string(reason)})
 		return
 	}
 	for _, p := range s.calendar().Latest(r.ScheduledAt, r.Through, period.MaxRecords) {
 		why := reason
-		if why == SkipPaused && s.timing.isMissed(p.Tick, s.PausedAt) { // it was lost before the pause began
+		if why == SkipPaused && s.timing.isDue(p.Tick, s.PausedAt) { // it was due before the pause began
 			why = SkipMissed
 		}
 		s.notePeriod(p, state, why)
@@ -176,11 +179,9 @@ func (s *locked) recordOf(ctx context.Context, r *run) (period.Run, error) {
 			record.Position = max(record.Position-1, 0)
 		}
 	default:
-		var given map[string]string
-		if r.given != nil {
-			if err := s.db.Cipher().Decode(GivenField(), r.given, &given); err != nil {
-				return record, err
-			}
+		given, _, err := s.givenTo(r)
+		if err != nil {
+			return record, err
 		}
 		definition := standing.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params, Now: r.ScheduledAt}
 		return definition.Match(ctx, s.db, s.tx, standing.Triggered, given)

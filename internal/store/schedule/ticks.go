@@ -214,12 +214,16 @@ func (s *step) documentOf(ctx context.Context, r *run) (_ *treedoc.Job, err erro
 	if s.timing != nil {
 		zone = s.timing.zone()
 	}
-	job, err := decodeJob(s.job, s.Name, zone, r.ScheduledAt, r.Cause)
+	given, tick, err := s.givenTo(r)
+	if err != nil {
+		return nil, err
+	}
+	job, err := decodeJob(s.job, s.Name, zone, tick, r.Cause)
 	if err != nil {
 		return nil, err
 	}
 	decryptArgs(s.db.Cipher(), job)
-	if err := s.setParams(job, r); err != nil {
+	if err := s.setParams(job, r, given, tick); err != nil {
 		return nil, err
 	}
 	if r.Cause == CauseBackfill || s.isCatchingUp(r) {

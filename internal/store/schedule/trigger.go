@@ -49,6 +49,9 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 		if err := gate.Strict(o.Strict, findings, ""); err != nil || o.DryRun {
 			return cmp.Or(err, pgdb.ErrRollback)
 		}
+		if err := gate.Stop(findings); err != nil {
+			return conflictf("%w", err)
+		}
 		if err := s.noteRequestedPeriod(ctx, triggered); err != nil {
 			return err
 		}
@@ -78,26 +81,38 @@ func (r *Runner) Trigger(ctx context.Context, name string, o TriggerOptions, by 
 	return out, wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx))
 }
 
+// PreviewTrigger returns the findings of a trigger with some params. It takes no locks.
+func PreviewTrigger(ctx context.Context, db *pgdb.DB, name string, given map[string]string) ([]tree.Finding, error) {
+	l, err := snapshot(ctx, db, name)
+	if err != nil {
+		return nil, err
+	}
+	s := &step{locked: l}
+	r, err := s.request(given)
+	if err != nil {
+		return nil, err
+	}
+	r.overlap = s.Overlap
+	return s.assessTrigger(ctx, r, TriggerOptions{Params: given})
+}
+
 // assessTrigger returns the findings of a trigger that is not yet saved. The schedule is locked, so the later of two finds the other.
-func (s *locked) assessTrigger(ctx context.Context, r *run, o TriggerOptions) ([]tree.Finding, error) {
-	record, err := s.recordOf(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	intent := gate.IntentOf(record)
-	intent.Params = o.Params
-	intent.Replaces = r.overlap == OverlapCancel
-	assessed, err := gate.Assess(ctx, s.db, s.tx, intent)
-	if err != nil {
-		return nil, err
-	}
+func (s *step) assessTrigger(ctx context.Context, r *run, o TriggerOptions) ([]tree.Finding, error) {
 	if err := o.Allow.Check(); err != nil {
 		return nil, invalidf("%w", err)
 	}
-	if err := assessed.CheckInputs(o.Allow); err != nil {
-		return nil, conflictf("%w", err)
+	record, err := s.recordOf(ctx, r)
+	if err := cmp.Or(err, s.findIdlePeers(ctx, r)); err != nil {
+		return nil, err
 	}
-	return assessed.Findings(), nil
+	isBusy := len(r.idlePeers) > 0 || slices.ContainsFunc(s.runs, func(other *run) bool { return other.inProgress(s.Definition) })
+	intent := gate.IntentOf(record)
+	intent.Asked = gate.Request{Allow: o.Allow, NamesRun: true}
+	intent.TakesTurn = o.Overlap == OverlapAllow || (isBusy && r.overlap != OverlapAllow)
+	intent.Params = o.Params
+	intent.Replaces = r.overlap == OverlapCancel
+	assessed, err := gate.Assess(ctx, s.db, s.tx, intent)
+	return assessed.Findings(), err
 }
 
 // CheckNotSkipped fails a strict trigger whose run was skipped.

@@ -351,7 +351,8 @@ func TestARerunKeepsWhatAnOperatorDecided(t *testing.T) {
 	requireReady(e.Fixture, "ship")
 	e.run("ship default")
 
-	named := e.rerun(first, store.RerunOptions{FromKey: "charge"})
+	require.ErrorIs(t, storetest.ErrorOf(e.RerunTree(t.Context(), first, store.RerunOptions{FromKey: "charge"}, storetest.Actor())), tree.ErrStopped)
+	named := e.rerun(first, store.RerunOptions{FromKey: "charge", Allow: tree.Allow{tree.FindingDecided}})
 	require.Equal(t, []int{0, 1}, []int{named.Reused, named.OnceOnly})
 	e.dismiss(e.run("charge !ship"))
 	e.run("default")

@@ -149,8 +149,8 @@ func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	written := map[string]bool{
 		"bulk_done": true, "audit_retention": true, "errors_retention": true, "idle_retention": true,
 		"dismissed_retention": true, "tokens_retention": true, "local_runs_retention": true, "held_history_retention": true,
-		"periods_retention": true,
-	} // built from names
+		"periods_retention": true, "refuse_insert": true,
+	} // built from names, or written by a function of the schema
 	for _, f := range goFiles(t) {
 		if !f.under("store", "internal/store", "engine/internal") || f.isTest() {
 			continue

@@ -12,7 +12,7 @@ type Repetition struct {
 	Strict bool     `json:"strict,omitempty" doc:"Fail and change nothing if there is a finding, or a selected tree or period is left out."`
 
 	RepeatOnceOnly bool       `json:"repeat_once_only,omitempty" doc:"Accept that once-only effects run again. Bulk operations also need it for jobs that an operator completed."`
-	Allow          tree.Allow `json:"allow,omitempty" doc:"With absent_input, steps may run without the result of a step that is skipped, or whose result has expired."`
+	Allow          tree.Allow `json:"allow,omitempty" doc:"The codes of the findings that stop no tree."`
 }
 
 // Rerun adds the options of a request that selects trees.

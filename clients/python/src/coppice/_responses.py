@@ -287,9 +287,11 @@ class _ActionFinding(TypedDict):
 class ActionFinding(_ActionFinding, total=False):
     """What an action does that its caller may not expect."""
 
+    allowed: bool
     count: int
     remedy: Remedy
     steps: Sequence[StepRef]
+    stops: bool
 
 
 class _SentSignal(TypedDict):

@@ -384,13 +384,7 @@ func TestATriggerThatIsNotItsPeriodsWorkSaysSo(t *testing.T) {
 	full.ok()
 	require.Equal(t, 1, strings.Count(full.err, "this may repeat report:sum, mail for "+hazardDay), full.err)
 
-	// The steps of orders get no params, and would take today's tick for their day.
-	old := h.schedule("trigger orders --param day=2025-03-05 --strict --json")
-	require.Equal(t, exitFailed, old.code)
-	findings := parseJSON[view.StrictFailure](t, old.out).Findings
-	require.Equal(t, []tree.FindingCode{tree.FindingMixedDates}, codesOfFindings(findings))
-	require.Empty(t, h.jobs.MustClaim(h.worker, "orders", 1))
-	h.follow(findings[0].Remedy.Command())
-	h.release()
+	// The steps of orders get no params, so they take their day from the tick.
+	h.schedule("trigger orders --param day=2025-03-05 --strict").ok()
 	require.Contains(t, h.jobs.QueryText(`SELECT meta::text FROM coppice.jobs WHERE child_key = 'load'`), "2025-03-06T00:00:00Z")
 }

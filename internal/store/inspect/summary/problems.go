@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -185,6 +186,7 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addChanges(ctx, db, s.Problems, limit); err != nil {
 		return err
 	}
+	s.checkAdvice(ctx, advice.Checker{DB: db, Queues: queues})
 	return s.findRepetitions(ctx, db, queues)
 }
 

@@ -36,8 +36,9 @@ func (s stalledKeys) problem() Problem {
 	if len(others) > 0 {
 		text += "; the same goes for " + FirstNames(others)
 	}
+	retry := tree.Remedy{Action: tree.RemedyRetry, Tree: first.Tree}
 	return Problem{
 		Type: StalledKey, NeedsAttention: true, Queue: s.Queue, Job: first.Job, Tree: first.Tree, Count: Count{N: int64(len(s.Keys))},
-		Text: text + "; " + jobsql.StalledKeyAdvice, Command: []string{"tree", "rerun", first.Tree.String(), "--replace"},
+		Text: text + "; " + jobsql.StalledKeyAdvice, Command: retry.Command(), details: Details{Remedies: []tree.Remedy{retry}},
 	}
 }

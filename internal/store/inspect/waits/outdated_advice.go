@@ -56,9 +56,7 @@ func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
 			f.Schedule = cmp.Or(p.Upstream, f.Schedule)
 		}
 		if outlook, refused := o.check(ctx, p.RunsToCheck()); refused {
-			p.Refused(standing.Refusal{
-				Skip: outlook.Skip, Renamed: outlook.Renamed, AbsentInput: outlook.AbsentInput, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly,
-			})
+			p.Refused(standing.Refusal{Skip: outlook.Skip, Renamed: outlook.Renamed, OnceOnly: outlook.Refusal.Because == deadletter.RefusedOnceOnly})
 			f.Options = ""
 			f.Fact = fmt.Sprintf("%s, which has outdated %s; a plain repair would leave %s out: %s", event(p), f.Steps.Text, p.Source, outlook.Refusal.Detail)
 		}
@@ -122,6 +120,10 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 		f.Fact += fmt.Sprintf(", because %s was skipped", source)
 		if source.State == standing.Doubtful {
 			f.Fact = fmt.Sprintf("%s was skipped after a repeat of it had failed, and may be half overwritten; that has outdated %s", source, steps)
+		}
+		if source.KeepsOldData() {
+			f.Fact = fmt.Sprintf("the condition of %s is now false, but what that step wrote in an earlier run is still there; that has outdated %s", source, steps)
+			f.Options = "; remove that data and rerun the steps that used it, if it is wrong, and then accept the rest"
 		}
 		if source.ByOperator {
 			f.Alternative = source.Repair()

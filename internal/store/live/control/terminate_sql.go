@@ -120,7 +120,7 @@ var endJobsSQL = sync.OnceValue(func() string {
 		"cancelled":  `p.cancelled + m.cancelled AS cancelled`,
 		"dead":       jobsql.DeadAfter + ` AS dead`,
 		"stalled_at": jobsql.StalledAfter + ` AS stalled_at`,
-	}) + `, p.worker_id, p.dedup_key, p.dedup_ms, p.awaited,
+	}) + `, p.worker_id, p.dedup_key, p.dropped_key, p.dedup_ms, p.awaited,
 		` + jobsql.LiveVersion("p") + ` AS app_version,
 		CASE WHEN m.term_outcome = 'cancelled' THEN 'cancelled' ELSE 'dead' END AS final_state, m.term_outcome, m.term_actor, m.term_reason,
 		now() + CASE WHEN m.n > 0 THEN m.finalizers_before ELSE 0 END * interval '1 microsecond' AS failed_at

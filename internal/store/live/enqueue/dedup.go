@@ -365,9 +365,14 @@ func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string
 	var key string
 	var h holder
 	var synchronous bool
+	var stalled []string
 	found, known := make(map[string]holder, len(keys)), hasStandby(k.db)
 	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous, &h.completed, &h.once},
-		func() { found[key] = h })
+		func() {
+			if found[key] = h; h.stalled {
+				stalled = append(stalled, key)
+			}
+		})
 	for part := range slices.Chunk(keys, chunkRows) {
 		lookUp := func(tx pgdb.Tx) error {
 			return cmp.Or(pgdb.Queue(ctx, tx, k.db.SQL(holdersSQL), []any{part}, read), awaitStandby(ctx, k.db, tx))
@@ -384,6 +389,9 @@ func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string
 	if synchronous && !known {
 		pgdb.StateOf[replication](k.db).synchronous.Store(true)
 		return k.findHolders(ctx, tx, keys)
+	}
+	if len(stalled) > 0 {
+		return found, pgdb.QueryTx(ctx, tx, k.db.SQL(`SELECT {s}.note_refused_inserts($1::text[])`), []any{stalled}, pgdb.DiscardRows)
 	}
 	return found, nil
 }

@@ -18,6 +18,8 @@ type parentJob struct {
 	progress *Progress // nil: unchanged
 	*insertion
 
+	inCallersTx bool
+
 	// lockParents sets the following fields and the link, if the claim is valid.
 	locked               bool
 	queue                string
@@ -117,6 +119,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 		&r.skippedBefore, &link.inherited, &link.treeLimit, &link.level, &link.requires.all, &link.requires.steps,
 	}, func() {
 		p, id := parents[n-1], ids[n-1]
+		r.inCallersTx = p.inCallersTx
 		r.fence, r.progress, r.insertion, r.locked, link.parent = p.fence, p.progress, p.insertion, !seen[id], id
 		*p, *p.link, seen[id] = r, link, true
 	}))
@@ -126,7 +129,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 // new ones are pending. A step that only adds its rows has recorded no start, so that a crash does not use its attempt.
 const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1, started_at = coalesce(j.started_at, now()),
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
-	meta = ` + jobsql.MetaAfterFanOut + `, skipped_hash = nullif(b.skipped_hash, 0),
+	meta = ` + jobsql.MetaAfterFanOut + `, skipped_hash = nullif(b.skipped_hash, 0), fanned_out_in_tx = coalesce(nullif($8::boolean, false), j.fanned_out_in_tx),
 	steps = NULL, max_suspects = NULL, pending = j.pending + b.children, progress = coalesce(b.progress, j.progress),
 	checkpoint = coalesce(b.checkpoint::json, j.checkpoint), round_checkpoint = coalesce(b.checkpoint::json, j.checkpoint),
 	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
@@ -149,6 +152,7 @@ func suspendParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []*par
 		pgdb.SparseColumn(parents, (*parentJob).newFraction),
 		pgdb.SparseColumn(parents, (*parentJob).newCheckpoint),
 		pgdb.Column(parents, (*parentJob).skippedHash),
+		parents[0].inCallersTx, // such a fan-out is written alone
 	}, pgdb.ScanEach([]any{&n, &waits}, func() { parents[n-1].waits = waits }))
 	if err != nil {
 		return err

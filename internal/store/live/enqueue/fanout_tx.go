@@ -41,6 +41,7 @@ func (r FanOutRequest) WriteTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, wor
 		return nil, err
 	}
 	p := r.parent()
+	p.inCallersTx = true
 	var early signals.Effects
 	err = pgdb.WithFixedPlan(ctx, tx, func() (err error) {
 		early, err = writeFanOuts(ctx, db, tx, lockParentsSQL, worker, []*parentJob{p})

@@ -27,8 +27,13 @@ type Inserted struct {
 // Insert writes a plan in one transaction (docs/internals/settle.md, Inserts). If a live job holds the dedup key of
 // a single job, nothing is inserted and the result has the live job's id; a tree with such a node is rejected
 // with [*storetype.DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
-// rows and their unique keys, in ascending order of key.
+// rows and their unique keys, in ascending order of key. The run of a pipeline file first locks its schedule, and a finding
+// may stop it with a [*tree.StopError].
 func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
+	if hasFileRun(plan) {
+		out, _, err = InsertWith(ctx, db, plan, Options{})
+		return out, err
+	}
 	plan, runs, err := findPeriodRuns(ctx, db, nil, plan)
 	if err != nil {
 		return nil, err
@@ -116,7 +121,14 @@ func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]
 }
 
 // InsertTxWithID is [InsertTx] that also returns the transaction's id, unless the plan is empty. That takes no extra round trip.
-func InsertTxWithID(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, _ pgdb.TxID, err error) {
+func InsertTxWithID(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]Inserted, pgdb.TxID, error) {
+	if _, err := admit(ctx, db, tx, plan, Options{}, false); err != nil { // the caller may have locked jobs, so no schedule is locked
+		return nil, 0, err
+	}
+	return insertAdmitted(ctx, db, tx, plan)
+}
+
+func insertAdmitted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, _ pgdb.TxID, err error) {
 	plan, runs, err := findPeriodRuns(ctx, db, tx, plan)
 	if err != nil {
 		return nil, 0, err

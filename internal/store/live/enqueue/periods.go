@@ -56,9 +56,14 @@ func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 	return plan, runs, nil
 }
 
-// runOfInsert is [standing.OfInsert] for the root of a pipeline file that no scheduler or local run inserts.
+// isFileRun reports whether a root is that of a pipeline file, and no scheduler or local run inserts it.
+func isFileRun(root *tree.Spec) bool {
+	return strings.HasPrefix(root.Kind, params.RootKindPrefix) && root.Meta[reserved.Schedule] == "" && !strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix)
+}
+
+// runOfInsert is [standing.OfInsert] for such a root.
 func runOfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (period.Run, error) {
-	if !strings.HasPrefix(root.Kind, params.RootKindPrefix) || root.Meta[reserved.Schedule] != "" || strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix) {
+	if !isFileRun(root) {
 		return period.Run{}, nil
 	}
 	if tx == nil {
@@ -92,7 +97,7 @@ func (runs periodRuns) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *
 		run.Root = in.out[i].ID
 		var err error
 		if run.Schedule != "" {
-			err = gate.Accepted(gate.IntentOf(run)).Start(ctx, db, tx, run) // a caller that can report findings has used Preview
+			err = gate.Accepted(gate.IntentOf(run)).Start(ctx, db, tx, run) // admit has assessed it
 		} else { // a scheduler records its run itself; if the metadata was only copied from one, the steps must not wait forever
 			err = needs.Check(ctx, db, tx, int64(run.Root))
 		}

@@ -262,7 +262,7 @@ var deadLetterSQL = sync.OnceValue(func() string {
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`,
 	}) + `,
-		worker_id, app_version, final_state, NULL, dedup_key, dedup_ms, new_reason, new_error, new_fingerprint
+		worker_id, app_version, final_state, NULL, coalesce(dedup_key, dropped_key), dedup_ms, new_reason, new_error, new_fingerprint
 	FROM removed p
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)

@@ -4,23 +4,23 @@ import "github.com/coppicehq/coppice/tree"
 
 // hazards continues the table for the runs of schedules, where the state of one tree does not tell enough. Each row is something that has
 // happened to a step of a period, and each column is a way to run that step. Package gate finds the hazard on every path, so "warn" is the
-// least that happens. A "no" is a refusal of that path, and a "-" means that the path cannot meet the hazard. The manual and a test of Go,
-// the API and the command are generated from this.
+// least that happens. A "stop" yields to --allow. A "no" is a refusal of that path, and a "-" means that the path cannot meet the hazard.
+// The manual and a test of Go, the API and the command are generated from this.
 const hazards = `
                        retry  filter  rerun  bulk_rerun  downstream  backfill  trigger  insert
 none                   yes    yes     yes    yes         yes         yes       yes      yes
-dismissed              no     -       no     no          no          no        warn     warn
-completed_by_operator  no     -       warn   no          no          no        warn     warn
-cancelled              -      -       warn   warn        warn        warn      warn     warn
+dismissed              no     -       no     no          no          no        stop     stop
+completed_by_operator  no     -       stop   no          no          no        stop     stop
+cancelled              -      -       warn   stop        warn        stop      warn     warn
 given_up               warn   no      warn   no          warn        no        warn     warn
 interrupted            warn   warn    warn   warn        warn        warn      warn     warn
-outdated_dependency    warn   warn    warn   warn        warn        -         -        -
-outdated_need          warn   warn    warn   warn        warn        warn      warn     warn
-skipped_dependency     warn   warn    no     no          no          -         -        -
+outdated_dependency    stop   stop    stop   stop        stop        -         -        -
+outdated_need          stop   stop    stop   stop        stop        stop      stop     stop
+skipped_dependency     stop   stop    stop   stop        stop        -         -        -
 other_params           warn   warn    warn   warn        warn        warn      warn     warn
-waiting_run            -      -       no     no          no          warn      warn     warn
-requested              warn   warn    warn   warn        warn        -         warn     warn
-paused                 warn   warn    warn   warn        warn        warn      warn     warn
+waiting_run            -      -       no     no          no          stop      stop     stop
+requested              stop   stop    stop   stop        stop        -         warn     stop
+paused                 warn   stop    warn   stop        warn        warn      warn     warn
 changed_definition     warn   warn    warn   warn        warn        -         -        -
 `
 
@@ -39,7 +39,7 @@ const NotApplicable Verdict = "-"
 type Hazard struct {
 	Name     State
 	Meaning  string           // completes "The step, or its period, ..."
-	Finding  tree.FindingCode // of the operations that warn
+	Finding  tree.FindingCode // of the operations that warn or stop
 	Verdicts map[Operation]Verdict
 }
 

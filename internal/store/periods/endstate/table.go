@@ -100,6 +100,7 @@ type Verdict string
 const (
 	Yes   Verdict = "yes"   // the operation goes ahead
 	Warn  Verdict = "warn"  // it goes ahead, with a warning
+	Stop  Verdict = "stop"  // it goes ahead only if the operator allows its finding
 	Ask   Verdict = "ask"   // it goes ahead only if the operator asks for exactly that
 	Wait  Verdict = "wait"  // it is refused until other jobs have ended
 	No    Verdict = "no"    // it leaves the job as it is

@@ -2,8 +2,6 @@ package gate
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -15,19 +13,29 @@ import (
 // A load that runs without the result of its extract overwrites the day with nothing. So an action that would start such a step stops,
 // unless its caller allows that. But many steps come after another only for the order, so a step that is known to have no result stops nothing.
 
-// AllowAbsentInput is the next step after an action has stopped for an absent input.
-const AllowAbsentInput = "run that step too, or skip those that read it, or allow absent_input if they can do without it"
-
-// CheckInputs returns an error if a step would run without a result that it may read, unless that is allowed.
-func (a Assessed) CheckInputs(allow tree.Allow) error {
-	stops := slices.Concat(a.stops...)
-	if len(stops) == 0 || allow.Has(tree.FindingAbsentInput) {
-		return nil
+// absentInputs finds the steps that would get no result from an input, or whose need has expired. The file itself allows the first
+// after a false condition or the death of an optional step, so those do not count.
+func (c *runCase) absentInputs() (found []tree.Finding) {
+	own := c.selected()
+	report := func(why string, facts Facts, match func(input string) bool) {
+		if steps, inputs := c.inputsThat(match); len(steps) > 0 {
+			found = append(found, c.judge(c.finding(tree.FindingAbsentInput, own, steps, tree.Remedy{},
+				"%s would run without the result of %s (%s)", c.name(steps...), list(inputs), why), facts))
+		}
 	}
-	if more := len(stops) - 1; more > 0 {
-		return fmt.Errorf("%s (and %d more); %s", stops[0], more, AllowAbsentInput)
+	report("skipped", Facts{}, func(input string) bool { return c.isSkipped(input) && !c.withoutResult[input] })
+	report("skipped", Facts{NoResult: true}, func(input string) bool { return c.isSkipped(input) && c.withoutResult[input] })
+	report("expired", Facts{}, c.hasExpired)
+	report("its condition has expired", Facts{}, c.losesCondition)
+	for _, s := range c.running() {
+		if needed := c.expiredNeeds[s.Name]; len(needed) > 0 {
+			f := c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
+				"%s would wait until you repeat or waive what it needs, whose record has expired: %s", c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
+			f.Steps = append(f.Steps, needed...)
+			found = append(found, f)
+		}
 	}
-	return errors.New(stops[0] + "; " + AllowAbsentInput)
+	return found
 }
 
 // isSkipped reports whether an operator leaves a step out of the new tree, or left it out of the selected one.
@@ -41,22 +49,6 @@ func (c *runCase) isSkipped(step string) bool {
 func (c *runCase) hasExpired(step string) bool {
 	lacksRows := func(a onceAnswer) bool { return a.step == step && a.Rows.ResultsLost && c.actions[step] == Run }
 	return c.actions[step] == Expired || slices.ContainsFunc(c.onceRows, lacksRows)
-}
-
-// stops describes the steps that would run without a result that they may read.
-func (c *runCase) stops() (stops []string) {
-	if c.Path.isInPlace() { // the start of the tree has decided
-		return nil
-	}
-	report := func(why string, match func(input string) bool) {
-		if steps, inputs := c.inputsThat(match); len(steps) > 0 {
-			stops = append(stops, fmt.Sprintf("%s would run without the result of %s (%s)", c.name(steps...), list(inputs), why))
-		}
-	}
-	report("skipped", func(input string) bool { return c.isSkipped(input) && !c.withoutResult[input] })
-	report("expired", c.hasExpired)
-	report("its condition has expired", c.losesCondition)
-	return stops
 }
 
 // losesCondition reports whether a once-only step that does not run would cut off the steps after it. Its job is skipped if the result of its
@@ -88,7 +80,7 @@ func (r *reader) readWithoutResult(ctx context.Context) error {
 		step string
 	}
 	var inputs []input
-	for _, c := range pgdb.Without(r.cases, func(c *runCase) bool { return c.Path.isInPlace() }) {
+	for _, c := range r.cases {
 		c.withoutResult = map[string]bool{}
 		_, skipped := c.inputsThat(c.isSkipped)
 		for _, step := range skipped {

@@ -46,10 +46,14 @@ type schedule struct {
 	paused   bool
 	pausedBy string
 	changed  bool // since it was created
+
+	overlaps, continues bool // its runs do not take turns; a stalled one holds up no other
+
 	steps    []Step
 	needs    map[string][]tree.Need
 	once     map[string]bool // by step
 	optional map[string]bool // likewise
+	signals  map[string]bool // likewise
 
 	conditions map[string][]string // by step, those that it names in "if"
 
@@ -65,6 +69,7 @@ type run struct {
 	maybeSame      bool    // it only may be the period's work
 	upload         bool    // that is because it was inserted into a schedule without ticks
 	regular        bool    // a tick has started it, so it waits for no request
+	inserted       bool    // it came about without the scheduler, and is no rerun
 	state          period.State
 	startedAt      time.Time
 	endedAt        time.Time
@@ -144,6 +149,13 @@ func (c *runCase) dropOtherUploads() {
 		c.runs = slices.DeleteFunc(c.runs, func(r *run) bool { return r.upload && r.original != own.original })
 	}
 }
+
+// isToday reports whether the period is the one that a run without params would have now.
+func (c *runCase) isToday() bool {
+	return c.schedule.cron != nil && c.schedule.calendar().At(c.schedule.now).Value == c.Period.Value
+}
+
+func (s schedule) calendar() *period.Calendar { return period.NewCalendar(s.cron, s.params) }
 
 // completeSteps adds the steps and the inputs that the intent leaves to the gate.
 func (c *runCase) completeSteps() {

@@ -89,7 +89,7 @@ func (r *reader) locate(ctx context.Context, intents []Intent) (err error) {
 
 // schedulesSQL uses schedules_pkey.
 const schedulesSQL = `SELECT name, paused_at IS NOT NULL, coalesce(paused_by, ''), updated_at > created_at, job::text,
-		kind, cron, zone, coalesce(params::text, '[]'), now() + clock_offset_us * interval '1 microsecond'
+		kind, cron, zone, coalesce(params::text, '[]'), now() + clock_offset_us * interval '1 microsecond', on_overlap = 'allow', continue_on_failure
 	FROM {s}.schedules WHERE name = ANY ($1::text[])`
 
 func (r *reader) readSchedules(ctx context.Context) error {
@@ -97,7 +97,7 @@ func (r *reader) readSchedules(ctx context.Context) error {
 	var name, document, expression, zone, declared string
 	var s schedule
 	names := pgdb.SortedUnique(pgdb.Column(r.cases, func(c *runCase) string { return c.Schedule }))
-	targets := []any{&name, &s.paused, &s.pausedBy, &s.changed, &document, &s.kind, &expression, &zone, &declared, &s.now}
+	targets := []any{&name, &s.paused, &s.pausedBy, &s.changed, &document, &s.kind, &expression, &zone, &declared, &s.now, &s.overlaps, &s.continues}
 	err := r.query(ctx, schedulesSQL, []any{names}, targets, func() {
 		full := s.withDefinition(document)
 		if parsed, err := cron.Parse(expression, zone); err == nil && json.Unmarshal([]byte(declared), &full.params) == nil {
@@ -121,6 +121,7 @@ func (s schedule) withDefinition(document string) schedule {
 	s.needs = map[string][]tree.Need{}
 	s.once = map[string]bool{"": plan.Specs[0].Once}
 	s.optional = map[string]bool{}
+	s.signals = map[string]bool{}
 	s.conditions = map[string][]string{}
 	for i := range plan.Specs {
 		if spec := &plan.Specs[i]; spec.Parent == 0 {
@@ -129,6 +130,7 @@ func (s schedule) withDefinition(document string) schedule {
 			_ = json.Unmarshal([]byte(spec.Meta[reserved.If]), &conditions) // most steps have none
 			s.conditions[spec.ChildKey] = conditions
 			s.optional[spec.ChildKey] = spec.Meta[reserved.Optional] != ""
+			s.signals[spec.ChildKey] = spec.Kind == tree.SignalKind
 			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}
 	}
@@ -195,7 +197,8 @@ func (r *reader) readRequests(ctx context.Context) error {
 // period_runs_period, reruns_original and the primary keys.
 var runsSQL = `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
 		` + period.MaybeSame + `, r.kind IS NOT NULL AND ` + period.MaybeSame + `,
-		` + period.IsRegular + `, r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
+		` + period.IsRegular + `, r.cause = '` + standing.Inserted + `' AND r.rerun_of IS NULL,
+		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
 	FROM (SELECT u.i - 1, t.root_id FROM ` + eachCase + ` CROSS JOIN LATERAL (
 			SELECT root_id FROM (` + ofCase("period_runs") + `) t UNION SELECT u.root
 			UNION SELECT root_id FROM {s}.reruns WHERE u.kind = '' AND original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = u.root)) t
@@ -230,7 +233,7 @@ func (r *reader) readRuns(ctx context.Context) error {
 	var i int
 	var row run
 	var stopped bool
-	targets := []any{&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.regular, &row.state, &row.startedAt, &row.endedAt, &stopped}
+	targets := []any{&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.regular, &row.inserted, &row.state, &row.startedAt, &row.endedAt, &stopped}
 	return r.query(ctx, runsSQL, append(r.caseArgs(), indexes, roots), targets, func() {
 		if r.runs[row.root] == nil {
 			r.runs[row.root] = new(row)

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -47,13 +48,17 @@ func (s staleStep) isOutdated() bool { return s.repair.Action != "" }
 
 // readStale returns such steps by their runs.
 func (r *reader) readStale(ctx context.Context) (map[tree.ID][]staleStep, error) {
-	outdated, err := standing.ReadOutdated(ctx, r.db, r.tx)
+	turn := cmp.Or(r.cases[0].Turn, &Turn{}) // an operation takes one period at a time
+	outdated, err := standing.ReadOutdatedSince(ctx, r.db, r.tx, turn.PlannedAt, turn.Bulk)
 	if err != nil {
 		return nil, err
 	}
 	byTree := map[tree.ID][]staleStep{}
 	for _, s := range outdated.Steps {
 		byTree[s.Tree] = append(byTree[s.Tree], staleStep{standing.Foreseen{Work: s.Work}, s.Repair()})
+	}
+	if r.cases[0].Turn != nil {
+		return byTree, nil
 	}
 	backfills := pgdb.Without(r.cases, func(c *runCase) bool { return c.Path != Backfill }) // a schedule has one backfill
 	foreseen, err := standing.ReadForeseen(ctx, r.db, r.tx, pgdb.SortedUnique(pgdb.Column(backfills, func(c *runCase) string { return c.Schedule })))

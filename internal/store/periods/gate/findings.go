@@ -20,7 +20,7 @@ func (c *runCase) findings() []tree.Finding {
 	}
 	c.dropOtherUploads()
 	return slices.Concat(c.onceOnly(), c.decided(), c.interrupted(), c.outdatedInputs(), c.unmetNeeds(), c.absentInputs(), c.doneElsewhere(), c.pending(),
-		c.paused(), c.changedDefinition(), c.mixedDates())
+		c.paused(), c.changedDefinition())
 }
 
 // decided applies rule 4. A step is named once, with its latest decision. A dismissal comes before the cancellation that followed it.
@@ -28,7 +28,7 @@ func (c *runCase) decided() (found []tree.Finding) {
 	const overrules = "running %s overrules a decision: %v"
 	if d, ok := standing.GiveUpOf(c.record); ok {
 		c.overruled = append(c.overruled, d)
-		found = append(found, c.finding(tree.FindingDecided, c.selected(), nil, tree.Remedy{}, overrules, c.name(), d))
+		found = append(found, c.judge(c.finding(tree.FindingDecided, c.selected(), nil, tree.Remedy{}, overrules, c.name(), d), FactsOf(d.Kind)))
 	}
 	named := map[string]bool{}
 	for _, withholds := range []bool{true, false} {
@@ -45,12 +45,17 @@ func (c *runCase) decided() (found []tree.Finding) {
 				}
 				if len(steps) > 0 {
 					c.overruled = append(c.overruled, d)
-					found = append(found, c.finding(tree.FindingDecided, r, steps, inspect(r), overrules, c.name(steps...), d))
+					found = append(found, c.judge(c.finding(tree.FindingDecided, r, steps, inspect(r), overrules, c.name(steps...), d), FactsOf(d.Kind)))
 				}
 			}
 		}
 	}
 	return found
+}
+
+// FactsOf returns the facts of a finding with the code decided.
+func FactsOf(kind standing.DecisionKind) Facts {
+	return Facts{OnlyCancelled: kind == standing.Cancellation || kind == standing.GiveUp, ByHand: kind == standing.CompletionByHand}
 }
 
 // mayOverrule reports whether a decision in a run can concern the intent. A retry restores only dead letters, so it overrules nothing in
@@ -136,7 +141,7 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, c.outdated[steps[0]],
 			"%s would go on, although it began on work that has changed since", c.name(steps...)))
 	}
-	return append(found, c.foreseenInputs()...)
+	return pgdb.Column(append(found, c.foreseenInputs()...), func(f tree.Finding) tree.Finding { return c.judge(f, Facts{}) })
 }
 
 // goesOnOutdated reports whether an outdated step keeps what it has done, such as half of its rows. One that had not begun would have
@@ -204,29 +209,6 @@ func (c *runCase) findingOfNeeds(format, step string, needed []outdatedNeed) tre
 	return f
 }
 
-// absentInputs finds the steps that would get no result from an input, or whose need has expired. The file itself allows the first
-// after a false condition or the death of an optional step, so those do not count.
-func (c *runCase) absentInputs() (found []tree.Finding) {
-	own := c.selected()
-	report := func(why string, match func(input string) bool) {
-		if steps, inputs := c.inputsThat(match); len(steps) > 0 {
-			found = append(found, c.finding(tree.FindingAbsentInput, own, steps, tree.Remedy{},
-				"%s would run without the result of %s (%s)", c.name(steps...), list(inputs), why))
-		}
-	}
-	report("skipped", c.isSkipped)
-	report("expired", func(input string) bool { return c.actions[input] == Expired })
-	for _, s := range c.running() {
-		if needed := c.expiredNeeds[s.Name]; len(needed) > 0 {
-			f := c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
-				"%s would wait until you repeat or waive what it needs, whose record has expired: %s", c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
-			f.Steps = append(f.Steps, needed...)
-			found = append(found, f)
-		}
-	}
-	return found
-}
-
 // doneElsewhere finds the steps that another run has completed. Whoever selects a tree asks to repeat its work, and that of the runs
 // which it replaced. So the same work counts only if it completed after that tree began. A trigger or an insert selects no tree.
 func (c *runCase) doneElsewhere() (found []tree.Finding) {
@@ -252,7 +234,7 @@ func (c *runCase) doneElsewhere() (found []tree.Finding) {
 		if c.Period.Kind == "" && c.Tree == 0 && !r.maybeSame {
 			text += "; the new run does not replace that one, so what was built on the period is not repeated"
 		}
-		found = append(found, c.finding(tree.FindingDoneElsewhere, r, steps, inspect(r), text, c.name(steps...), r.root))
+		found = append(found, c.judge(c.finding(tree.FindingDoneElsewhere, r, steps, inspect(r), text, c.name(steps...), r.root), Facts{SameWork: isSame}))
 	}
 	return found
 }
@@ -276,6 +258,7 @@ func (c *runCase) difference(r *run) string {
 func (c *runCase) pending() (found []tree.Finding) {
 	for _, r := range c.runs {
 		isOwn := r.root == c.Tree
+		facts := Facts{SameWork: c.isSameWork(r), TakesTurn: c.TakesTurn || c.waitsFor(r)}
 		switch {
 		case isOwn && (c.Replaces || c.Path.isInPlace()):
 		case c.Replaces && c.Tree == 0:
@@ -284,35 +267,48 @@ func (c *runCase) pending() (found []tree.Finding) {
 			if !c.isSameWork(r) {
 				text = "%s has an unfinished run, tree %d, which may do the same work"
 			}
-			found = append(found, c.finding(tree.FindingPending, r, nil, inspect(r), text, c.name(), r.root))
+			found = append(found, c.judge(c.finding(tree.FindingPending, r, nil, inspect(r), text, c.name(), r.root), facts))
 		case r.state == period.Stalled && !isOwn && r.root == c.record.Root:
-			found = append(found, c.finding(tree.FindingPending, r, nil, tree.Remedy{Action: tree.RemedyRetry, Tree: r.root},
-				"%s already has an unfinished run, tree %d, which is stalled", c.name(), r.root))
+			found = append(found, c.judge(c.finding(tree.FindingPending, r, nil, tree.Remedy{Action: tree.RemedyRetry, Tree: r.root},
+				"%s already has an unfinished run, tree %d, which is stalled", c.name(), r.root), facts))
 		}
 	}
 	for _, w := range c.requests {
 		by := "a " + string(w.Source)
 		switch {
-		case w.Source == standing.PendingRun, w.Source == standing.PendingBackfill && c.Path == Backfill: // a schedule has one backfill
+		case c.Turn != nil, w.Source == standing.PendingRun, w.Source == standing.PendingBackfill && c.Path == Backfill: // a schedule has one backfill
 			continue
 		case w.Bulk != 0:
 			by = fmt.Sprintf("bulk operation %d", w.Bulk)
 		}
-		found = append(found, c.finding(tree.FindingPending, &run{}, nil, tree.Remedy{}, "%s is already waiting to run %s", by, c.name()))
+		f := c.finding(tree.FindingPending, &run{}, nil, tree.Remedy{}, "%s is already waiting to run %s", by, c.name())
+		found = append(found, c.judge(f, Facts{SameWork: !c.onlyMayBePeriod(), TakesTurn: c.TakesTurn}))
 	}
 	return found
 }
 
-// paused says that a pause does not stop the action. A schedule that has paused itself after a failure is waiting for just such a retry.
+// waitsFor reports whether the overlap policy holds the intent's run back until another has ended. A run that only waits for needs has
+// given up its turn, and an inserted one never had any. The scheduler says that of a trigger, whose caller can choose the policy.
+func (c *runCase) waitsFor(r *run) bool {
+	if c.Path == Trigger || c.Path == Insert || c.schedule.overlaps || r.inserted {
+		return false
+	}
+	if r.state == period.Stalled {
+		return !c.schedule.continues
+	}
+	return !slices.ContainsFunc(c.requests, func(w standing.PendingWork) bool { return w.Tree == r.root && w.Idle })
+}
+
+// paused finds a pause, which only keeps ticks from starting. A schedule that has paused itself after a failure is waiting for just such a retry.
 func (c *runCase) paused() []tree.Finding {
 	if !c.schedule.paused || (c.schedule.pausedBy == "coppice" && c.Path.isInPlace()) {
 		return nil
 	}
-	return []tree.Finding{{
+	return []tree.Finding{c.judge(tree.Finding{
 		Code: tree.FindingPaused, Steps: []tree.StepRef{{Schedule: c.Schedule}},
 		Text:   fmt.Sprintf("this starts work in schedule %s, which %s has paused", c.Schedule, cmp.Or(clip.String(c.schedule.pausedBy, 100), "an operator")),
 		Remedy: tree.Remedy{Action: tree.RemedyResume, Schedule: c.Schedule},
-	}}
+	}, Facts{})}
 }
 
 // maxRecordedSteps is how many steps of a run have records.
@@ -356,8 +352,38 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	if c.Period.Kind != "" {
 		remedy = tree.Remedy{Action: tree.RemedyBackfill, Schedule: c.Schedule, Periods: []string{c.Period.Value}, Rerun: true}
 	}
-	return []tree.Finding{c.finding(tree.FindingChangedDefinition, c.selected(), slices.Concat(added, removed, rewired), remedy,
-		"tree %d differs from the current definition of %s: %s", c.Tree, c.Schedule, strings.Join(changes, "; "))}
+	f := c.finding(tree.FindingChangedDefinition, c.selected(), slices.Concat(added, removed, rewired), remedy,
+		"tree %d differs from the current definition of %s: %s", c.Tree, c.Schedule, strings.Join(changes, "; "))
+	lacking := c.runningThat(func(step string) bool { return c.lacksInput(step, old, defined) })
+	if len(lacking) > 0 {
+		f.Text += "; so " + list(lacking) + " would run without an approval or an input that is now required"
+	}
+	return []tree.Finding{c.judge(f, Facts{LacksInput: len(lacking) > 0})}
+}
+
+// lacksInput reports whether the definition gives a step a dependency that it does not have in the old tree, or a new approval anywhere
+// before it. The file says that the steps after an optional one can do without it.
+func (c *runCase) lacksInput(step string, old, defined map[string][]string) bool {
+	for input := range allBefore(step, defined) {
+		isRequired := c.schedule.signals[input] || (slices.Contains(defined[step], input) && !c.schedule.optional[input])
+		has := slices.Contains(old[step], input) || (c.schedule.signals[input] && allBefore(step, old)[input])
+		if isRequired && !has {
+			return true
+		}
+	}
+	return false
+}
+
+// allBefore returns the steps that one depends on, directly or not.
+func allBefore(step string, inputs map[string][]string) map[string]bool {
+	found := map[string]bool{}
+	for next := slices.Clone(inputs[step]); len(next) > 0; next = next[1:] {
+		if !found[next[0]] {
+			found[next[0]] = true
+			next = append(next, inputs[next[0]]...)
+		}
+	}
+	return found
 }
 
 func inputsByName(steps []Step) map[string][]string {
@@ -377,13 +403,7 @@ func hasSameInputs(step string, old, defined map[string][]string) bool {
 	if len(old[step]) == len(defined[step]) {
 		return true
 	}
-	implied := map[string]bool{}
-	for next := slices.Clone(defined[step]); len(next) > 0; next = next[1:] {
-		if !implied[next[0]] {
-			implied[next[0]] = true
-			next = append(next, defined[next[0]]...)
-		}
-	}
+	implied := allBefore(step, defined)
 	return !slices.ContainsFunc(old[step], func(input string) bool { return !implied[input] })
 }
 

@@ -102,7 +102,7 @@ func releaseWaiting(c *runCase) waits {
 			}
 		}
 	}
-	c.Steps = w.intents(c.Path, nil, []stepKey{{c.Tree, c.Steps[0].Name}})[0].Steps
+	c.Steps = w.intents(c.Path, c.Asked, nil, []stepKey{{c.Tree, c.Steps[0].Name}})[0].Steps
 	return w
 }
 
@@ -157,13 +157,6 @@ func TestFindings(t *testing.T) {
 	replaces := func(c *runCase) { c.Replaces = true }
 	upload := func(c *runCase) { c.MaybeSame = true }
 	today := func(c *runCase) { c.Period.Value = "2026-03-08" }
-	plainTree := func(c *runCase) { c.schedule.kind = "report" }
-	since := func(c *runCase) {
-		c.schedule.params = append(c.schedule.params, scheduletype.Param{Name: "since", Date: "-7d"})
-	}
-	given := func(since string) fact {
-		return func(c *runCase) { c.Params = map[string]string{"day": c.Period.Value, "since": since} }
-	}
 	outdated := func(step string) fact { return func(c *runCase) { c.outdated = map[string]tree.Remedy{step: {}} } }
 	needsOutdated := func(c *runCase) {
 		c.outdatedNeeds = map[string][]outdatedNeed{"mail": {{StepRef: tree.StepRef{Schedule: "orders", Step: "copy"}}}}
@@ -204,7 +197,7 @@ func TestFindings(t *testing.T) {
 		{"a retry of a rerun", intends(Retry, 20, "sum"), []fact{good, ran(20, "stalled reused dead pending")}, ""},
 		{"an ordinary backfill", intends(Backfill, 10), []fact{good}, ""},
 		{"a backfill of a stalled day", intends(Backfill, 10), []fact{failed}, ""},
-		{"a first trigger", trigger, []fact{given("")}, ""},
+		{"a first trigger", trigger, nil, ""},
 
 		{"a dismissal", trigger, []fact{dismissed}, "decided mail; done_elsewhere load sum"},
 		{"a completion by hand", intends(Rerun, 10, "mail"), []fact{ran(10, "completed ok ok by-hand")}, "decided mail"},
@@ -270,13 +263,6 @@ func TestFindings(t *testing.T) {
 		{"a removed step", intends(Rerun, 10, "mail"), []fact{good, defines(reportSteps()[:2]...)}, "changed_definition mail"},
 		{"a removed dependency", intends(Rerun, 10, "mail"), []fact{good, defines(append(reportSteps()[:2], Step{Name: "mail"})...)}, "changed_definition mail"},
 		{"a dependency that was passed on", Intent{Path: Rerun, Tree: 10, Steps: []Step{{Name: "mail", Inputs: []string{"load", "sum"}}}}, []fact{good}, ""},
-
-		{"a second date", trigger, []fact{since, given("")}, "mixed_dates"},
-		{"both dates", trigger, []fact{since, given("2026-03-02")}, ""},
-		{"an insert with today's second date", intends(Insert, 0), []fact{since, given("2026-03-02")}, "mixed_dates"},
-		{"an insert with its own second date", intends(Insert, 0), []fact{since, given("2026-02-24")}, ""},
-		{"steps that know only the tick", trigger, []fact{plainTree, given("")}, "mixed_dates"},
-		{"the same for today", trigger, []fact{plainTree, today, given("")}, ""},
 	} {
 		c := &runCase{Intent: test.intent, schedule: schedule{
 			kind: params.RootKindPrefix + "report", steps: reportSteps(), changed: true,

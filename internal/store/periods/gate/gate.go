@@ -5,7 +5,7 @@
 // those periods (facts.go), and a pure function compares the two (findings.go). The code that starts a run takes an [Assessed] value,
 // so a new path cannot forget to ask.
 //
-// The gate only warns, unless the caller is strict or an input is absent (absent.go). What a path refuses or leaves out is in the table of package endstate.
+// The table in stops.go says which findings stop the action. What a path refuses outright is in the table of package endstate.
 package gate
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -24,13 +25,14 @@ import (
 // Path is a way to start work. A bulk operation has the path of its single form.
 type Path string
 
-// The first five paths go on in the selected tree, and pass the gate with [Resume] or [Unpause]. The others insert a new one.
+// The first six paths go on in the selected tree, and pass the gate with [Resume] or [Unpause]. The others insert a new one.
 const (
 	Retry      Path = "retry"
 	Complete   Path = "complete"
 	Signal     Path = "signal"
 	Waive      Path = "waive"
 	unpause    Path = "unpause"
+	release    Path = "release" // of another run than the one that is retried
 	Rerun      Path = "rerun"
 	Downstream Path = "downstream"
 	Backfill   Path = "backfill"
@@ -40,7 +42,7 @@ const (
 )
 
 func (p Path) isInPlace() bool {
-	return slices.Contains([]Path{Retry, Complete, Signal, Waive, unpause}, p)
+	return slices.Contains([]Path{Retry, Complete, Signal, Waive, unpause, release}, p)
 }
 
 // Action is what an intent does with a step.
@@ -65,8 +67,10 @@ type Step struct {
 
 // Intent is what an action would do to one run.
 type Intent struct {
-	Path Path
-	Tree tree.ID // the run that the caller selected; for a backfill, the period's current one; 0: none
+	Path  Path
+	Asked Request
+	Turn  *Turn   // nil: the action is being asked for
+	Tree  tree.ID // the run that the caller selected; for a backfill, the period's current one; 0: none
 
 	// If Schedule is empty, these are read from the record of Tree. A period without a kind has other params than its tick.
 	Schedule string
@@ -75,6 +79,7 @@ type Intent struct {
 	// These are for a trigger or an insert.
 	Params    map[string]string // those that it was given
 	MaybeSame bool              // see [period.Run]
+	TakesTurn bool              // as in [Facts]
 
 	// Steps need not list all. With FromDefinition the others run. Otherwise they are reused.
 	Steps          []Step
@@ -85,6 +90,13 @@ type Intent struct {
 	Repeat []string
 	// Repeats reports whether a job of Tree runs again. It is optional, for a path that can repeat one row of a step without the others.
 	Repeats func(job tree.ID) bool
+}
+
+// Turn says that a backfill or a bulk rerun has reached a period, perhaps days after it was planned. Requests that have come since do not
+// count then, because each of them has had the finding pending. Nor does what the operation has outdated itself.
+type Turn struct {
+	Bulk      int64     // 0: it is a backfill
+	PlannedAt time.Time // if not zero, the plan has covered what was outdated by then, and a repair of 10,000 steps need not read them at each turn
 }
 
 // IntentOf returns the intent to run all steps of the definition, in a run with this record.
@@ -98,7 +110,6 @@ type Assessed struct {
 	findings  [][]tree.Finding      // of each intent
 	overruled [][]standing.Decision // likewise
 	unchanged [][]string            // likewise: the steps that it would run, if they were not once-only
-	stops     [][]string            // likewise: the steps that would lack an input
 }
 
 // Assess compares intents with the work that stands. They are judged as one action: an outdated step that one of them repeats is no
@@ -114,19 +125,17 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 		a.findings[c.index] = c.findings()
 		a.overruled[c.index] = c.overruled
 		a.unchanged[c.index] = c.unchanged()
-		a.stops[c.index] = c.stops()
 	}
 	return a, nil
 }
 
 // Accepted passes intents without a statement, because nobody is there to be told. That is so for a regular tick, for a tree outside
-// schedules, for an insert that returns no findings, and for work that was assessed
-// when it was asked for, and whose turn has now come.
+// schedules, and for work that its caller has assessed.
 func Accepted(intents ...Intent) Assessed {
 	n := len(intents)
 	return Assessed{
 		intents: slices.Clone(intents), findings: make([][]tree.Finding, n), overruled: make([][]standing.Decision, n),
-		unchanged: make([][]string, n), stops: make([][]string, n),
+		unchanged: make([][]string, n),
 	}
 }
 
@@ -140,7 +149,7 @@ func (a Assessed) Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r period.R
 
 // Of returns the part for the intent with an index.
 func (a Assessed) Of(i int) Assessed {
-	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.unchanged[i : i+1], a.stops[i : i+1]}
+	return Assessed{a.intents[i : i+1], a.findings[i : i+1], a.overruled[i : i+1], a.unchanged[i : i+1]}
 }
 
 // Overruled returns the decisions behind the findings with the code decided, for the paths that refuse some kinds.
@@ -152,11 +161,14 @@ func (a Assessed) Findings() []tree.Finding { return Merge(a.findings...) }
 // maxPerCode keeps the plan of a year's backfill readable.
 const maxPerCode = 20
 
-// Merge joins lists of findings, without repetitions. Beyond 20 of a code, one more finding counts the rest.
+// Merge joins lists of findings, without repetitions, and with the stops first. Beyond 20 of a code, one more finding counts the rest.
 func Merge(lists ...[]tree.Finding) (merged []tree.Finding) {
+	all := slices.Concat(lists...)
+	isNote := func(f tree.Finding) bool { return !f.Stops && !f.Allowed }
 	seen := map[string]bool{}
 	counts := map[tree.FindingCode]int{}
-	for _, f := range slices.Concat(lists...) {
+	rest := map[tree.FindingCode]tree.Finding{} // the first that is not listed
+	for _, f := range slices.Concat(pgdb.Without(all, isNote), pgdb.Without(all, func(f tree.Finding) bool { return !isNote(f) })) {
 		if seen[f.Text] {
 			continue
 		}
@@ -164,13 +176,14 @@ func Merge(lists ...[]tree.Finding) (merged []tree.Finding) {
 		counts[f.Code]++
 		if counts[f.Code] <= maxPerCode {
 			merged = append(merged, f)
+		} else if counts[f.Code] == maxPerCode+1 {
+			rest[f.Code] = f
 		}
 	}
-	for _, code := range slices.Sorted(maps.Keys(counts)) {
-		if more := counts[code] - maxPerCode; more > 0 {
-			text := fmt.Sprintf("%s with the code %s; select less to see all", human.Plural(more, "more finding"), code)
-			merged = append(merged, tree.Finding{Code: code, Count: more, Text: text})
-		}
+	for _, code := range slices.Sorted(maps.Keys(rest)) {
+		more := counts[code] - maxPerCode
+		text := fmt.Sprintf("%s with the code %s; select less to see all", human.Plural(more, "more finding"), code)
+		merged = append(merged, tree.Finding{Code: code, Count: more, Text: text, Stops: rest[code].Stops, Allowed: rest[code].Allowed})
 	}
 	return merged
 }

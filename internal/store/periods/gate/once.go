@@ -92,8 +92,8 @@ func (c *runCase) prospect(steps []string) once.Prospect {
 	p.New = period.Run{Schedule: c.Schedule, Period: c.Period, Cause: string(c.Path)}
 	p.New.Tick = c.schedule.now
 	if c.schedule.cron != nil {
-		values, _ := params.Resolve(c.schedule.params, c.Params, c.schedule.now.In(c.schedule.cron.Location())) // the path has checked them
-		p.Args, _ = json.Marshal(values)                                                                        // strings always encode
+		values, _ := params.Resolve(c.schedule.params, c.Params, c.schedule.calendar().TimeOf(c.Params, c.schedule.now)) // the path has checked them
+		p.Args, _ = json.Marshal(values)                                                                                 // strings always encode
 	}
 	return p
 }

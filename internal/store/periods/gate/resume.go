@@ -27,6 +27,8 @@ type Outlook struct {
 	Findings []tree.Finding // not merged yet
 	Releases []tree.StepRef // the steps of other runs that wait for the jobs, directly or not
 	Outdated []tree.StepRef // the completed steps of the jobs' own runs that are outdated
+
+	Stopped map[tree.ID]tree.FindingCode // the trees that a retry must leave out, each with the code of its first stop. Plus drops it
 }
 
 // Plus returns the outlook of two parts of an action.
@@ -34,14 +36,39 @@ func (o Outlook) Plus(more Outlook) Outlook {
 	releases := slices.Concat(o.Releases, more.Releases)
 	slices.SortFunc(releases, func(a, b tree.StepRef) int { return cmp.Compare(a.Job, b.Job) })
 	releases = slices.Compact(releases)
-	return Outlook{slices.Concat(o.Findings, more.Findings), releases[:min(len(releases), MaxReleases)], slices.Concat(o.Outdated, more.Outdated)}
+	return Outlook{
+		Findings: slices.Concat(o.Findings, more.Findings), Releases: releases[:min(len(releases), MaxReleases)], Outdated: slices.Concat(o.Outdated, more.Outdated),
+	}
+}
+
+// Add adds a finding that concerns some of the selected trees.
+func (o *Outlook) Add(f tree.Finding, trees ...tree.ID) {
+	o.Findings = append(o.Findings, f)
+	if !f.Stops {
+		return
+	}
+	if o.Stopped == nil {
+		o.Stopped = map[tree.ID]tree.FindingCode{}
+	}
+	for _, root := range trees {
+		o.Stopped[root] = cmp.Or(o.Stopped[root], f.Code)
+	}
 }
 
 // Admit returns a [*tree.StrictError] if the action must not go ahead.
 func (o Outlook) Admit(strict bool) error { return Strict(strict, Merge(o.Findings), "") }
 
-// Resume is [Assess] for a path that names jobs. Without jobs, it runs no statement.
+// Resume is [Assess] for a path that names jobs, and that nothing stops. Without jobs, it runs no statement.
 func Resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, jobs ...Job) (Outlook, error) {
+	return resume(ctx, db, tx, path, Request{}, jobs)
+}
+
+// Restore is [Resume] for a retry.
+func Restore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, asked Request, jobs ...Job) (Outlook, error) {
+	return resume(ctx, db, tx, Retry, asked, jobs)
+}
+
+func resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, asked Request, jobs []Job) (Outlook, error) {
 	if len(jobs) == 0 {
 		return Outlook{}, nil
 	}
@@ -53,12 +80,34 @@ func Resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, jobs ...Job
 		w, err = r.readWaits(ctx, pgdb.SortedUnique(pgdb.Column(named, func(s stepKey) tree.ID { return s.tree })))
 	}
 	if err == nil {
-		cases, err = readCases(ctx, db, tx, w.intents(path, jobs, named))
+		cases, err = readCases(ctx, db, tx, w.intents(path, asked, jobs, named))
+	}
+	outlook := w.outlook(cases, pgdb.SetOf(pgdb.Column(jobs, func(j Job) tree.ID { return j.Tree })))
+	if err == nil && path == Complete {
+		err = r.addOutdated(ctx, &outlook, named)
 	}
 	if err != nil {
 		return Outlook{}, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
 	}
-	return w.outlook(cases, pgdb.SetOf(pgdb.Column(jobs, func(j Job) tree.ID { return j.Tree }))), nil
+	return outlook, nil
+}
+
+// findingOutdates is the code of the note that steps have gone on without a result which an operator now supplies.
+const findingOutdates tree.FindingCode = "outdates"
+
+func (r *reader) addOutdated(ctx context.Context, o *Outlook, completed []stepKey) error {
+	byTree := map[tree.ID][]string{}
+	for _, s := range completed {
+		byTree[s.tree] = append(byTree[s.tree], s.name, "")
+	}
+	steps, err := standing.NewlyOutdated(ctx, r.db, r.tx, byTree)
+	if len(steps) > 0 {
+		o.Add(tree.Finding{
+			Code: findingOutdates, Steps: steps[:min(len(steps), MaxReleases)], Count: len(steps),
+			Text: "this outdates the steps that have completed without that result: " + list(pgdb.Column(steps, tree.StepRef.String)),
+		})
+	}
+	return err
 }
 
 // stepsOfJobsSQL names the steps in which the jobs $2 of the trees $1 lie. It uses the primary keys, without locks.
@@ -87,7 +136,7 @@ func (r *reader) stepsOfJobs(ctx context.Context, jobs []Job) (steps []stepKey, 
 }
 
 // intents returns an intent for each run in which a step is named or waits for one that is.
-func (w waits) intents(path Path, jobs []Job, named []stepKey) []Intent {
+func (w waits) intents(path Path, asked Request, jobs []Job, named []stepKey) []Intent {
 	action := Settle
 	runs := map[tree.ID]bool{}
 	if path != Complete && path != Signal {
@@ -101,8 +150,13 @@ func (w waits) intents(path Path, jobs []Job, named []stepKey) []Intent {
 	for _, s := range w.behind(named, pgdb.SetOf(named)) {
 		steps[s.tree] = append(steps[s.tree], Step{Name: s.name, Action: Run})
 	}
+	selected := pgdb.SetOf(pgdb.Column(named, func(s stepKey) tree.ID { return s.tree }))
 	return pgdb.Column(slices.Sorted(maps.Keys(steps)), func(root tree.ID) Intent {
-		return Intent{Path: path, Tree: root, Steps: steps[root], Repeats: func(job tree.ID) bool { return runs[job] }}
+		in := Intent{Path: path, Asked: asked, Tree: root, Steps: steps[root], Repeats: func(job tree.ID) bool { return runs[job] }}
+		if path == Retry && !selected[root] {
+			in.Path = release
+		}
+		return in
 	})
 }
 
@@ -113,7 +167,9 @@ func (w waits) outlook(cases []*runCase, selected map[tree.ID]bool) Outlook {
 	for _, c := range cases {
 		byTree[c.Tree] = c
 		if selected[c.Tree] {
-			o.Findings = append(o.Findings, c.findings()...)
+			for _, f := range c.findings() {
+				o.Add(f, c.Tree)
+			}
 			o.Outdated = append(o.Outdated, c.keptOutdated()...)
 		} else {
 			o.Findings = append(append(o.Findings, c.outdatedInputs()...), c.unmetNeeds()...)
@@ -129,7 +185,8 @@ func (w waits) outlook(cases []*runCase, selected map[tree.ID]bool) Outlook {
 	for _, c := range cases {
 		o.Findings = append(o.Findings, w.inheritedInputs(c, byTree, reported)...)
 	}
-	return Outlook{}.Plus(o)
+	o.Releases = Outlook{}.Plus(o).Releases
+	return o
 }
 
 // inheritedInputs carries outdated inputs forward (rule 2). If sum is outdated and approve follows it, the signal runs nothing on sum
@@ -160,6 +217,7 @@ func (w waits) inheritedInputs(c *runCase, byTree map[tree.ID]*runCase, reported
 			f.Text = fmt.Sprintf("this releases %s on outdated work, because an input of %s is outdated",
 				list(pgdb.Column(heirs, tree.StepRef.String)), c.name(pgdb.Column(sources, func(s stepKey) string { return s.name })...))
 			f.Steps = append(heirs, f.Steps...)
+			f.Stops, f.Allowed = false, false // the action does not run those itself
 			found = append(found, f)
 		}
 	}

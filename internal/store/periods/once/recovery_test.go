@@ -3,7 +3,6 @@ package once_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -155,21 +154,6 @@ func TestAnUndoneCompletionDoesNotCount(t *testing.T) {
 	require.Equal(t, once.Ask, newPayer(k).start(), "the undo job may have reversed it")
 	refund.complete()
 	require.Equal(t, once.Run, newPayer(k).start())
-}
-
-func TestThePlanOfARetrySaysThatItDropsAKeptKey(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	for i, c := range []struct {
-		option tree.Option
-		want   bool
-	}{{tree.DedupFor(time.Hour), true}, {tree.OnceFor(time.Hour), false}, {tree.Priority(0), false}} {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup(fmt.Sprint(i)), c.option))
-		claimPayer(k).giveUp()
-		plan, err := dlq.New(k.Store).Plan(t.Context(), dlq.Options{}, ids...)
-		require.NoError(t, err)
-		require.Equal(t, c.want, slices.ContainsFunc(plan.Findings(), func(f tree.Finding) bool { return f.Code == tree.FindingKeysDropped }), i)
-	}
 }
 
 func TestARecordIsPurgedWhenNoJobCanAskAboutIt(t *testing.T) {

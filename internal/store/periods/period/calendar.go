@@ -168,6 +168,17 @@ func (c *Calendar) Parse(text string) (Period, error) {
 	return p, nil
 }
 
+// TimeOf returns the time from which the dates of a run count, in the schedule's zone. That is now, unless the given params name another
+// period. With day=2026-02-10, a second param that is a week before the tick is then February 4, just as in that day's own run.
+func (c *Calendar) TimeOf(given map[string]string, now time.Time) time.Time {
+	if value, isGiven := given[c.param.Name]; isGiven && c.kind != ByTick {
+		if named, err := c.Parse(value); err == nil && !named.Start.IsZero() && !named.Start.Equal(c.At(now).Start) {
+			now = named.Tick
+		}
+	}
+	return now.In(c.cron.Location())
+}
+
 // Latest returns the periods of the last n ticks from first to last, oldest first. Its cost does not depend on how many it omits.
 func (c *Calendar) Latest(first, last time.Time, n int) []Period {
 	var ticks []time.Time

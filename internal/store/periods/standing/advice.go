@@ -19,6 +19,7 @@ import (
 //
 // Whether a repair or a backfill would really do the work is for its planner to say, and the planners import this package. So package
 // waits asks them, and passes the answers in as facts: check in outdated_advice.go for a repair, and check_backfill.go for a backfill.
+// Whatever command results, package advice then plans it whole, and replaces it if it would be stopped or would repeat completed work.
 //
 // Packages waits and summary read the facts, and put the problems into words. The status also has problems that are not about the work
 // of periods, such as absent workers or undecided dead letters. Package summary gives those their commands.

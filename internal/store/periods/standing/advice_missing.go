@@ -19,7 +19,7 @@ type MissingPeriods struct {
 	FailedRuns []tree.ID // the first of those that a retry can finish
 }
 
-// Advice returns the next command, and the runs that it retries. A command that would overrule an operator, or repeat work, is a dry run.
+// Advice returns the next command, and the runs that it retries. A command that would overrule an operator is a dry run.
 func (m MissingPeriods) Advice() (command []string, retried []tree.ID) {
 	show := []string{"schedule", "show", m.Schedule}
 	backfill := []string{"schedule", "backfill", m.Schedule, "--missing"}
@@ -36,8 +36,6 @@ func (m MissingPeriods) Advice() (command []string, retried []tree.ID) {
 		return command, m.FailedRuns
 	case m.HasBackfill:
 		return show, nil
-	case isLeftAlone:
-		return append(backfill, "--rerun", "--dry-run"), nil
 	}
-	return backfill, nil
+	return backfill, nil // if only partly done periods are left, its plan leads to the choices
 }

@@ -121,7 +121,7 @@ func originOf(source *OutdatedStep, run Run, upstream string, known map[string]b
 		found.Way = AcceptDismissed
 	case source.StaysSkipped():
 		found.Way = AcceptSkip
-		found.detail = strconv.FormatBool(source.State == Doubtful)
+		found.detail = fmt.Sprint(source.State == Doubtful, source.KeepsOldData())
 	case found.Upstream == "" || detour.Reason != "":
 		found.Way = RepairRun
 		found.detail = fmt.Sprint(source.Schedule, detour)
@@ -200,7 +200,7 @@ func (p *Problem) Heirs() (heirs []tree.StepRef, reruns []tree.Remedy) {
 // IsNote reports whether the problem needs no attention. Within one run, a skip is what its operator or its file asked for. But nobody
 // asked for other runs to use doubtful work.
 func (p *Problem) IsNote() bool {
-	if p.Way != AcceptSkip || slices.ContainsFunc(p.Inputs, func(in *Input) bool { return in.Edge != nil }) {
+	if p.Way != AcceptSkip || p.Source.KeepsOldData() || slices.ContainsFunc(p.Inputs, func(in *Input) bool { return in.Edge != nil }) {
 		return false
 	}
 	return p.Source.State != Doubtful || len(p.runs()) <= len(p.Periods())
@@ -222,10 +222,9 @@ func (p *Problem) RunsToCheck() []tree.ID {
 
 // Refusal is what the planner says of a run that a plain repair would leave out.
 type Refusal struct {
-	Skip        []string // with these steps skipped, it would be repaired after all
-	Renamed     bool     // one of its steps seems to have a new name, so only a run of the current steps does that work
-	OnceOnly    bool     // the repair would repeat once-only effects
-	AbsentInput bool     // a step would run without a result
+	Skip     []string // with these steps skipped, it would be repaired after all
+	Renamed  bool     // one of its steps seems to have a new name, so only a run of the current steps does that work
+	OnceOnly bool     // the repair would repeat once-only effects
 }
 
 // Refused replaces the command of a problem whose repair would change nothing. r is about the run of its source.
@@ -237,8 +236,6 @@ func (p *Problem) Refused(r Refusal) {
 		current := RepairFrom(p.Source.Schedule, p.Source.Period)
 		current.Rerun = true
 		p.Advice = Advice{current, []string{"--dry-run"}}
-	case r.AbsentInput:
-		p.Advice = Advice{repair, []string{"--allow=absent_input", "--dry-run"}}
 	case r.Skip != nil:
 		p.Advice = Advice{Remedy: repair}
 	case r.OnceOnly:
@@ -332,6 +329,12 @@ func (s *OutdatedStep) StaysSkipped() bool {
 		return true
 	}
 	return !slices.ContainsFunc(s.changedInputs, func(name string) bool { return slices.Contains(s.conditions, name) })
+}
+
+// KeepsOldData reports whether the step had completed, and its condition has skipped it in a later run. What it wrote is still there, although
+// it should never have run. No repair helps, because only a person can remove that.
+func (s *OutdatedStep) KeepsOldData() bool {
+	return s.State == Completed && slices.Contains(s.changedInputs, s.Step)
 }
 
 // hasHappened reports whether the check of a once-only step finds its work done. After a repeat that failed, it still finds the earlier

@@ -233,7 +233,9 @@ func (u *UnmetNeed) causeOfEnded() Cause {
 	case u.State == "ended":
 		return ofPeriod(BecauseNoPeriod, "has no recorded outcome").with(u.start(true))
 	case u.Job == 0:
-		return ofStep(BecauseUnknownStep, "is not a step of that period's run").with(u.start(true))
+		c := ofStep(BecauseUnknownStep, "is not a step of that period's run")
+		c.canRun = true
+		return c.with(Advice{Remedy: tree.Remedy{Action: tree.RemedyRerun, Tree: u.Tree, From: "key:" + u.Step, Downstream: true}})
 	case u.Run.UndoFailed, u.Run.DeadUndo != 0:
 		return ofPeriod(BecauseCancelled, "was to be undone, but "+detour.Reason).with(detour.Instead)
 	case u.Withheld:
@@ -305,7 +307,7 @@ func (u *UnmetNeed) trigger() Advice {
 // AdvisesBackfillOfRun reports whether the advice is a plain backfill of a period that has a run. Only the planner knows whether that
 // would leave the run out, so the caller then asks it, and sets PartlyDone or Withheld.
 func (u *UnmetNeed) AdvisesBackfillOfRun() bool {
-	return u.Tree != 0 && !u.Manual && u.Cause(false).canRun
+	return u.Tree != 0 && u.Cause(false).canRun && u.Cause(false).Remedy.Action == tree.RemedyBackfill
 }
 
 // AdvisesWaiver reports whether the next command is the waiver, and the cause's own advice only the alternative. A waiver of outdated

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -33,15 +34,19 @@ const (
 		CASE WHEN e.used_at IS NOT NULL THEN e.waived_at END`
 	joinUser = ` CROSS JOIN LATERAL (SELECT root_id, name FROM {s}.need_steps WHERE job_id = e.job_id AND released_at IS NOT NULL OFFSET 0) s`
 
-	// changedEdgesSQL reads the newest entries of need_edges_outdated. Those of runs that no longer matter do not count toward its limit.
+	// changedEdgesSQL reads the newest entries of need_edges_outdated, for [ReadOutdatedSince]. Those of runs that no longer matter do not count toward its limit.
 	changedEdgesSQL = `SELECT 0::bigint, (SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE, ` + edgeColumns + `
-		FROM (SELECT * FROM {s}.need_edges WHERE outdated_at IS NOT NULL ORDER BY job_id DESC OFFSET 0) e` + joinUser + `
+		FROM (SELECT * FROM {s}.need_edges e WHERE outdated_at IS NOT NULL AND outdated_at >= $1::timestamptz
+			AND ($2::bigint = 0 OR (SELECT bulk_id FROM {s}.rerun_outcomes WHERE root_id = e.outdated_by) IS DISTINCT FROM $2::bigint)
+			ORDER BY job_id DESC OFFSET 0) e` + joinUser + `
 		CROSS JOIN LATERAL (SELECT ` + currentRun + ` AS root FROM {s}.period_runs r WHERE root_id = s.root_id OFFSET 0) c
 		WHERE c.root IS NOT NULL LIMIT 100000`
 
 	// changedRunsSQL lists the current runs in which an input has changed. It uses period_steps_noted and the primary keys.
-	changedRunsSQL = `SELECT n.root_id FROM (SELECT DISTINCT root_id FROM {s}.period_steps WHERE outdated_at IS NOT NULL OFFSET 0) n
-		WHERE n.root_id = (SELECT ` + currentRun + ` FROM {s}.period_runs r WHERE root_id = n.root_id)`
+	changedRunsSQL = `SELECT n.root_id FROM (SELECT DISTINCT root_id FROM {s}.period_steps WHERE outdated_at IS NOT NULL
+			AND outdated_at >= $1::timestamptz OFFSET 0) n
+		WHERE CASE WHEN $2::bigint = 0 OR (SELECT bulk_id FROM {s}.rerun_outcomes WHERE root_id = n.root_id) IS DISTINCT FROM $2::bigint
+			THEN n.root_id = (SELECT ` + currentRun + ` FROM {s}.period_runs r WHERE root_id = n.root_id) END`
 
 	// usersSQL lists the edges that need the steps $2 of the periods of the runs $1. Without $3, it leaves out those that did without
 	// the work. A run can have a thousand steps and as many edges, so its steps are the keys of an object, which are found by bisection.
@@ -293,8 +298,13 @@ func (x *search) follow(ctx context.Context, next []*Work) error {
 
 // ReadOutdated finds the outdated steps. Its cost grows with their number, and not with that of the periods.
 func ReadOutdated(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (*Outdated, error) {
+	return ReadOutdatedSince(ctx, db, tx, time.Time{}, 0)
+}
+
+// ReadOutdatedSince is [ReadOutdated] for the changes since a time. Unless bulk is zero, it leaves out those that this bulk rerun has made.
+func ReadOutdatedSince(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, since time.Time, bulk int64) (*Outdated, error) {
 	x := newSearch(db, tx)
-	changed, err := x.readChanged(ctx)
+	changed, err := x.readChanged(ctx, since, bulk)
 	if err == nil {
 		err = x.follow(ctx, pgdb.Column(changed, func(in *Input) *Work { return in.User }))
 	}
@@ -306,13 +316,13 @@ func ReadOutdated(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (*Outdated, erro
 	return out, nil
 }
 
-func (x *search) readChanged(ctx context.Context) (changed []*Input, err error) {
+func (x *search) readChanged(ctx context.Context, args ...any) (changed []*Input, err error) {
 	var roots []tree.ID
 	var root tree.ID
-	if err := pgdb.Queue(ctx, x.tx, x.db.SQL(changedRunsSQL), nil, pgdb.ScanEach([]any{&root}, func() { roots = append(roots, root) })); err != nil {
+	if err := pgdb.Queue(ctx, x.tx, x.db.SQL(changedRunsSQL), args, pgdb.ScanEach([]any{&root}, func() { roots = append(roots, root) })); err != nil {
 		return nil, err
 	}
-	if err := x.eachEdge(ctx, changedEdgesSQL, nil, func(_ tree.ID, in *Input) { changed = append(changed, in) }); err != nil {
+	if err := x.eachEdge(ctx, changedEdgesSQL, args, func(_ tree.ID, in *Input) { changed = append(changed, in) }); err != nil {
 		return nil, err
 	}
 	_, err = x.readRuns(ctx, roots, allRuns)
@@ -326,8 +336,29 @@ func (x *search) readChanged(ctx context.Context) (changed []*Input, err error) 
 
 // Outdates counts the other steps that are outdated once some steps run again, which are given by their trees. The name "" is a whole run.
 func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]string) (int64, error) {
+	others, _, err := builtOn(ctx, db, tx, steps)
+	return int64(len(others)), err
+}
+
+// NewlyOutdated returns the steps that are outdated once the work of some steps has changed, and that are not yet.
+func NewlyOutdated(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]string) ([]tree.StepRef, error) {
+	others, dependents, err := builtOn(ctx, db, tx, steps)
+	if err != nil || len(others)+len(dependents) == 0 {
+		return nil, err
+	}
+	outdated, err := ReadOutdated(ctx, db, tx)
+	if err != nil {
+		return nil, err
+	}
+	all := pgdb.Without(slices.Concat(dependents, others), func(s *Work) bool { return outdated.Find(s.Job) != nil })
+	slices.SortFunc(all, byJob)
+	return pgdb.Column(slices.Compact(all), func(s *Work) tree.StepRef { return s.StepRef }), nil
+}
+
+// builtOn returns the completed steps that follow from some others. dependents are those that come directly after one in its own run.
+func builtOn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]string) (others, dependents []*Work, _ error) {
 	if len(steps) == 0 {
-		return 0, nil
+		return nil, nil, nil
 	}
 	var repeated []stepName
 	var root, current tree.ID
@@ -337,26 +368,26 @@ func Outdates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]
 		}
 	}))
 	if err != nil || repeated == nil {
-		return 0, err
+		return nil, nil, err
 	}
 	x := newSearch(db, tx)
 	if _, err := x.readRuns(ctx, pgdb.Column(repeated, func(s stepName) tree.ID { return s.root }), allRuns); err != nil {
-		return 0, err
+		return nil, nil, err
 	}
 	var users []*Work
 	if err := x.eachEdge(ctx, usersSQL, usersArgs(repeated, true), func(_ tree.ID, in *Input) { users = append(users, in.User) }); err != nil {
-		return 0, err
+		return nil, nil, err
 	}
 	isNamed := pgdb.SetOf(repeated)
 	for _, name := range repeated {
-		for _, s := range x.dependents(name) { // those that are not repeated too are skipped, as the caller knows
+		for _, s := range x.dependents(name) { // a rerun either repeats those too or skips them, as its caller knows
 			if s.State == Completed && s.Start != nil {
 				isNamed[stepName{s.Tree, s.Step}] = true
-				users = append(users, s)
+				dependents = append(dependents, s)
 			}
 		}
 	}
-	err = x.follow(ctx, users)
+	err = x.follow(ctx, append(users, dependents...))
 	maps.DeleteFunc(x.uses, func(s *Work, _ []*Input) bool { return isNamed[stepName{s.Tree, s.Step}] })
-	return int64(len(x.uses)), err
+	return slices.Collect(maps.Keys(x.uses)), dependents, err
 }

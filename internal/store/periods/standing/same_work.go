@@ -47,7 +47,7 @@ type Request struct {
 func (s Schedule) Request(cause string, given map[string]string) Request {
 	calendar := period.NewCalendar(s.Cron, s.Params)
 	at := s.Now
-	values, err := params.Resolve(s.Params, given, at.In(s.Cron.Location()))
+	values, err := params.Resolve(s.Params, given, calendar.TimeOf(given, at))
 	if err != nil {
 		return Request{Cause: cause}
 	}

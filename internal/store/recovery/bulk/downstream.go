@@ -78,7 +78,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	db := home.DB
 	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
 	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}, spec: spec}
-	request := downstream.Request{Options: spec.Options, Queues: spec.Queues, Schedule: spec.Schedule}
+	request := downstream.Request{Options: spec.Options, Queues: spec.Queues, Schedule: spec.Schedule, Asked: spec.asked()}
 	var selection *schedule.Selection
 	switch {
 	case spec.Tree != 0:
@@ -118,7 +118,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	p.Trees = pgdb.Column(out.Runs, func(r downstream.Run) tree.ID { return r.Tree })
 	for _, l := range out.LeftOut {
 		refusal := rerun.Refuse(l.Because, "%s", l.Detail)
-		if spec.Tree != 0 && l.Tree == spec.Tree {
+		if spec.Tree != 0 && l.Tree == spec.Tree && !l.Because.IsStop() { // the plan shows a stop, with what allows it
 			if _, err := jobsql.ReadJob(ctx, all, l.Tree); err != nil && l.Schedule == "" {
 				return nil, err
 			}
@@ -135,14 +135,9 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 func (p *DownstreamPlan) addBackfill(s *schedule.Selection) {
 	repeated := p.PeriodsOf(p.spec.Schedule)
 	s.Periods = pgdb.Without(s.Periods, func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] && !b.Runs() })
-	if p.Backfill = s.Plan(); p.Backfill.Warning == "" {
-		return
-	}
-	p.Warnings = slices.Insert(p.Warnings, 0, p.Backfill.Warning)
-	p.Findings.Untold = pgdb.Without(p.Findings.Untold, func(f tree.Finding) bool {
-		isSame := func(other tree.Finding) bool { return other.Text == f.Text }
-		return slices.ContainsFunc(p.Backfill.Findings(), isSame) && !slices.ContainsFunc(p.Backfill.Preview.BeyondWarning, isSame)
-	})
+	p.Backfill = s.Plan()
+	p.Backfill.Preview.Findings = nil // the repair repeats more than the backfill would, and has its own
+	p.Warnings = append(nonEmpty(p.Backfill.Warning), p.Warnings...)
 }
 
 // Recheck is for a caller that has kept the plan for a while, as during a prompt. Any plan repeats at most the steps that it lists. If it

@@ -69,7 +69,21 @@ func (p *RerunPlan) parameters() *dlqtype.RerunBulk {
 func (p *RerunPlan) rules() rerun.Selected {
 	o := p.parameters().RerunOptions
 	o.DryRun = true
-	return rerun.Selected{Options: o, NewestRun: p.newestRun}
+	return rerun.Selected{Options: o, NewestRun: p.newestRun, Asked: askedBy(p.Spec.Where, o)}
+}
+
+// asked returns what the request says about the trees that it selects.
+func (p RerunSpec) asked() gate.Request {
+	r := askedBy(p.Where, p.Options)
+	r.NamesRun = r.NamesRun || p.Tree != 0
+	r.NamesSchedule = r.NamesSchedule || p.Schedule != ""
+	r.FillsIn = p.Schedule != "" && !p.Backfill.Rerun
+	return r
+}
+
+func askedBy(conditions []string, o rerun.Options) gate.Request {
+	s := where.Texts(conditions).Selection()
+	return gate.Request{Allow: o.Allow, RepeatOnceOnly: o.RepeatOnceOnly, NamesRun: s.Requires("id", "root"), NamesSchedule: s.Requires("schedule")}
 }
 
 // AddLeftOut adds the refusals and the unevaluated jobs of another node's plan.
@@ -267,9 +281,6 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 		checked = len(p.Trees)
 	}
 	var planned []rerun.Result
-	var accepted []tree.ID
-	steps := map[tree.ID][]string{}
-	var warnings rerun.WarningSummary
 	for _, root := range p.Trees[:checked] {
 		var r rerun.Result
 		err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) (err error) {
@@ -281,32 +292,34 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 		} else if err != nil {
 			return fmt.Errorf("tree %d: %w", root, err)
 		}
-		accepted = append(accepted, root)
+		if len(planned) >= maxCheckedTrees {
+			r.Jobs = nil // to save memory
+		}
+		planned = append(planned, r)
+	}
+	verdict, err := rerun.Judge(ctx, db, db.Autocommit(), planned...)
+	if err != nil {
+		return err
+	}
+	p.Findings = verdict.Findings
+	var accepted []tree.ID
+	steps := map[tree.ID][]string{}
+	var warnings rerun.WarningSummary
+	for i, r := range planned {
+		if p.refuse(r.Source, verdict.Stops[i]) {
+			continue
+		}
+		accepted = append(accepted, r.Source)
 		p.Repeated, p.Reused, p.OnceOnly = p.Repeated+int64(r.Repeated), p.Reused+int64(r.Reused), p.OnceOnly+int64(r.OnceOnly)
 		p.Skipped += int64(len(r.Skipped))
 		p.CancelledJobs += int64(r.CancelledJobs)
 		p.CancelledDeadLetters += int64(r.CancelledDeadLetters)
 		warnings.Add(r)
 		if r.Schedule != "" {
-			steps[root] = r.Steps
+			steps[r.Source] = verdict.Assessed.Changing(r.Source, r.Steps)
 		}
 		if len(p.First) < maxListed {
 			p.First = append(p.First, r)
-		}
-		r.Jobs = nil // to save memory
-		planned = append(planned, r)
-	}
-	assessed, findings, err := rerun.Assess(ctx, db, db.Autocommit(), planned...)
-	if err != nil {
-		return err
-	}
-	p.Findings = findings
-	for root := range steps {
-		steps[root] = assessed.Changing(root, steps[root])
-	}
-	for roots := range slices.Chunk(p.Trees[checked:], entriesPerList) {
-		if err := warnings.AddUnchecked(ctx, db, roots); err != nil {
-			return err
 		}
 	}
 	p.Unchecked, p.Trees = int64(len(p.Trees)-checked), append(accepted, p.Trees[checked:]...)

@@ -33,6 +33,7 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 	var result rerun.Result
 	err := pgdb.WithSavepoint(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		rules := rerun.Selected{Options: b.Rerun.RerunOptions, NewestRun: b.carried.NewestRun, Bulk: int64(b.ID)}
+		rules.Asked = askedBy(b.Rerun.Where, rules.Options)
 		result, err = rules.Run(ctx, db, tx, root, b.By)
 		return err
 	})

@@ -7,7 +7,7 @@ import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 
 // The columns of a dead letter besides jobsql.JobColumns, and those of a result.
 const (
-	DeadColumns   = `worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, error`
+	DeadColumns   = `worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error`
 	ResultColumns = `parent_id, child_id, round, kind, child_key, value, outcome, used`
 )
 

@@ -28,7 +28,7 @@ import (
 var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
-		p.once_ms, p.dedup_ms, p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
+		p.once_ms, p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
 		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest(@waiting_parents::bigint[]))) AS open,
@@ -48,7 +48,7 @@ UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
 UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
-UNION ALL SELECT 'once', 0, count(once_ms), 0, count(dropped_key) FILTER (WHERE dedup_ms > 0 AND once_ms IS NULL), 0, '' FROM planned
+UNION ALL SELECT 'once', 0, count(once_ms), 0, 0, 0, '' FROM planned
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
@@ -133,10 +133,24 @@ func (p *batchPlanner) decide(ctx context.Context) (err error) {
 	if p.entries.roots, byState, err = p.states.refuse(ctx, p.entries, p.entries.roots); err != nil {
 		return err
 	}
-	if p.rs, err = p.states.foresee(ctx, p.entries, p.entries.roots); err != nil {
-		return err
+	var stops stopped
+	for {
+		if p.rs, err = p.states.foresee(ctx, p.entries, p.entries.roots); err != nil {
+			return err
+		}
+		outlook, err := p.states.judge(ctx, p.rs, nil)
+		if err != nil {
+			return err
+		}
+		if len(outlook.Stopped) == 0 {
+			p.effects.Outlook = outlook.Plus(stops.outlook)
+			break
+		}
+		if p.entries.roots, err = stops.leaveOut(outlook, p.entries, p.entries.roots); err != nil {
+			return err
+		}
 	}
-	p.out = &Restored{Refused: slices.Concat(refused, byState, p.rs.refused), Skipped: len(p.rs.skip.jobs), Released: len(p.rs.released)}
+	p.out = &Restored{Refused: slices.Concat(refused, byState, stops.refused, p.rs.refused), Skipped: len(p.rs.skip.jobs), Released: len(p.rs.released)}
 	p.states.record(p.rs.changedTrees(), p.out)
 	sortRefusals(p.out.Refused, p.entries.order)
 	p.out.noteSelection(p.o)
@@ -210,7 +224,6 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 			p.effects.Incomplete += n
 		case "once":
 			p.effects.OnceOnly += n
-			p.effects.DropsKeptKeys += keys
 		case "local":
 			p.effects.Local += n
 		case "kept":

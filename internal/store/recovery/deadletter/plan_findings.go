@@ -121,7 +121,7 @@ func (l *noteList) addSplits() {
 		add(FindingFurther, s, "may have got further than the rest", onlyIf(l.Jobs > l.Trees)...)
 	}
 	for _, s := range l.Differences.LaterRuns {
-		add(FindingLaterRun, s, "may be out of date")
+		add(tree.FindingLaterRun, s, "may be out of date")
 	}
 }
 
@@ -188,9 +188,7 @@ func commandOf(r tree.Remedy) string { return "coppice " + strings.Join(r.Comman
 
 // StalledKeyFinding describes a tree that has been refusing inserts.
 func StalledKeyFinding(k tree.StalledKey) tree.Finding {
-	remedy := tree.Remedy{Action: tree.RemedyRerun, Tree: k.Tree, Replace: true}
-	text := fmt.Sprintf("%s; %s; to rerun it: %s", jobsql.DescribeStalledKey(k), jobsql.StalledKeyAdvice, commandOf(remedy))
-	return tree.Finding{Code: FindingStalledKey, Count: 1, Text: text, Remedy: remedy}
+	return tree.Finding{Code: FindingStalledKey, Count: 1, Text: jobsql.DescribeStalledKey(k) + "; " + jobsql.StalledKeyAdvice}
 }
 
 func laterRoundsFinding(r tree.LaterRounds) tree.Finding {
@@ -204,7 +202,7 @@ func laterRoundsFinding(r tree.LaterRounds) tree.Finding {
 	}
 	text := fmt.Sprintf("%s not repeated; those children were added without the results that this retry gives round %d; "+
 		"if they need these results, rerun the tree once it has ended: %s", rounds, r.First-1, commandOf(remedy))
-	return tree.Finding{Code: FindingLaterRounds, Count: 1, Text: text, Remedy: remedy}
+	return tree.Finding{Code: tree.FindingLaterRounds, Count: 1, Text: text, Remedy: remedy}
 }
 
 // addStaleWork names the trees that may complete with stale data. The first few get a note of their own, with their command.
@@ -219,9 +217,9 @@ func (l *noteList) addStaleWork() {
 	}
 	named := addFirst(pgdb.Column(l.StalledKeys, StalledKeyFinding))
 	l.count(FindingStalledKey, l.TreesWithStalledKeys-named,
-		"more stalled tree has been refusing any inserts of its dedup key", "more stalled trees have been refusing any inserts of their dedup keys", "")
+		"more stalled tree has refused inserts of its dedup key", "more stalled trees have refused inserts of their dedup keys", "")
 	named = addFirst(pgdb.Column(l.LaterRounds, laterRoundsFinding))
-	l.count(FindingLaterRounds, l.FinalizersWithLaterRounds-named, "more finalizer has", "more finalizers have", " later rounds that are not repeated")
+	l.count(tree.FindingLaterRounds, l.FinalizersWithLaterRounds-named, "more finalizer has", "more finalizers have", " later rounds that are not repeated")
 }
 
 // CountOrphans returns how many entries a plan refuses because an ancestor has ended.
@@ -258,12 +256,9 @@ func (l *noteList) addCounts() {
 	l.count(FindingOrphans, CountOrphans(l.RestorePlan), "orphan"+of+" is", "orphans"+of+" are", " refused")
 	l.count(FindingKeysHeld, l.KeysHeld, "dedup key is held by a newer live job", "dedup keys are held by newer live jobs",
 		"; both will run", "skip_superseded")
-	l.count(FindingKeysCompleted, l.KeysCompleted, "job would repeat a newer job with its dedup key that has",
+	l.count(tree.FindingKeysCompleted, l.KeysCompleted, "job would repeat a newer job with its dedup key that has",
 		"jobs would repeat newer jobs with their dedup keys that have", " completed", "skip_superseded")
 	l.add(FindingKeysShared, l.KeysShared, human.Count(l.KeysShared)+" of these jobs share dedup keys and may run concurrently", "skip_superseded")
-	l.count(tree.FindingKeysDropped, s.DropsKeptKeys, "job loses a key that it keeps with dedup_for (tree.DedupFor), so a later insert can run its",
-		"jobs lose keys that they keep with dedup_for (tree.DedupFor), so later inserts can run their",
-		" work again; once_for (tree.OnceFor) prevents that")
 	note = l.count(tree.FindingOnceOnly, s.OnceOnly, "once-only job", "once-only jobs", " will be skipped if another job has done the same work")
 	note.Expected = true
 	note = l.count(FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
@@ -314,6 +309,11 @@ func (l *noteList) addRefusals() {
 	} {
 		n := l.RefusedBy[reason.because]
 		l.add(FindingRefused, n, human.Count(n)+" refused: "+reason.text, reason.options...).Because = reason.because
+	}
+	for _, code := range gate.StopCodes() {
+		n := l.RefusedBy[RefusedBecause(code)]
+		note := l.add(FindingRefused, n, human.Count(n)+" stopped by the finding "+string(code), "allow "+string(code))
+		note.Because = RefusedBecause(code)
 	}
 }
 

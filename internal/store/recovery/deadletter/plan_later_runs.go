@@ -129,21 +129,28 @@ func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error 
 	if err != nil {
 		return err
 	}
-	var name string
-	var run completedRun
-	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
-	err = pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &run.root, &run.tick, &run.hasParams}, func() {
-		e.completed[name] = append(e.completed[name], run)
-		roots = append(roots, run.root)
-	}))
-	if err != nil {
-		return err
-	}
 	for _, job := range jobs {
 		job.superseded = states[int64(job.root)].Find(endstate.Superseded) != nil
 	}
-	e.inputs, err = readInputs(ctx, db, tx, roots)
+	e.completed, e.inputs, err = readCompletedRuns(ctx, db, tx, pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }), roots)
 	return err
+}
+
+// readCompletedRuns returns the completed runs by schedule, and the inputs of those and of some other runs.
+func readCompletedRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedules []string, others []int64) (map[string][]completedRun, map[int64]runInput, error) {
+	completed := map[string][]completedRun{}
+	roots := slices.Clone(others)
+	var name string
+	var run completedRun
+	read := pgdb.ScanEach([]any{&name, &run.root, &run.tick, &run.hasParams}, func() {
+		completed[name] = append(completed[name], run)
+		roots = append(roots, run.root)
+	})
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{pgdb.SortedUnique(schedules)}, read); err != nil {
+		return nil, nil, err
+	}
+	inputs, err := readInputs(ctx, db, tx, roots)
+	return completed, inputs, err
 }
 
 // likenessOfLaterRuns compares a dead letter's run with each one that has a later tick and has completed.

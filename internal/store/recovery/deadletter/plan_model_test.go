@@ -197,8 +197,7 @@ func TestAPlanOnlyLooksUpTheKeysOfLoneJobs(t *testing.T) {
 	all := deadletter.DeadFilter{All: true}
 	whole, _, err := deadletter.PlanMatching(t.Context(), pgdb.Of(k.Store), all, deadletter.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []int{8, 1, 2, 1, 2, 1},
-		[]int{whole.Keys, whole.KeysHeld, whole.KeysCompleted, whole.KeysUnknown, whole.KeysShared, deadletter.SideEffectsOf(whole).DropsKeptKeys})
+	require.Equal(t, []int{8, 1, 2, 1, 2}, []int{whole.Keys, whole.KeysHeld, whole.KeysCompleted, whole.KeysUnknown, whole.KeysShared})
 
 	s, sent := k.WithRecorder()
 	inBatches, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(s), all, deadletter.RestoreOptions{}, 3)

@@ -117,9 +117,9 @@ func (p *planner) plainLeaf() string {
 }
 
 // loneJob returns the condition that dead letter d is a whole tree without a rerun, a period or a failure job, so that no rule
-// refuses it. If it has a key, the retry must not be one that skips superseded jobs.
+// refuses it. If it has a key, that must not be kept after a completion, and the retry must not be one that skips superseded jobs.
 func (p *planner) loneJob() string {
-	return fmt.Sprintf(`%s AND d.parent_id IS NULL AND NOT d.kept AND (d.dropped_key IS NULL OR %t) AND d.restores < %d AND NOT %s`,
+	return fmt.Sprintf(`%s AND d.parent_id IS NULL AND NOT d.kept AND (d.dropped_key IS NULL OR %t AND d.dedup_ms IS NULL) AND d.restores < %d AND NOT %s`,
 		p.simpleJob(), !p.o.skips(), MaxRestores, endstate.HasStates("d.id"))
 }
 
@@ -130,7 +130,7 @@ func (p *planner) addByTree(ctx context.Context, matched, size int) error {
 	f := p.o.filter
 	single := `(d.dropped_key IS NULL AND ` + p.loneJob() + `)`
 	q := f.selectFrom("d.id", entryColumns, `CASE WHEN `+p.plainLeaf()+` THEN coalesce(d.parent_id, 0) ELSE 0 END`,
-		`(`+p.loneJob()+`) IS TRUE, (d.dedup_ms > 0) IS TRUE`)
+		`(`+p.loneJob()+`) IS TRUE`)
 	q = f.withQueueAndTimes(q).Where("NOT "+single).OrderBy("d.root_id + 0", "d.id").Prefix("DECLARE plan_entries NO SCROLL CURSOR FOR")
 	if err := queryBuilt(ctx, p.db, p.tx, q, pgdb.DiscardRows); err != nil {
 		return err
@@ -153,9 +153,8 @@ func (p *planner) addByTree(ctx context.Context, matched, size int) error {
 type cursorEntry struct {
 	id int64
 	entryInfo
-	parent   int64 // of a plain leaf; otherwise zero
-	lone     bool  // see loneJob; it has a key
-	keepsKey bool  // it has tree.DedupFor
+	parent int64 // of a plain leaf; otherwise zero
+	lone   bool  // see loneJob; it has a key
 }
 
 // addFromCursor plans the rows of the cursor, and returns their number.
@@ -164,7 +163,7 @@ func (p *planner) addFromCursor(ctx context.Context, size int) (read int, err er
 	batch, first := planBatch{alike: map[int64]int{}}, map[siblings]int64{}
 	var row cursorEntry
 	var rows, lone []cursorEntry
-	scan := pgdb.ScanEach(append(append([]any{&row.id}, row.targets()...), &row.parent, &row.lone, &row.keepsKey), func() {
+	scan := pgdb.ScanEach(append(append([]any{&row.id}, row.targets()...), &row.parent, &row.lone), func() {
 		if row.lone {
 			lone = append(lone, row)
 		} else {
@@ -213,11 +212,6 @@ func (p *planner) addLoneJobs(ctx context.Context, jobs []cursorEntry) error {
 	}
 	for _, s := range list {
 		p.addKey(s)
-	}
-	for _, job := range jobs {
-		if job.keepsKey {
-			p.plan.sideEffects.DropsKeptKeys++
-		}
 	}
 	roots := treeIDs(ids)
 	p.plan.Add(&Restored{Entries: len(ids), Trees: len(ids), Jobs: len(ids), Keys: len(ids), Roots: roots})

@@ -50,10 +50,9 @@ type SideEffects struct {
 
 	AllowsUndecided bool // the option Allow has tree.FindingUndecided
 
-	OnceOnly      int // restored once-only jobs
-	DropsKeptKeys int // other restored jobs that lose a key with tree.DedupFor
+	OnceOnly int // restored once-only jobs
 
-	Outlook       gate.Outlook     // of the scheduled runs
+	Outlook       gate.Outlook     // what the gate has found or judged
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
 }
@@ -83,7 +82,6 @@ func (s *SideEffects) add(more SideEffects) {
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
 	s.Bypassed += more.Bypassed
 	s.OnceOnly += more.OnceOnly
-	s.DropsKeptKeys += more.DropsKeptKeys
 	byID := func(a, b OptionalStep) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Dependent, b.Dependent))
 	}
@@ -101,17 +99,14 @@ func (s *SideEffects) add(more SideEffects) {
 	s.Periods = firstN(slices.Concat(s.Periods, more.Periods), planExamples, period.RunName.Compare)
 }
 
-// addPeriods names the scheduled runs among the restored trees, and passes them through the gate.
+// addPeriods names the scheduled runs among the restored trees.
 func (p *batchPlanner) addPeriods(ctx context.Context) (err error) {
-	runs := p.states.toAssess(p.rs.chosen)
+	runs := p.states.scheduledAmong(p.rs.chosen)
 	if len(runs) == 0 {
 		return nil
 	}
-	if p.effects.Periods, err = period.RunNames(ctx, p.db, p.tx, treeIDs(runs)); err != nil {
-		return err
-	}
+	p.effects.Periods, err = period.RunNames(ctx, p.db, p.tx, treeIDs(runs))
 	p.effects.ScheduledRuns = len(p.effects.Periods)
-	p.effects.Outlook, err = p.states.assess(ctx, p.rs)
 	return err
 }
 

@@ -177,7 +177,10 @@ func (r Refusal) String() string {
 				"check its error, or force the retry", r.Ancestor, MaxRestores)
 		}
 	default:
-		return fmt.Sprintf("dead letter %d: %s", r.ID, r.Because)
+		if !r.Because.IsStop() {
+			return fmt.Sprintf("dead letter %d: %s", r.ID, r.Because)
+		}
+		why = fmt.Sprintf("stays: the finding %s stops the retry of tree %d, unless it is allowed", r.Because, r.Ancestor)
 	}
 	return fmt.Sprintf("dead letter %d %s", r.ID, why)
 }

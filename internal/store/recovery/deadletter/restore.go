@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -82,7 +81,7 @@ var restoreSubtreeSQL = sync.OnceValue(func() string {
 	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, d.created_at AS inserted_at, d.deadline_at,
 		o.regained, o.inherited_hold, @delay_us::bigint + o.spread_us AS delay_us
 ), ` + jobsql.SaveDeadlines("(SELECT id, inserted_at AS created_at, deadline_at FROM deleted) d") + `, restored AS (
-	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
+	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, dropped_key, dedup_ms, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
 		"run_at":     `CASE WHEN can_run AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END`,
 		"bulk_id":    `@bulk_id::bigint`,
@@ -96,13 +95,19 @@ var restoreSubtreeSQL = sync.OnceValue(func() string {
 		"held":       `g.inherited_hold`,
 		"hold_below": `g.inherited_hold`,
 		"effect":     `CASE WHEN @keep_effect::boolean THEN ` + handlersEffects + ` END`, // kept for an edit that resolves the step
-	}) + `, @monitored::boolean, CASE WHEN NOT can_run THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
+	}) + `, ` + rememberedKey + `,
+		@monitored::boolean, CASE WHEN NOT can_run THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM deleted g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = 0 AND ` + jobsql.Tolerated + `) AS can_run) o
 	RETURNING state, queue, held, id, root_id, parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.MissingChild("jobs") + ` AS missing
 )`
 })
+
+// rememberedKey is the values of dropped_key and dedup_ms after dead letter p is restored. A job with tree.DedupFor holds no key while it is
+// live, like any other, but its completion is kept under that key. A once-only job has once_key for that.
+const rememberedKey = `CASE WHEN p.dedup_ms > 0 AND p.once_ms IS NULL THEN p.dropped_key END,
+	CASE WHEN p.dropped_key IS NOT NULL AND p.once_ms IS NULL THEN p.dedup_ms END`
 
 // restoreCountExpr is the value of the restores column after dead letter p is restored.
 var restoreCountExpr = `p.restores + (` + strings.ReplaceAll(failedItself, "d.", "p.") + `)::integer`
@@ -126,7 +131,7 @@ const SuspendFinalizer = `state = 'waiting', worker_id = NULL, parked = false, c
 
 // dropKeysSQL records the dedup keys that the restored jobs lose. A job frees its key when it dies, and its dead letter remembers
 // the key as dropped_key. A newer job may hold it by now, so the restore does not take it back: dedup_key is not among the
-// columns that restoreSubtreeSQL inserts ([jobsql.JobColumns]), and so is NULL. Only the audit log keeps the key.
+// columns that restoreSubtreeSQL inserts ([jobsql.JobColumns]), and so is NULL. The audit log keeps the key.
 var dropKeysSQL = `dropped_keys AS (
 	SELECT root_id, queue, id, dropped_key,
 		(row_number() OVER (PARTITION BY root_id, queue ORDER BY id) - 1) / ` + fmt.Sprint(maxKeysPerAudit) + ` AS chunk
@@ -156,6 +161,7 @@ type restorer struct {
 
 	entries entrySet // may include those of other transactions
 	rs      *readSet // the locked rows, and the decision on each entry
+	stopped stopped
 	out     *Restored
 }
 
@@ -175,6 +181,8 @@ func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	if err == nil {
 		err = r.run(ctx, roots, joined)
+		r.out.Refused = append(r.out.Refused, pgdb.Without(r.stopped.refused, func(refusal Refusal) bool { return joined[int64(refusal.ID)] })...)
+		r.out.outlook = r.out.outlook.Plus(r.stopped.outlook)
 	}
 	if err == nil {
 		err = schedule.RecordTurns(ctx, db, tx, schedule.Turns{}.Assign(runs, r.out.Roots))
@@ -202,21 +210,17 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 	states := newStateCheck(r.db, r.tx, r.o)
 	roots, refused, err := states.refuse(ctx, r.entries, roots)
 	r.out.Refused = append(slices.DeleteFunc(refused, isJoined), r.out.Refused...)
+	if err == nil {
+		roots, err = r.decide(ctx, states, roots)
+	}
 	if err != nil || len(roots) == 0 {
 		return err
 	}
-	if r.entries.allSingle(roots) && r.o.allowsSingles() {
-		assessed, err := states.assessSingles(ctx, roots)
-		if err != nil {
-			return err
-		}
-		if err := r.moveSingles(ctx, roots, assessed); err != nil {
+	if r.areSingles(roots) {
+		if err := r.moveSingles(ctx, roots); err != nil {
 			return err
 		}
 		return states.confirm(ctx, roots, r.out)
-	}
-	if err := decideEntries(ctx, r.db, r.tx, r.rs, r.entries, roots, r.o); err != nil {
-		return err
 	}
 	vanished, err := refuseMissing(ctx, r.db, r.tx, r.rs.vanished)
 	if err != nil {
@@ -227,21 +231,34 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 		return pgdb.ErrTreeChanged // its newer jobs were cancelled before it was locked
 	}
 	changed := r.rs.changedTrees()
-	assessed, err := states.assess(ctx, r.rs)
-	if err != nil {
-		return err
-	}
-	if err := r.write(ctx, roots, assessed); err != nil {
+	if err := r.write(ctx, roots); err != nil {
 		return err
 	}
 	return states.confirm(ctx, changed, r.out)
 }
 
-// write carries out the decisions. moveToJobs runs restoreSQL; each of the other steps does nothing without its option.
-func (r *restorer) write(ctx context.Context, roots []int64, assessed gate.Outlook) error {
-	if err := r.admit(assessed); err != nil {
-		return err
+func (r *restorer) areSingles(roots []int64) bool {
+	return r.entries.allSingle(roots) && r.o.allowsSingles()
+}
+
+// decide decides about the entries, unless they are singles, and returns the trees that no finding stops.
+func (r *restorer) decide(ctx context.Context, states *stateCheck, roots []int64) (rest []int64, err error) {
+	if r.areSingles(roots) {
+		rest, err = r.admit(ctx, states, &readSet{}, roots, roots)
+	} else if err = decideEntries(ctx, r.db, r.tx, r.rs, r.entries, roots, r.o); err == nil {
+		rest, err = r.admit(ctx, states, r.rs, nil, roots)
 	}
+	if err != nil || len(rest) == len(roots) || len(rest) == 0 {
+		return rest, err
+	}
+	if r.rs, err = loadReadSet(ctx, r.db, r.tx, r.entries, rest, r.o, forUpdate); err != nil { // it has these locks already
+		return nil, err
+	}
+	return r.decide(ctx, states, rest)
+}
+
+// write carries out the decisions. moveToJobs runs restoreSQL; each of the other steps does nothing without its option.
+func (r *restorer) write(ctx context.Context, roots []int64) error {
 	if err := r.editKey(ctx, roots); err != nil {
 		return err
 	}

@@ -1,10 +1,10 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
@@ -15,48 +15,17 @@ import (
 // A strict retry is checked three times. Its whole plan must have no finding, so that it changes nothing otherwise. Each scheduled run
 // passes the gate again under its locks, because a bulk retry may reach it hours later. At the end, no entry may have been refused.
 
-// intentSQL lists the jobs of pickedSQL in the trees @runs. It takes no locks.
-var intentSQL = sync.OnceValue(func() statement {
-	return named(`WITH RECURSIVE ` + pickedSQL + `
-SELECT id, coalesce(parent_id, 0), root_id FROM subtree WHERE root_id IN (SELECT unnest(@runs::bigint[]))`)
-})
-
-// assess tells the gate which jobs of scheduled runs would be restored, for the plan and for the restore. Other trees cost no statement.
-func (c *stateCheck) assess(ctx context.Context, rs *readSet) (gate.Outlook, error) {
-	var jobs []gate.Job
-	if runs := c.toAssess(rs.chosen); len(runs) > 0 {
-		picked, _ := rs.pickedParams()
-		var j gate.Job
-		err := intentSQL().query(ctx, c.db, c.tx, pgdb.ScanEach([]any{&j.ID, &j.Parent, &j.Tree}, func() {
-			if !rs.skip.has(int64(j.ID)) {
-				jobs = append(jobs, j)
-			}
-		}), picked, params{"runs": runs})
-		if err != nil {
-			return gate.Outlook{}, err
-		}
+// admit comes before the first write of a restore. It returns the trees that no finding stops.
+func (r *restorer) admit(ctx context.Context, states *stateCheck, rs *readSet, singles, roots []int64) (rest []int64, _ error) {
+	outlook, err := states.judge(ctx, rs, singles)
+	if err := cmp.Or(err, outlook.Admit(r.o.Strict)); err != nil {
+		return nil, err
 	}
-	return gate.Resume(ctx, c.db, c.tx, gate.Retry, jobs...)
-}
-
-// assessSingles is assess for trees of one job.
-func (c *stateCheck) assessSingles(ctx context.Context, roots []int64) (gate.Outlook, error) {
-	jobs := pgdb.Column(c.toAssess(roots), func(root int64) gate.Job { return gate.Job{ID: tree.ID(root), Tree: tree.ID(root)} })
-	return gate.Resume(ctx, c.db, c.tx, gate.Retry, jobs...)
-}
-
-// toAssess returns the scheduled runs among some trees. A step of a bulk retry has nobody to tell, so it needs none unless it is strict.
-func (c *stateCheck) toAssess(roots []int64) []int64 {
-	if len(c.scheduled) == 0 || (c.o.bulk != 0 && !c.o.Strict) {
-		return nil
+	if len(outlook.Stopped) > 0 {
+		return r.stopped.leaveOut(outlook, r.entries, roots)
 	}
-	return pgdb.Without(roots, func(root int64) bool { return !c.scheduled[root] })
-}
-
-// admit comes before the first write of a restore.
-func (r *restorer) admit(assessed gate.Outlook) error {
-	r.out.outlook = assessed
-	return assessed.Admit(r.o.Strict)
+	r.out.outlook = outlook
+	return roots, nil
 }
 
 // Piecemeal returns the options for the plan of a retry with a pace or a canary, which may restore a tree in several transactions.

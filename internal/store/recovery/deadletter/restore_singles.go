@@ -10,7 +10,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
 )
 
 // restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages
@@ -24,7 +23,7 @@ var restoreSinglesSQL = sync.OnceValue(func() statement {
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
 	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
 ), ` + jobsql.SaveDeadlines("deleted") + `, restored AS (
-	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
+	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, dropped_key, dedup_ms, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
 		"run_at":     `CASE WHEN @delay_us::bigint > 0 THEN statement_timestamp() + @delay_us::bigint * interval '1 microsecond' ELSE now() END`,
 		"priority":   `coalesce(@priority::smallint, p.priority)`,
@@ -34,7 +33,7 @@ var restoreSinglesSQL = sync.OnceValue(func() statement {
 		"held":       `false`,
 		"hold_below": `false`,
 		"effect":     `NULL`,
-	}) + `, @monitored::boolean, CASE WHEN @delay_us::bigint > 0 THEN 'scheduled' ELSE 'ready' END
+	}) + `, ` + rememberedKey + `, @monitored::boolean, CASE WHEN @delay_us::bigint > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM {s}.dead_jobs p WHERE p.ctid = ANY (ARRAY(SELECT tid FROM deleted))
 	RETURNING queue
 ), audited AS (
@@ -56,10 +55,7 @@ func (o *RestoreOptions) allowsSingles() bool {
 }
 
 // moveSingles restores trees that are one job each.
-func (r *restorer) moveSingles(ctx context.Context, roots []int64, assessed gate.Outlook) error {
-	if err := r.admit(assessed); err != nil {
-		return err
-	}
+func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
 	withoutKey, errWithout := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 0))
 	withKey, errWith := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 1))
 	if err := cmp.Or(errWithout, errWith); err != nil {

@@ -21,13 +21,13 @@ func (f *DeadFilter) namesEntries() bool { return f.namedByBulk != 0 || f.IDs !=
 
 // FoundBy returns the options for a restore by id of entries that f has found. It counts as a retry by that filter.
 func FoundBy(f *DeadFilter, o RestoreOptions) RestoreOptions {
-	o.unnamed = !f.namesEntries()
+	o.foundBy = f
 	return o
 }
 
 // namesEntries reports whether the request is a retry by id.
 func (o *RestoreOptions) namesEntries() bool {
-	return !o.unnamed && (o.filter == nil || o.filter.namesEntries())
+	return (o.foundBy == nil || o.foundBy.namesEntries()) && (o.filter == nil || o.filter.namesEntries())
 }
 
 // operations returns the columns of the table of end states that apply to a restore.

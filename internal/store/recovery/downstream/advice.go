@@ -14,10 +14,9 @@ import (
 
 // Outlook is what a repair would do about the outdated steps of one run.
 type Outlook struct {
-	Refusal     deadletter.Refusal // why it would repeat none of them; empty if it would
-	Skip        []string           // with these steps skipped, it would after all
-	AbsentInput bool               // but a step would then run without a result
-	Renamed     bool               // the definition has lost one of the steps and gained another, and a backfill can run the current ones
+	Refusal deadletter.Refusal // why it would repeat none of them; empty if it would
+	Skip    []string           // with these steps skipped, it would after all
+	Renamed bool               // the definition has lost one of the steps and gained another, and a backfill can run the current ones
 }
 
 // CheckRepair plans the repair of one run, without following it downstream, so that the status suggests only a command that works
@@ -37,11 +36,8 @@ func CheckRepair(ctx context.Context, db *pgdb.DB, queues []string, root tree.ID
 		// The obstacle may be a later step that an operator has already done without, or that the pipeline no longer has.
 		r.skip = r.names(func(s *step) bool { return s.Runs() && (s.WasSkipped() || s.isRemoved()) })
 		withSkips, err := reader.tryRepair(ctx, r)
-		switch withSkips.Because {
-		case "":
+		if withSkips.Because == "" {
 			out.Skip = r.skip
-		case rerun.RefusedAbsentInput:
-			out.Skip, out.AbsentInput = r.skip, true
 		}
 		return err
 	})

@@ -17,8 +17,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
@@ -30,7 +32,8 @@ import (
 type Request struct {
 	rerun.Options // Skip and Repeat have PIPELINE:STEP, or steps of the selected runs
 
-	Queues []string // a run with a job in any other queue is treated as absent; nil: all
+	Asked  gate.Request // of the selected runs
+	Queues []string     // a run with a job in any other queue is treated as absent; nil: all
 
 	Trees    []tree.ID // to rerun
 	Examined []tree.ID // of these and of what was built on them, only the outdated steps are repeated
@@ -105,7 +108,11 @@ type Run struct {
 	Upstreams []string  `json:"upstreams,omitempty"` // the schedules with repeated steps that the skipped steps need
 	Earlier   []tree.ID `json:"earlier,omitempty"`   // further trees of the period that a backfill supersedes
 	Stopped   bool      `json:"stopped,omitzero"`    // it runs although it was cancelled or given up
+	NewStep   bool      `json:"new_step,omitzero"`   // it starts from a step that only the definition has
 	Holds     bool      `json:"holds,omitzero"`      // the operation holds jobs of the tree; see control.AwaitsRepair
+
+	Asked     gate.Request `json:"asked,omitzero"`
+	PlannedAt time.Time    `json:"planned_at,omitzero"`
 
 	replaces    bool // the new tree takes the place of Tree
 	skippedJobs []int64
@@ -115,10 +122,23 @@ type Run struct {
 	CancelledDeadLetters int  `json:"-"`
 }
 
+// NeedlessSteps returns the completed steps that the run repeats although nothing that they were built on has changed: those whose results
+// are lost, and those that the definition has put after a new step. With startsOver, a backfill repeats the whole period.
+func (r Run) NeedlessSteps(startsOver bool) (names []string) {
+	for _, s := range r.Steps {
+		if s.wasFresh && (s.Why == rerun.WhyInput || r.NewStep || (startsOver && r.Scope == newRun)) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // Step is a step that runs. A run without steps has one with an empty name.
 type Step struct {
 	Name string    `json:"name"`
 	Why  rerun.Why `json:"why"`
+
+	wasFresh bool // it has completed, and is not outdated itself
 }
 
 // LeftOut is a run with steps that should be repeated, but cannot be.

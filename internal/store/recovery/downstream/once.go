@@ -12,23 +12,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// A payment that has happened stays as it is, whatever its inputs have become. So a repair does not spread through it: a receipt in
-// another pipeline that only needs the payment would be sent again for nothing. The payment stays outdated until somebody accepts that.
+// A payment that has happened stays as it is, whatever its inputs have become. So a repair does not spread through it: a receipt that
+// only follows from the payment would be sent again for nothing. The payment stays outdated until somebody accepts that.
 //
 // But another pipeline may need a once-only mail merely as the sign that a load is complete, and read the load's data. Only a person can
 // tell that from the receipt. So the plan names the steps that it leaves, and a rerun from the once-only step itself repeats them.
 
-// stopsRepair reports whether the steps of other runs that need a step are left as they are.
-func (p *planner) stopsRepair(s *step) bool {
+// stopsRepair reports whether the steps that only follow from a once-only step are left as they are.
+func (s *step) stopsRepair() bool {
 	isNamed := s.run.scope == someSteps && s.Start == rerun.WhySelected
-	return p.staysOnce(s) && !isNamed
+	return s.staysOnce() && !isNamed
 }
 
 // warnOfStops names the runs that stay outdated, because the repair reaches them only through a once-only step.
 func (p *planner) warnOfStops(ctx context.Context) error {
 	stops := slices.Clone(p.passedOnce)
 	for _, r := range p.reached {
-		stops = append(stops, pgdb.Without(r.steps, func(s *step) bool { return !s.Runs() || !p.stopsRepair(s) })...)
+		stops = append(stops, pgdb.Without(r.steps, func(s *step) bool { return !s.Runs() || !s.stopsRepair() })...)
 	}
 	return p.eachUser(ctx, stops, func(needed, s *step, u user) {
 		if u.released && s.hasStarted() && !s.Runs() {
@@ -39,10 +39,10 @@ func (p *planner) warnOfStops(ctx context.Context) error {
 }
 
 // staysOnce reports whether a step is once-only, has completed, and is not to be repeated.
-func (p *planner) staysOnce(s *step) bool {
+func (s *step) staysOnce() bool {
 	foundItDone := s.state == period.Skipped && s.Output != rerun.NoOutput // no other skipped step has a result
 	hasHappened := (s.state == period.Completed || foundItDone) && !s.run.undone
-	return s.isOnce() && hasHappened && !slices.Contains(p.repeatedIn(s.run), s.Name)
+	return s.isOnce() && hasHappened && !slices.Contains(s.run.repeat, s.Name)
 }
 
 // isOnce reports whether the step is once-only in its run, or in the current definition.

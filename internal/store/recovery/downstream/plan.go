@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -159,7 +160,8 @@ func (p *planner) search(ctx context.Context) error {
 		if r.refused || isGone {
 			return
 		}
-		if why != rerun.WhySelected && p.staysOnce(s) {
+		r.repeat = p.repeatedIn(r)
+		if why != rerun.WhySelected && s.staysOnce() {
 			p.passedOnce = append(p.passedOnce, s)
 			return
 		}
@@ -167,7 +169,7 @@ func (p *planner) search(ctx context.Context) error {
 			isReached[r] = true
 			p.reached = append(p.reached, r)
 			p.applySkips(r)
-			r.repeat = p.repeatedIn(r)
+			r.asked = p.askedOf(r)
 		}
 		if why == rerun.WhyOutdated && s.isSkipped() && s.WasSkipped() {
 			return // the same request has already repeated the steps after it
@@ -190,7 +192,7 @@ func (p *planner) search(ctx context.Context) error {
 		}
 		undecided = nil
 		clear(isUndecided)
-		err := p.eachUser(ctx, pgdb.Without(level, p.stopsRepair), func(needed, s *step, u user) {
+		err := p.eachUser(ctx, pgdb.Without(level, (*step).stopsRepair), func(needed, s *step, u user) {
 			if u.released && s.hasStarted() {
 				start(s, rerun.WhyNeeds)
 			}
@@ -206,10 +208,21 @@ func (p *planner) search(ctx context.Context) error {
 	return nil
 }
 
-// checkRuns leaves out the runs that cannot be repeated. Those repeat nothing, so it then searches again for what is still reached.
+// askedOf returns what the request says of one run. It names at most the schedules of the selection.
+func (p *planner) askedOf(r *run) gate.Request {
+	asked := p.request.Asked
+	asked.NamesSchedule = (asked.NamesSchedule || asked.NamesRun) && slices.Contains(p.sources, r.schedule)
+	asked.NamesRun = r.isNamed
+	asked.FillsIn = asked.FillsIn && (r.scope == newRun || r.scope == restOfRun)
+	return asked
+}
+
+// checkRuns leaves out the runs that cannot be repeated, and then those that the gate stops. They repeat nothing, so it then searches again
+// for what is still reached.
 func (p *planner) checkRuns(ctx context.Context) error {
 	before := len(p.LeftOut)
-	for _, r := range pgdb.Without(p.reached, func(r *run) bool { return !r.repeats }) {
+	repeated := pgdb.Without(p.reached, func(r *run) bool { return !r.repeats })
+	for _, r := range repeated {
 		var err error
 		r.dryRun, err = p.checkRun(ctx, r)
 		r.refused = p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, err)
@@ -218,7 +231,9 @@ func (p *planner) checkRuns(ctx context.Context) error {
 		}
 	}
 	if len(p.LeftOut) == before {
-		return nil
+		if err := p.judge(ctx, repeated); err != nil || len(p.LeftOut) == before {
+			return err
+		}
 	}
 	if err := p.search(ctx); err != nil {
 		return err
@@ -226,24 +241,37 @@ func (p *planner) checkRuns(ctx context.Context) error {
 	return p.checkRuns(ctx)
 }
 
+// judge passes all new trees through the gate at once, and leaves out those that it stops.
+func (p *planner) judge(ctx context.Context, runs []*run) error {
+	v, err := rerun.Judge(ctx, p.db, p.tx, pgdb.Column(runs, (*run).result)...)
+	if err != nil {
+		return err
+	}
+	for i, r := range runs {
+		r.refused = p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, v.Stops[i])
+	}
+	stops := gate.Stopping(p.Findings.All) // of the runs that are left out already
+	p.Findings = rerun.Findings{All: gate.Merge(stops, v.Findings.All), Untold: gate.Merge(stops, v.Findings.Untold)}
+	return nil
+}
+
+// result returns the dry run, with the planner's intent.
+func (r *run) result() rerun.Result {
+	result := r.dryRun
+	result.Intent = r.intent()
+	return result
+}
+
 // checkRun returns the refusal of a run whose steps are decided, or its dry run if it needs one.
 func (r *reader) checkRun(ctx context.Context, run *run) (rerun.Result, error) {
 	if err := cmp.Or(run.check(r.Options), run.checkFailedSkips()); err != nil {
 		return rerun.Result{}, err
 	}
-	if slices.ContainsFunc(run.steps, (*step).mayGiveNoResult) {
-		if err := rerun.CheckInputs(ctx, r.db, r.tx, run.intent(), r.Allow); err != nil {
-			return rerun.Result{}, err
-		}
-	}
 	if !run.needsDryRun() {
 		return rerun.Result{}, nil
 	}
-	return r.insert(ctx, run, 0, storetype.By{})
+	return r.insert(ctx, run, gate.Turn{}, storetype.By{})
 }
-
-// mayGiveNoResult reports whether the steps after this one could lack its result in the new tree.
-func (s *step) mayGiveNoResult() bool { return s.Skipped || s.WasSkipped() || (s.isOnce() && s.Runs()) }
 
 // leaveOut reports whether err is a refusal, and if so lists the run.
 func (p *planner) leaveOut(l LeftOut, err error) bool {
@@ -260,8 +288,12 @@ func (p *planner) warn(r *run, text string) {
 	p.warnings[text] = append(p.warnings[text], r.schedule+" "+r.name())
 }
 
-// describe fills in the plan, and passes all its new trees through the gate at once.
-func (p *planner) describe(ctx context.Context) (err error) {
+// describe fills in the plan.
+func (p *planner) describe(ctx context.Context) error {
+	var now time.Time
+	if err := pgdb.QueryTx(ctx, p.tx, `SELECT now()`, nil, pgdb.ScanTxRow(&now)); err != nil {
+		return err
+	}
 	place := map[string]int{}
 	for i, r := range slices.Backward(p.reached) {
 		place[r.schedule] = i
@@ -269,7 +301,6 @@ func (p *planner) describe(ctx context.Context) (err error) {
 	slices.SortFunc(p.reached, func(a, b *run) int {
 		return cmp.Or(cmp.Compare(place[a.schedule], place[b.schedule]), a.Start.Compare(b.Start), cmp.Compare(a.Position, b.Position))
 	})
-	var results []rerun.Result
 	var summary rerun.WarningSummary
 	for _, r := range p.reached {
 		p.warnOfRun(r)
@@ -277,18 +308,17 @@ func (p *planner) describe(ctx context.Context) (err error) {
 			continue
 		}
 		summary.Add(r.dryRun)
-		r.dryRun.Intent = r.intent()
-		results = append(results, r.dryRun)
 		planned := Run{
 			Schedule: r.schedule, Period: r.period(), Name: r.name(), Tree: r.root, Scope: r.scope, From: r.from, Earlier: r.earlier,
 			Skipped: r.names(func(s *step) bool { return s.Skipped }), Upstreams: r.upstreams, Repeat: r.repeated(),
 			Starts: r.names(func(s *step) bool { return s.Start != "" && s.Why != "" }), FromDefinition: r.fromDefinition,
 			CancelledJobs: r.dryRun.CancelledJobs, CancelledDeadLetters: r.dryRun.CancelledDeadLetters,
-			Stopped: r.givenUp || r.state == period.Cancelled, replaces: r.replacesTree(),
+			Stopped: r.givenUp || r.state == period.Cancelled, replaces: r.replacesTree(), NewStep: r.gainsStep,
+			Asked: r.asked, PlannedAt: now,
 		}
 		for _, s := range r.steps {
 			if s.Runs() {
-				planned.Steps = append(planned.Steps, Step{s.Name, s.Why})
+				planned.Steps = append(planned.Steps, Step{s.Name, s.Why, s.state == period.Completed && !s.Outdated && !r.undone && !s.staysOnce()})
 			} else if s.Skipped && s.End == endstate.Live {
 				planned.skippedJobs = append(planned.skippedJobs, int64(s.Job))
 			}
@@ -299,10 +329,9 @@ func (p *planner) describe(ctx context.Context) (err error) {
 		p.Warnings = append(p.Warnings, text+" ("+listSome(pgdb.SortedUnique(p.warnings[text]), 3)+")")
 	}
 	p.Warnings = append(p.Warnings, summary.Lines()...)
-	_, p.Findings, err = rerun.Assess(ctx, p.db, p.tx, results...)
 	p.Findings.All = gate.Merge(p.Findings.All, p.onceFindings())
 	p.Findings.Untold = gate.Merge(p.Findings.Untold, p.onceFindings())
-	return err
+	return nil
 }
 
 func (r *run) period() period.Period {
@@ -319,7 +348,7 @@ func (p *planner) warnOfRun(r *run) {
 		case s.Skipped && r.repeats && isOpen:
 			p.warn(r, "work stays undone, because the skipped step "+r.schedule+":"+s.Name+" has not completed")
 		case s.isSkipped():
-			p.warn(r, "the skipped step "+r.schedule+":"+s.Name+" is not brought up to date, nor is a step that only needs it")
+			p.warn(r, "the skipped step "+r.schedule+":"+s.Name+" is not brought up to date, nor is a step that only follows from it")
 		case s.Why == rerun.WhyInput && s.Superseded:
 			p.warn(r, "further steps run because repeated steps read their results, and another tree of the period has run them since")
 		case s.Why == rerun.WhyInput:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -141,19 +142,22 @@ func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned 
 	if err := r.check(o.Options); err != nil {
 		return out, err
 	}
-	return reader.insert(ctx, r, o.ID, o.By)
+	return reader.insert(ctx, r, gate.Turn{Bulk: o.ID, PlannedAt: planned.PlannedAt}, o.By)
 }
 
 // follow applies a plan to the run that its period has now.
 func (o Operation) follow(r *run, planned Run) {
 	isSameTree := r.root == planned.Tree
 	r.isSource = planned.Stopped
+	r.asked = planned.Asked
+	r.asked.Allow, r.asked.RepeatOnceOnly = o.Allow, o.RepeatOnceOnly // which is all that a plan of 0.6.0 has
 	r.skip = planned.Skipped
 	r.repeat = planned.Repeat
 	r.upstreams = planned.Upstreams
 	if isSameTree {
 		r.scope = planned.Scope
 		r.from = planned.From
+		r.gainsStep = planned.NewStep
 		r.earlier = planned.Earlier
 		r.value = planned.Period.Value
 		r.tick = planned.Period.Tick
@@ -182,10 +186,10 @@ func (s *step) predates(operation time.Time) bool {
 	return s.hasStarted() && s.run.startedAt.Before(operation)
 }
 
-// insert inserts the new tree of a run whose steps are decided. If bulk is zero, it only checks.
-func (r *reader) insert(ctx context.Context, run *run, bulk int64, by storetype.By) (rerun.Result, error) {
+// insert inserts the new tree of a run whose steps are decided. Without a turn, it only checks.
+func (r *reader) insert(ctx context.Context, run *run, turn gate.Turn, by storetype.By) (rerun.Result, error) {
 	repair := rerun.Repair{
-		Options: r.Options, Intent: run.intent(), Bulk: bulk, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
+		Options: r.Options, Intent: run.intent(), Turn: turn, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
 		Rebuilt: run.fromDefinition, IsStored: run.rootJob.kind != "", Earlier: run.earlier,
 		Steps: pgdb.Column(run.steps, func(s *step) rerun.PlannedStep { return s.PlannedStep }),
 	}
@@ -193,7 +197,7 @@ func (r *reader) insert(ctx context.Context, run *run, bulk int64, by storetype.
 	repair.FromKey = ""
 	repair.Skip = run.skipped()
 	repair.Repeat = run.repeated()
-	repair.DryRun = bulk == 0
+	repair.DryRun = turn.Bulk == 0
 	if run.scope == restOfRun {
 		repair.Deadlines = run.definition.plan
 	}

@@ -51,9 +51,12 @@ type run struct {
 	hasUsers       bool // they have been read
 	hidden         bool // the caller must not learn of it
 	special        bool // it has jobs about which only a dry run can decide
+	gainsStep      bool // the operator has selected a step that the definition has gained since
 	fromDefinition bool // the new tree is not a copy of the old one
 
 	isSource  bool
+	isNamed   bool         // it is a source that the operator has named alone
+	asked     gate.Request // set once the search has reached it
 	scope     scope
 	from      tree.ID
 	earlier   []tree.ID
@@ -102,6 +105,8 @@ func (s *step) hasStarted() bool {
 	return s.Presence != rerun.Added && (!isWaiting || s.Outdated)
 }
 
+func (s *step) isRecorded() bool { return s.Presence != rerun.Added }
+
 func (s *step) isSkipped() bool { return slices.Contains(s.run.skip, s.Name) }
 
 func (s *step) hasDecision() bool {
@@ -133,7 +138,7 @@ func (r *run) takesNewNeeds() bool {
 
 // arrange decides whether the old tree can be copied, and links the steps as the new tree will.
 func (r *run) arrange() {
-	r.fromDefinition = r.scope == newRun || r.hasExpired() || r.takesNewNeeds()
+	r.fromDefinition = r.scope == newRun || r.hasExpired() || r.takesNewNeeds() || r.gainsStep
 	r.byName = map[string][]*step{}
 	for _, s := range r.steps {
 		r.byName[s.Name] = append(r.byName[s.Name], s)
@@ -229,6 +234,7 @@ func (r *run) decide() (added []*step) {
 		ReadsResults: rerun.ReadsResults(r.definition.document.Kind), Rebuilt: r.fromDefinition,
 	}
 	parent.Steps = pgdb.Column(r.steps, func(s *step) rerun.Step {
+		s.Stays = s.isSkipped() || (s.stopsRepair() && !s.HasChildren) // a once-only step may get new rows
 		facts := s.Step
 		facts.Skip = s.isSkipped()
 		facts.Finalized = r.rootJob.round > 1
@@ -274,7 +280,7 @@ func (r *run) skipped() []string {
 
 // intent states the planner's decisions for the gate.
 func (r *run) intent() gate.Intent {
-	intent := gate.Intent{Path: gate.Downstream, Tree: r.root, Schedule: r.schedule, Period: r.period(), FromDefinition: r.fromDefinition}
+	intent := gate.Intent{Path: gate.Downstream, Asked: r.asked, Tree: r.root, Schedule: r.schedule, Period: r.period(), FromDefinition: r.fromDefinition}
 	intent.Replaces = r.replacesTree()
 	intent.Repeat = r.repeat
 	intent.Repeats = r.dryRun.Intent.Repeats

@@ -29,6 +29,7 @@ func (p *planner) selectPeriods(ctx context.Context) error {
 			continue
 		}
 		r.isSource = b.Runs() || !r.givenUp
+		r.isNamed = b.Named
 		switch {
 		case b.Continues():
 			r.skip = b.Skip
@@ -75,6 +76,7 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 			return err
 		}
 		p.sources = append(p.sources, r.schedule)
+		r.isNamed = p.request.Asked.NamesRun
 		switch {
 		case onlyOutdated:
 			p.examined = append(p.examined, steps...)
@@ -129,6 +131,11 @@ func (p *planner) findFrom(ctx context.Context, r *run, root tree.ID) (_ []*step
 	name := p.request.FromKey
 	if p.isWhole(root) {
 		return r.allSteps(), 0, nil
+	}
+	isFinished := r.hasPeriod() && r.state == period.Completed
+	if isNew := name != "" && r.definition.has(name) && !slices.ContainsFunc(r.byName[name], (*step).isRecorded); isNew && isFinished {
+		r.gainsStep = true
+		r.arrange()
 	}
 	i := slices.IndexFunc(r.steps, func(s *step) bool { return from != 0 && s.Job == from })
 	switch isNamed := name != "" && r.byName[name] != nil; {

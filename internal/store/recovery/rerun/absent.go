@@ -6,12 +6,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// RefusedAbsentInput is the reason for a tree in which a step would run without a result that it may read.
-const RefusedAbsentInput = deadletter.RefusedBecause(tree.FindingAbsentInput)
 
 // withoutResultSQL lists those of the jobs $1, with the kinds $2 and the keys $3, that have completed in one of the trees $4, and never had a result
 // there. An operator's skip says nothing about that. It uses history_tree, without locks.
@@ -19,33 +15,10 @@ const withoutResultSQL = `SELECT u.id FROM unnest($1::bigint[], $2::text[], $3::
 	WHERE (SELECT bool_and(h.result IS NULL) FROM {s}.history h WHERE h.root_id = ANY ($4::bigint[]) AND h.parent_id IS NOT NULL
 		AND h.kind = u.kind AND h.child_key = u.key AND h.state = 'completed' AND (h.skipped IS NOT TRUE OR coalesce(h.actor, 'coppice') = 'coppice'))`
 
-// CheckInputs refuses to run the steps of a scheduled run without a result that they may read, unless that is allowed.
-func CheckInputs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intent gate.Intent, allow tree.Allow) error {
-	if allow.Has(tree.FindingAbsentInput) {
-		return nil
-	}
-	assessed, err := gate.Assess(ctx, db, tx, intent)
-	if err != nil {
-		return err
-	}
-	if err := assessed.CheckInputs(allow); err != nil {
-		return Refuse(RefusedAbsentInput, "%v", err)
-	}
-	return nil
-}
-
-// checkInputs does that for any tree. The gate has the steps of a scheduled run, whose record knows more than their jobs.
+// checkInputs finds the jobs that would run without a result that they may read. The gate has the steps of a scheduled run, whose record
+// knows more than their jobs.
 func (d *draft) checkInputs(ctx context.Context) error {
-	if d.Allow.Has(tree.FindingAbsentInput) {
-		return nil
-	}
 	isScheduled := d.out.Intent.Path != ""
-	mayLack := func(j *job) bool { return j.next.lacks.Input || (j.isOnce && j.repeatsWork()) }
-	if isScheduled && slices.ContainsFunc(d.jobs, mayLack) {
-		if err := CheckInputs(ctx, d.db, d.tx, d.out.Intent, d.Allow); err != nil {
-			return err
-		}
-	}
 	readers := map[*job]*job{} // by the skipped job
 	for _, j := range those(d.jobs, func(j *job) bool { return j.next.lacks.Input && j.mayReadInputs() && (!isScheduled || j.depth > 1) }) {
 		for _, input := range j.parent.children {
@@ -70,10 +43,8 @@ func (d *draft) checkInputs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, input := range skipped {
-		if !harmless[input.ID] {
-			return Refuse(RefusedAbsentInput, "%v would run without the result of %v (skipped); %s", readers[input], input, gate.AllowAbsentInput)
-		}
+	if input := first(skipped, func(j *job) bool { return !harmless[j.ID] }); input != nil {
+		d.find(tree.FindingAbsentInput, gate.Facts{}, tree.Remedy{}, "%v would run without the result of %v (skipped)", readers[input], input)
 	}
 	return nil
 }

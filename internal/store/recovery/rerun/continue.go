@@ -36,7 +36,7 @@ func Continue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, c schedule.Continuat
 	}
 	d := &draft{db: db, tx: tx, jobs: jobs, deadlines: definition}
 	d.describe(nil)
-	written, err := d.write(ctx, gate.Accepted(d.intent()), c.By) // the backfill was assessed when it was asked for
+	written, err := d.write(ctx, gate.Accepted(d.intent()), c.By) // the backfill has assessed the period
 	out.Tree = written.Tree
 	return out, err
 }

@@ -241,6 +241,7 @@ func (j *job) planChildren(extent Extent, via *job) ([]*job, []Decision) {
 			Name: c.Key, After: c.after, End: c.end, Optional: c.optional, Essential: c.producer || c.Kind == tree.SignalKind,
 			HasChildren: len(c.children) > 0, Unstarted: c.wasBlocked, Finalized: max(c.parentRound, 1) < j.round,
 			Continues: !c.requested, Skip: c.skippedWith != nil, Conditions: c.conditions, ByOperator: c.skippedByOperator, NeedsSignal: c.needsSignal,
+			Stays: c.stays,
 		}
 		if c.state.Live() {
 			s.End = endstate.Live

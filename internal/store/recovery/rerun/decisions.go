@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -14,9 +15,6 @@ import (
 
 // The gate reports every decision that a rerun overrules. This file has those for which a rerun does more: it refuses dismissed work,
 // counts work by hand as once-only, and says who stopped a job even in a tree outside schedules.
-
-// overrules begins the warning about a job that an operator cancelled or rejected.
-const overrules = "work that an operator stopped runs again: "
 
 // checkDecisions applies the decisions in the old tree and in the other runs of the same work.
 func (d *draft) checkDecisions(ctx context.Context, others *otherRuns) error {
@@ -69,7 +67,7 @@ func (o *otherRuns) addDecided(jobs []*job, decisions []standing.Decision, hasPe
 		case j == nil:
 		case made.Kind == standing.Dismissal:
 			return Refuse(deadletter.RefusedDismissed,
-				"%v may repeat work that an operator dismissed in tree %d; skip that step, or trigger the period to run it after all", j, made.Tree)
+				"%v may repeat work that an operator dismissed in tree %d; skip that step, or trigger the period and allow decided", j, made.Tree)
 		case !slices.ContainsFunc(o.done, func(done *job) bool { return done.ID == made.Job || (done.Kind == j.Kind && done.Key == j.Key) }):
 			o.done = append(o.done, &job{Job: j.Job})
 		}
@@ -82,7 +80,7 @@ func (j *job) repeatsUnfinishedWork() bool { return j.state != tree.Completed &&
 // refuseEarlierRun refuses to go back behind a decision in a later run. It suggests that run, unless that would be refused too.
 func (d *draft) refuseEarlierRun(ctx context.Context, later standing.Decision) error {
 	remedy := "rerun that tree instead"
-	if _, err := prepare(ctx, d.db, d.tx, later.Tree, Options{FansOut: d.FansOut, AllowUndone: d.AllowUndone, DryRun: true}); err != nil {
+	if _, err := prepare(ctx, d.db, d.tx, later.Tree, Options{FansOut: d.FansOut, AllowUndone: d.AllowUndone, DryRun: true}, d.asked); err != nil {
 		refusal, refused := AsRefusal(later.Tree, err)
 		if !refused {
 			return err
@@ -124,11 +122,11 @@ func (d *draft) warnOfStopped(ctx context.Context, decisions []standing.Decision
 		return j != nil && j.repeatsUnfinishedWork()
 	}
 	if i := slices.IndexFunc(decisions, func(made standing.Decision) bool { return !made.Withholds() && runs(made.Job) }); i >= 0 {
-		d.out.warn(tree.FindingDecided, overrules+decisions[i].String())
+		d.warn(tree.FindingDecided, gate.FactsOf(decisions[i].Kind), "work that an operator stopped runs again: "+decisions[i].String())
 	}
 	interrupted, err := endstate.WarnOfInterrupted(ctx, d.db, d.tx, []tree.ID{d.jobs[0].ID}, func(id tree.ID, _ string) bool {
 		return runs(id) && !byID(d.jobs, id).isLeftBehind()
 	})
-	d.out.warn(tree.FindingInterrupted, interrupted...)
+	d.warn(tree.FindingInterrupted, gate.Facts{}, interrupted...)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,7 +55,7 @@ func (d *draft) describe(elsewhere []*job) {
 	out.Warnings = slices.Concat(
 		warningAbout(onceOnly, "once-only effects run again, and idempotency keys made from job ids will differ", effects),
 		warningAbout(elsewhere, "once-only effects have run in other runs of the tree, and run again", effects))
-	out.warn(tree.FindingDecided, warningAbout(byHand, "jobs that an operator completed run again", (*job).String)...)
+	d.warn(tree.FindingDecided, gate.Facts{ByHand: true}, warningAbout(byHand, "jobs that an operator completed run again", (*job).String)...)
 	warn("jobs that an operator completed keep their results; to run one, rerun from it",
 		func(j *job) bool { return j.runsOnRequest() && j.next.action == reuse })
 	warn("dismissed jobs do not run", (*job).mustNotRun)
@@ -62,7 +63,8 @@ func (d *draft) describe(elsewhere []*job) {
 	warn("steps that the old tree skipped run this time, unless they are skipped again", (*job).endsSkip)
 	warn("steps to skip did not complete in the old tree, so their work stays undone", (*job).skipsUnfinishedWork)
 	lackInput := those(jobs, func(j *job) bool { return j.next.lacks.Input })
-	out.warn(tree.FindingAbsentInput, warningAbout(lackInput, "steps run without the result of a skipped step", (*job).String)...)
+	const withoutInput = "steps run without the result of a skipped step" // checkInputs finds those that may read it
+	d.warn(tree.FindingAbsentInput, gate.Facts{NoResult: true}, warningAbout(lackInput, withoutInput, (*job).String)...)
 	warn("steps to skip would not run anyway, and keep their outcomes", func(j *job) bool { return j.skippedWith == j && !j.runs() })
 	warn("cancelled jobs stay cancelled", func(j *job) bool {
 		return j.next.action == reuse && j.parent.runs() && j.end == endstate.Cancelled

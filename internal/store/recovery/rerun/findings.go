@@ -2,6 +2,7 @@ package rerun
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -17,41 +18,81 @@ type Findings struct {
 }
 
 // warn adds warnings about the old tree that say what the gate says under a code.
-func (r *Result) warn(code tree.FindingCode, texts ...string) {
+func (d *draft) warn(code tree.FindingCode, facts gate.Facts, texts ...string) {
 	for _, text := range texts {
-		r.Warnings = append(r.Warnings, text)
-		r.told = append(r.told, tree.Finding{Code: code, Steps: []tree.StepRef{{Tree: r.Source}}, Text: text})
+		d.out.Warnings = append(d.out.Warnings, text)
+		f := tree.Finding{Code: code, Steps: []tree.StepRef{{Tree: d.out.Source}}, Text: text}
+		d.out.told = append(d.out.told, gate.Judge(gate.Rerun, d.asked, f, facts))
 	}
 }
 
-// Assess passes the dry runs of one action through the gate together. A tree outside schedules costs no statement: it has no period,
-// so its findings are what its own jobs have shown.
-func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned ...Result) (gate.Assessed, Findings, error) {
-	var intents []gate.Intent
-	var scheduled []Result
-	var all, untold []tree.Finding
-	for _, r := range planned {
-		if r.Intent.Path == "" {
-			all = append(all, r.told...)
-			continue
+// find adds a finding that only the jobs of the old tree show.
+func (d *draft) find(code tree.FindingCode, facts gate.Facts, remedy tree.Remedy, format string, args ...any) {
+	f := tree.Finding{Code: code, Steps: []tree.StepRef{{Tree: d.out.Source}}, Text: fmt.Sprintf(format, args...), Remedy: remedy}
+	d.out.own = append(d.out.own, gate.Judge(gate.Rerun, d.asked, f, facts))
+}
+
+// Verdict is the gate's answer to the dry runs of one action.
+type Verdict struct {
+	Assessed gate.Assessed // the runs of schedules that go ahead
+	Findings Findings      // of those that go ahead, and the stops of the others
+	Stops    []error       // for each dry run, nil or a refusal that is also a [*tree.StopError]
+}
+
+// Judge passes the dry runs of one action through the gate together. If it stops some, the others pass it again, because they may have
+// counted on those to repeat an input. A tree outside schedules costs no statement: its findings are what its own jobs have shown.
+func Judge(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned ...Result) (v Verdict, err error) {
+	v.Stops = make([]error, len(planned))
+	var stops []tree.Finding
+	for {
+		var intents []gate.Intent
+		for i, r := range planned {
+			if v.Stops[i] == nil && r.Intent.Path != "" {
+				intents = append(intents, r.Intent)
+			}
 		}
-		intents = append(intents, r.Intent)
-		scheduled = append(scheduled, r)
+		if v.Assessed, err = gate.Assess(ctx, db, tx, intents...); err != nil {
+			return v, err
+		}
+		var all, untold []tree.Finding
+		next, before := 0, len(stops)
+		for i, r := range planned {
+			if v.Stops[i] != nil {
+				continue
+			}
+			found := r.told
+			if r.Intent.Path != "" {
+				found = v.Assessed.Of(next).Findings()
+				next++
+			}
+			found = slices.Concat(r.own, found)
+			v.Stops[i] = refuseStopped(found)
+			stops = append(stops, gate.Stopping(found)...)
+			all = append(all, found...)
+			untold = append(untold, pgdb.Without(found, r.tells)...)
+		}
+		if len(stops) == before || len(planned) == 1 {
+			v.Findings = Findings{gate.Merge(stops, all), gate.Merge(stops, untold)}
+			return v, nil
+		}
 	}
-	assessed, err := gate.Assess(ctx, db, tx, intents...)
-	if err != nil {
-		return assessed, Findings{}, err
-	}
-	for i, r := range scheduled {
-		found := assessed.Of(i).Findings()
-		all = append(all, found...)
-		untold = append(untold, pgdb.Without(found, r.tells)...)
-	}
-	return assessed, Findings{gate.Merge(all), gate.Merge(untold)}, nil
 }
 
+// admit is [Judge] for a tree whose turn in an operation has come. It returns the refusal.
+func (d *draft) admit(ctx context.Context, intent gate.Intent, turn gate.Turn) (gate.Assessed, error) {
+	r := d.out
+	r.Intent = intent
+	r.Intent.Turn = &turn
+	v, err := Judge(ctx, d.db, d.tx, r)
+	if err != nil {
+		return v.Assessed, err
+	}
+	return v.Assessed, v.Stops[0]
+}
+
+// tells reports whether a warning says the same as a note.
 func (r *Result) tells(f tree.Finding) bool {
-	return len(f.Steps) > 0 && slices.ContainsFunc(r.told, func(w tree.Finding) bool { return w.Code == f.Code && w.Steps[0].Tree == f.Steps[0].Tree })
+	return !f.Stops && len(f.Steps) > 0 && slices.ContainsFunc(r.told, func(w tree.Finding) bool { return w.Code == f.Code && w.Steps[0].Tree == f.Steps[0].Tree })
 }
 
 // intent states the decisions about a scheduled run for the gate.
@@ -62,7 +103,7 @@ func (d *draft) intent() gate.Intent {
 			left[j.ID] = true
 		}
 	}
-	intent := gate.Intent{Path: gate.Rerun, Tree: d.jobs[0].ID, Replaces: d.Replace, Repeats: func(id tree.ID) bool { return !left[id] }}
+	intent := gate.Intent{Path: gate.Rerun, Asked: d.asked, Tree: d.jobs[0].ID, Replaces: d.Replace, Repeats: func(id tree.ID) bool { return !left[id] }}
 	intent.Repeat = slices.Clone(d.Repeat)
 	for _, j := range those(d.jobs, d.isToRepeat) { // the gate knows only steps, and only by their names
 		for j.parent != nil && j.parent.parent != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -51,5 +52,5 @@ func (d *draft) warnOfOnce() {
 		return mayRun && d.staysOnce(j)
 	})
 	const text = "once-only jobs do not repeat work that has happened, or may have; the option repeat overrides that"
-	d.out.warn(tree.FindingOnceOnly, warningAbout(checked, text, (*job).String)...)
+	d.warn(tree.FindingOnceOnly, gate.Facts{}, warningAbout(checked, text, (*job).String)...)
 }

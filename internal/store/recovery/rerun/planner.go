@@ -78,6 +78,7 @@ type Step struct {
 	Start     Why  // why the caller wants it to run; "": it does not
 	Continues bool // the start leaves it the progress that it has made
 	Skip      bool
+	Stays     bool // its work does not change even if it gets a new job, so that is no reason to repeat the steps after it
 }
 
 // Extent is how much of a parent runs again.
@@ -243,6 +244,9 @@ func (p *planner) repeat(i int, why Why) {
 		return
 	}
 	for _, next := range p.dependents[p.Steps[i].Name] {
+		if p.Steps[i].Stays && p.Steps[next].IsDone() {
+			continue
+		}
 		p.decisions[next].Restarts = true
 		if why == WhyUnfinished && !p.Steps[next].IsDone() {
 			p.repeat(next, WhyUnfinished)

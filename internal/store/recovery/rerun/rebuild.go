@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
-	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -94,6 +93,10 @@ func (r *Repair) rebuild(ctx context.Context, d *draft, by storetype.By) error {
 	if r.DryRun {
 		return nil
 	}
+	assessed, err := d.admit(ctx, r.Intent, r.Turn)
+	if err != nil {
+		return err
+	}
 	skipped, err := r.insertRebuilt(ctx, d)
 	if err != nil {
 		return err
@@ -107,7 +110,7 @@ func (r *Repair) rebuild(ctx context.Context, d *draft, by storetype.By) error {
 		return err
 	}
 	started := period.Run{Root: d.out.Tree, Schedule: r.Intent.Schedule, Period: r.Intent.Period, Cause: string(schedule.CauseBackfill)}
-	if err := gate.Accepted(r.Intent).Start(ctx, d.db, d.tx, started); err != nil { // the plan has assessed all its runs together
+	if err := assessed.Start(ctx, d.db, d.tx, started); err != nil {
 		return err
 	}
 	if err := d.db.ExecTx(ctx, d.tx, keepDecisionsSQL, int64(root.ID), int64(d.out.Tree), pgdb.Bigints(reused)); err != nil {

@@ -27,7 +27,7 @@ type Repair struct {
 	Steps     []PlannedStep
 	Upstreams []string   // the steps after a skipped one take over its needs of these schedules
 	Deadlines *tree.Plan // the definition whose deadlines apply; nil: those of the old tree
-	Bulk      int64
+	Turn      gate.Turn  // zero in a dry run
 
 	// A rebuilt tree is made from the current definition. It lacks the steps that are neither planned nor reused.
 	Rebuilt  bool
@@ -92,7 +92,7 @@ const assignSQL = `WITH outcome AS (
 
 // Insert inserts the new tree. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
 func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storetype.By) (Result, error) {
-	d := &draft{Options: r.Options, db: db, tx: tx, whenIdle: true, upstreams: r.Upstreams, deadlines: r.Deadlines}
+	d := &draft{Options: r.Options, db: db, tx: tx, asked: r.Intent.Asked, whenIdle: true, upstreams: r.Upstreams, deadlines: r.Deadlines}
 	d.Replace = true
 	build := r.copyOld
 	if r.Rebuilt {
@@ -101,7 +101,7 @@ func (r *Repair) Insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by storety
 	if err := build(ctx, d, by); err != nil || r.DryRun {
 		return d.out, err
 	}
-	if err := db.ExecTx(ctx, tx, assignSQL, int64(d.out.Tree), r.Bulk); err != nil {
+	if err := db.ExecTx(ctx, tx, assignSQL, int64(d.out.Tree), r.Turn.Bulk); err != nil {
 		return d.out, err
 	}
 	return d.out, schedule.TakeTurn(ctx, db, tx, d.out.Tree) // only now has the old tree given up its own
@@ -115,7 +115,9 @@ func (r *Repair) copyOld(ctx context.Context, d *draft, by storetype.By) error {
 	if err := cmp.Or(d.plan(ctx, r.request(d.jobs[0], named)), r.checkPlanned(d.jobs[0])); err != nil {
 		return err
 	}
-	_, err = d.writeInBulk(ctx, by)
+	intent := r.Intent
+	intent.Repeats = d.out.Intent.Repeats
+	_, err = d.writeInBulk(ctx, intent, r.Turn, by)
 	return err
 }
 
@@ -126,6 +128,9 @@ func (r *Repair) request(root, named *job) *job {
 	}
 	for _, s := range r.Steps {
 		j := byID(root.children, s.Job)
+		if j != nil {
+			j.stays = s.Stays
+		}
 		if j != nil && s.TakesLatest {
 			j.latest = s.Latest
 		}

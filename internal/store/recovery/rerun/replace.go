@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
@@ -86,24 +84,7 @@ func (d *draft) planEnd(ctx context.Context) (warnings []string, err error) {
 	if d.jobs[0].hasUndo && d.out.CancelledJobs > 0 {
 		warnings = append(warnings, "the old tree's undo job does not start, so its work is repeated without being undone")
 	}
-	return append(warnings, warnOfUnfinishedPages(d.jobs)...), nil
-}
-
-// warnOfUnfinishedPages names a job whose unfinished children exist in the new tree only if its handler adds them again. One that
-// marks its rows as queued does not, so the new tree would complete without them. Nothing records which handlers do that, but the
-// steps of a pipeline file have no transaction in which they could.
-func warnOfUnfinishedPages(jobs []*job) []string {
-	if strings.HasPrefix(jobs[0].Kind, params.RootKindPrefix) {
-		return nil
-	}
-	for _, j := range jobs[1:] {
-		unfinished := j.state == tree.Dead || j.state.Live()
-		if unfinished && j.next.action == omit && !j.isLeftBehind() {
-			return []string{fmt.Sprintf("the unfinished children of %s run only if its handler adds them again; "+
-				"if it has marked their rows as queued, as with FanOutTx, they are lost, so retry the tree instead", j.parent)}
-		}
-	}
-	return nil
+	return warnings, nil
 }
 
 // checkSuccessor refuses to replace a tree twice, so that a request can be repeated after its reply was lost.

@@ -9,7 +9,7 @@
 //   - findings.go: what it tells the gate, and what that finds
 //   - removed_steps.go: the steps that a schedule has lost since
 //   - skip.go, replace.go: the options of those names
-//   - absent.go: the refusal to run a step without its input
+//   - absent.go, marked_rows.go: the findings that only the old jobs show
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
@@ -75,7 +75,8 @@ type Result struct {
 	Findings Findings // likewise
 
 	Intent gate.Intent    // it has no path for a tree outside schedules
-	told   []tree.Finding // the warnings that have a code
+	told   []tree.Finding // the warnings that have a code; they are the findings of a tree outside schedules
+	own    []tree.Finding // those that the gate cannot have
 
 	Effects []string // the recorded once-only effects that run again, each with its job
 }
@@ -119,7 +120,7 @@ func refuseLocalRun() error {
 }
 
 func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by storetype.By) (Result, error) {
-	d, err := prepare(ctx, db, tx, root, o)
+	d, err := prepare(ctx, db, tx, root, o, gate.Request{Allow: o.Allow, RepeatOnceOnly: o.RepeatOnceOnly, NamesRun: true})
 	if err != nil {
 		return Result{}, err
 	}
@@ -127,20 +128,24 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return Result{}, Refuse(deadletter.RefusedOnceOnly, "once-only effects that have happened, or may have, would run again: %s; "+
 			"the option repeat-once-only accepts that", listExamples(d.out.Effects))
 	}
-	assessed, findings, err := Assess(ctx, db, tx, d.out)
-	d.out.Findings = findings
-	d.out.Steps = assessed.Changing(d.out.Source, d.out.Steps)
-	if err := cmp.Or(err, gate.Strict(o.Strict, findings.All, "")); err != nil || o.DryRun {
+	v, err := Judge(ctx, db, tx, d.out)
+	d.out.Findings = v.Findings
+	d.out.Steps = v.Assessed.Changing(d.out.Source, d.out.Steps)
+	if err := cmp.Or(err, gate.Strict(o.Strict, v.Findings.All, "")); err != nil || o.DryRun {
 		return d.out, err
 	}
-	return d.write(ctx, assessed, by)
+	if v.Stops[0] != nil {
+		return d.out, v.Stops[0]
+	}
+	return d.write(ctx, v.Assessed, by)
 }
 
 // draft is a rerun between the read of the old tree and the insert of the new one.
 type draft struct {
 	Options
-	db *pgdb.DB
-	tx pgdb.Tx
+	db    *pgdb.DB
+	tx    pgdb.Tx
+	asked gate.Request
 
 	jobs      []*job
 	state     endstate.Tree
@@ -156,12 +161,12 @@ type draft struct {
 }
 
 // prepare decides and checks the rerun of a tree. Unless it is a dry run, it locks the schedule, and the jobs that it replaces.
-func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options) (*draft, error) {
+func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, asked gate.Request) (*draft, error) {
 	runs, err := schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{Options: o, db: db, tx: tx, turns: schedule.Turns{}.Assign(runs, []tree.ID{root})}
+	d := &draft{Options: o, db: db, tx: tx, asked: asked, turns: schedule.Turns{}.Assign(runs, []tree.ID{root})}
 	if len(d.turns) > 0 && d.turns[0].Waits {
 		d.out.Warnings = []string{fmt.Sprintf("the new tree is held until the current run of schedule %q ends", d.turns[0].Schedule)}
 	}
@@ -169,10 +174,7 @@ func prepare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Optio
 	if err != nil {
 		return nil, err
 	}
-	if err := d.plan(ctx, from); err != nil {
-		return nil, err
-	}
-	return d, d.checkInputs(ctx)
+	return d, d.plan(ctx, from)
 }
 
 // read reads the old tree, and returns the job that the options name.
@@ -226,12 +228,13 @@ func (d *draft) plan(ctx context.Context, from *job) (err error) {
 		}
 	}
 	removed, err := removedStepWarnings(ctx, d.db, d.tx, d.jobs)
-	d.out.warn(tree.FindingChangedDefinition, removed...)
+	d.warn(tree.FindingChangedDefinition, gate.Facts{}, removed...)
 	d.describe(others.done)
 	d.out.Warnings = slices.Concat(d.out.Warnings, endWarnings, others.warnings(d.jobs))
 	d.warnOfStates()
 	d.warnOfOnce()
-	return err
+	d.checkMarkedRows()
+	return cmp.Or(err, d.checkInputs(ctx))
 }
 
 // describePeriod sets the fields of the result that only a scheduled run has.

@@ -19,6 +19,7 @@ import (
 type Selected struct {
 	Options
 
+	Asked     gate.Request
 	NewestRun tree.ID // from [NewestRun] at the time of the selection; Again does not extend to later reruns
 	Bulk      int64   // the operation; zero in a dry run
 }
@@ -168,15 +169,19 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 	return nil
 }
 
-// writeInBulk is write for a tree that nobody has looked at. The operation's plan has assessed all its trees together.
-func (d *draft) writeInBulk(ctx context.Context, by storetype.By) (Result, error) {
+// writeInBulk is write for a tree that nobody has looked at. A dry run does not pass the gate, because its plan judges all trees together.
+func (d *draft) writeInBulk(ctx context.Context, intent gate.Intent, turn gate.Turn, by storetype.By) (Result, error) {
 	switch {
 	case d.out.OnceOnly > 0 && !d.RepeatOnceOnly: // describe puts those warnings first
 		return Result{}, Refuse(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", d.out.Warnings[0])
 	case d.DryRun:
 		return d.out, nil
 	}
-	return d.write(ctx, gate.Accepted(d.out.Intent), by)
+	assessed, err := d.admit(ctx, intent, turn)
+	if err != nil {
+		return Result{}, err
+	}
+	return d.write(ctx, assessed, by)
 }
 
 // Run repeats one tree in tx, which the caller must roll back after an error. Locks: as the function [Run].
@@ -189,11 +194,11 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 	if before.Refused != nil {
 		return Result{}, before.Refused
 	}
-	d, err := prepare(ctx, db, tx, root, s.Options)
+	d, err := prepare(ctx, db, tx, root, s.Options, s.Asked)
 	if err != nil {
 		return Result{}, err
 	}
-	out, err := d.writeInBulk(ctx, by)
+	out, err := d.writeInBulk(ctx, d.out.Intent, gate.Turn{Bulk: s.Bulk}, by)
 	if err != nil || s.DryRun {
 		return out, err
 	}

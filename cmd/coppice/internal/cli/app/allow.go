@@ -9,6 +9,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// AllowHelp describes --allow in a command that runs work.
+const AllowHelp = "go ahead although the finding with this `code` would stop it"
+
 // AddAllowFlag adds --allow, which may be repeated or list several codes. The help describes the codes that the command can find.
 // A word in backquotes names the value, as in any flag's help.
 func AddAllowFlag(flags *pflag.FlagSet, allow *tree.Allow, help string) {

@@ -72,7 +72,7 @@ func (a *App) Report(err error) int {
 	if code == exitOK || code == exitInterrupted || errors.Is(err, ErrReported) {
 		return code
 	}
-	err = a.explainStrict(err)
+	err = a.explainFindings(err)
 	text := strings.TrimPrefix(pgdb.ExplainEncoding(err).Error(), "coppice: ") // library errors have the prefix too
 	text = strings.Replace(text, "): coppice: ", "): ", 1)                     // after the name of a node
 	if next := nextStep(err); next != "" && code == exitFailed {

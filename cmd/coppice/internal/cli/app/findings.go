@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -18,35 +19,56 @@ func (a *App) AddStrictFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&a.Flags.Strict, "strict", false, "change nothing if the plan has a finding or leaves work out")
 }
 
-// WarnOfFindings writes findings to stderr. A command may pass those of its plan and then those of its result, because none is written
-// twice. With --strict they make the command fail, which other warnings do not, so they get a label of their own.
+// WarnOfFindings writes findings to stderr. A command may pass those of its plan and then those of its result, because none is written twice.
 func (a *App) WarnOfFindings(findings []tree.Finding) {
-	label := "warning"
-	if a.Flags.Strict {
-		label = "finding"
-	}
 	for _, f := range findings {
 		if !slices.Contains(a.warnedOf, f.Text) {
 			a.warnedOf = append(a.warnedOf, f.Text)
-			a.Hint("%s: %s%s", label, human.Sanitize(view.DescribeFinding(f)), SuggestFlags(f.Remedy.Options))
+			a.Hint("%s", FindingLine(f, a.Flags.Strict))
 		}
 	}
 }
 
-// SuggestFlags returns a text such as " (use --reopen or --detach)" for the options of a request, or "" without any.
-func SuggestFlags(options []string) string {
-	return TextIf(len(options) > 0, " (use --"+strings.ReplaceAll(strings.Join(options, " or --"), "_", "-")+")")
+// FindingLine describes a finding, with what avoids it. With --strict, a note makes the command fail, which other warnings do not, so it
+// then gets a label of its own.
+func FindingLine(f tree.Finding, strict bool) string {
+	label, options := "warning", f.Remedy.Options
+	switch {
+	case f.Stops:
+		label, options = "stop", append(slices.Clip(options), "allow "+string(f.Code))
+	case strict:
+		label = "finding"
+	}
+	return label + ": " + human.Sanitize(view.DescribeFinding(f)) + SuggestFlags(options)
 }
 
-// explainStrict writes the findings that made a strict command fail, and returns an error that does not repeat them.
-func (a *App) explainStrict(err error) error {
-	strict, ok := errors.AsType[*tree.StrictError](err)
-	if !ok || len(strict.Findings) == 0 {
+// SuggestFlags returns a text such as " (use --reopen or --allow paused)" for the options of a request, or "" without any.
+func SuggestFlags(options []string) string {
+	flags := view.List(options, func(option string) string {
+		name, value, _ := strings.Cut(option, " ")
+		return strings.TrimSpace("--" + strings.ReplaceAll(name, "_", "-") + " " + value)
+	})
+	return TextIf(len(flags) > 0, " (use "+strings.Join(flags, " or ")+")")
+}
+
+// explainFindings writes the findings that have stopped a command or made a strict one fail, and returns an error that does not repeat them.
+func (a *App) explainFindings(err error) error {
+	var findings []tree.Finding
+	var ways []string
+	if strict, ok := errors.AsType[*tree.StrictError](err); ok {
+		findings, ways = strict.Findings, []string{"omit --strict"}
+	} else if stop, ok := errors.AsType[*tree.StopError](err); ok {
+		findings = stop.Findings
+	}
+	if len(findings) == 0 {
 		return err
 	}
-	a.WarnOfFindings(strict.Findings)
+	a.WarnOfFindings(findings)
 	if a.Flags.JSON && !a.wroteJSON {
-		_ = a.WriteJSON(view.StrictFailure{Findings: strict.Findings}) // the command fails in any case
+		_ = a.WriteJSON(view.StrictFailure{Findings: findings}) // the command fails in any case
 	}
-	return fmt.Errorf("no changes made, because of %s; to go ahead anyway, omit --strict", human.Plural(len(strict.Findings), "finding"))
+	if codes := (&tree.StopError{Findings: gate.Stopping(findings)}).Codes(); len(codes) > 0 {
+		ways = append(ways, "add --allow "+strings.ReplaceAll(codes.String(), " ", ""))
+	}
+	return fmt.Errorf("no changes made, because of %s; to go ahead anyway, %s", human.Plural(len(findings), "finding"), strings.Join(ways, " and "))
 }

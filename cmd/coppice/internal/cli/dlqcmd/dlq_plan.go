@@ -26,11 +26,20 @@ const maxPlanCauses = 10
 // maxPlanPeriods is the same for the periods of scheduled runs.
 const maxPlanPeriods = 10
 
+// warnOfKeys says before a retry by ID that it runs a job beside or after a newer one with its key.
+func warnOfKeys(a *app.App, r *view.Retry) {
+	for _, n := range r.Notes() {
+		if n.Code == deadletter.FindingKeysHeld || n.Code == tree.FindingKeysCompleted {
+			a.WarnOfFindings([]tree.Finding{n.Finding})
+		}
+	}
+}
+
 // warnWithoutPlan stands in for the lines of the plan, for a bulk retry by ID. The operation itself reports refusals and holds.
 func warnWithoutPlan(a *app.App, r *view.Retry) {
 	for _, n := range r.Notes() {
 		if !n.Expected && !slices.Contains([]tree.FindingCode{deadletter.FindingRefused, deadletter.FindingOrphans, deadletter.FindingHeld}, n.Code) {
-			a.Hint("warning: %s", n.Text)
+			a.WarnOfFindings([]tree.Finding{{Text: n.Text}})
 		}
 	}
 	a.WarnOfOutlook(view.Outlook{Releases: r.Releases})

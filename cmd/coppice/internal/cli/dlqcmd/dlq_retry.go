@@ -29,6 +29,8 @@ const retryCasesHelp = `What a retry does in special cases:
   - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
   - A tree whose failure job undoes its work is refused without --allow-undone.
+  - A harmful finding stops its tree, as when a step would run on an outdated input. The plan names
+    its code, and --allow CODE goes ahead anyway.
   - If a tree was rerun, a filter skips its dead letters. To retry them anyway, pass their IDs.
   - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
     letter and its descendants instead. --superseded-by does so for any field, such as args.sku.
@@ -67,8 +69,8 @@ line. If some jobs are out of date or got further than the rest, it gives a --wh
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 
-The exit code is 1 if selected work is lost, undecided or refused, or if none of the given IDs is
-retried. Orphans, and work that was rejected, dismissed, given up or replaced, are no failure.`,
+The exit code is 1 if selected work is lost, stopped, undecided or refused, or if none of the given
+IDs is retried. Orphans, and work that was rejected, dismissed, given up or replaced, are no failure.`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --cause 37f06acd --dry-run
   coppice dlq retry --cause 37f06acd --canary 20 --rate 500 --why "smtp is back"
@@ -143,6 +145,9 @@ retried. Orphans, and work that was rejected, dismissed, given up or replaced, a
 			p.ExcludeLater()
 		}
 		a.Bind(p)
+		if !showsPlan && !a.Flags.JSON {
+			warnOfKeys(a, &p.Result)
+		}
 		if p.InBulk || jobcmd.AnyBulkFlagSet(flags) {
 			if !showsPlan {
 				a.WriteLifts("hold", p.Result.Lifts)
@@ -169,7 +174,7 @@ func needsConfirmation(r view.Retry, byID, inTerminal bool) bool {
 	}
 	bringsProtected := r.Unselected != nil && r.Unselected.Kept+r.Unselected.Rejected > 0
 	overrules := r.AlreadyRerun+r.GivenUp > 0
-	mayHarm := r.SomeGotFurther() || r.HasSideEffects()
+	mayHarm := r.SomeGotFurther() || r.HasSideEffects() || r.KeysHeld+r.KeysCompleted > 0
 	return bringsProtected || overrules || mayHarm
 }
 
@@ -181,7 +186,7 @@ func addRestoreFlags(flags *pflag.FlagSet, o *deadletter.RestoreOptions) []strin
 	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
 	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
 	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose undo job has ended, completed or not")
-	app.AddAllowFlag(flags, &o.Allow, "with the `code` undecided, run work that may have happened")
+	app.AddAllowFlag(flags, &o.Allow, app.AllowHelp)
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
 	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow", "allow-undone", "delay"}
 	app.GroupFlags(flags, app.RetryGroup, names...)

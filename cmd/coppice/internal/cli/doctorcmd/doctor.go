@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/upkeep/integrity"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -225,6 +226,7 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 	}
 	if err == nil {
 		c.status, err = summary.Read(ctx, pgdb.Of(st), nil, summary.MaxRows)
+		c.check = retryChecker(ctx, &advice.Checker{DB: pgdb.Of(st)}, c.status)
 	}
 	return c.unlessExplained(err)
 }

@@ -32,6 +32,7 @@ type findings struct {
 	notes    []string
 	growth   string          // what takes much space without a limit, if anything
 	status   *summary.Status // nil: it could not be read
+	check    checkRetry
 }
 
 func (c *findings) view(examined view.Database) view.Diagnosis {
@@ -74,7 +75,7 @@ func writeFindings(a *app.App, c *findings, d view.Diagnosis) error {
 		fmt.Fprintf(&b, "%s %s\n", a.Paint(term.Yellow, "note:"), a.Invocation.Rewrite(n))
 	}
 	if attention {
-		b.WriteString("\n" + formatStatus(a, c.status, nil))
+		b.WriteString("\n" + formatStatus(a, c.status, c.check, nil))
 	}
 	_, err := fmt.Fprint(a.Out, b.String())
 	return err

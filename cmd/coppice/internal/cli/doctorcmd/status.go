@@ -62,7 +62,8 @@ fails on the rest, such as backlogs, blocked steps and slow steps, and ignores o
 			if a.Flags.JSON {
 				err = a.WriteJSON(status.View())
 			} else {
-				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, queues, status.MissingNodes...))
+				check := retryChecker(cmd.Context(), status.Checker, status.Status)
+				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, check, queues, status.MissingNodes...))
 				if !summary.AllClear(status.Status) {
 					noteForgottenTransactions(cmd.Context(), a, pgdb.Of(s.Store))
 				}
@@ -87,13 +88,13 @@ type statusLine struct {
 }
 
 // formatStatus returns the text of a status. Suggested commands keep to the queues, and are never truncated.
-func formatStatus(a *app.App, s *summary.Status, queues []string, missingNodes ...string) string {
+func formatStatus(a *app.App, s *summary.Status, check checkRetry, queues []string, missingNodes ...string) string {
 	var scope []string
 	for _, queue := range queues {
 		scope = append(scope, "--queue", queue)
 	}
 	groups, incomplete := summary.GroupProblems(s)
-	lines := statusLines(s, groups, scope)
+	lines := slices.Concat(deadLetterLines(a, s, check, scope), statusLines(s, groups, scope))
 	var labels, values int
 	for _, l := range lines {
 		if l.label != "" { // otherwise it continues the line above
@@ -118,7 +119,7 @@ func formatStatus(a *app.App, s *summary.Status, queues []string, missingNodes .
 	if problems := formatProblems(a, s, groups, incomplete); problems != "" {
 		b.WriteString("\nproblems:\n" + problems)
 	}
-	formatCauses(a, &b, s, scope)
+	formatCauses(a, &b, s, check, scope)
 	return b.String()
 }
 
@@ -129,17 +130,24 @@ func suggest(a *app.App, args ...string) string {
 // maxSuggestedTrees is how many trees a suggested command names.
 const maxSuggestedTrees = 10
 
-func statusLines(s *summary.Status, groups summary.Groups, scope []string) []statusLine {
-	lines := []statusLine{{label: "dead letters", value: "none"}}
-	explained := summary.ExplainedOf(s)
+func deadLetterLines(a *app.App, s *summary.Status, check checkRetry, scope []string) []statusLine {
+	const label = "dead letters"
 	switch {
 	case s.DeadLetters == 0:
-	case s.DeadLetters <= explained.DeadLetters:
-		lines[0].value = human.Count(s.DeadLetters) + ", in the problems below"
-	default:
-		lines[0].value = fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
-		lines[0].next = nextForDeadLetters(s, scope)
+		return []statusLine{{label: label, value: "none"}}
+	case s.DeadLetters <= summary.ExplainedOf(s).DeadLetters:
+		return []statusLine{{label: label, value: human.Count(s.DeadLetters) + ", in the problems below"}}
 	}
+	value := fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
+	next, choices := check(nextForDeadLetters(s, scope), append([]string{"dlq", "list"}, scope...))
+	if choices != "" {
+		return []statusLine{{label, value, next}, {value: describeChoices(a, choices)}}
+	}
+	return []statusLine{{label, value, next}}
+}
+
+func statusLines(s *summary.Status, groups summary.Groups, scope []string) (lines []statusLine) {
+	explained := summary.ExplainedOf(s)
 	add := func(label string, c summary.Count, detail string, next ...string) {
 		switch {
 		case c.N > 0:

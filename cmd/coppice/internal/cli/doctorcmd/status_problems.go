@@ -54,7 +54,7 @@ func formatProblem(a *app.App, b *strings.Builder, s *summary.Status, p view.Sta
 
 // formatCauses writes two lines for each cause: its size and next command, and what its errors have in common. A third tells equal errors
 // apart. It leaves out the dead letters that a problem has shown, unless a retry has not helped their cause.
-func formatCauses(a *app.App, b *strings.Builder, s *summary.Status, scope []string) {
+func formatCauses(a *app.App, b *strings.Builder, s *summary.Status, check checkRetry, scope []string) {
 	var causes []deadletter.DeadCause
 	above := map[string]int64{}
 	for _, c := range s.Causes {
@@ -89,14 +89,17 @@ func formatCauses(a *app.App, b *strings.Builder, s *summary.Status, scope []str
 	differences := view.CauseDifferences(causes, width)
 	b.WriteString("\ncauses:\n")
 	for i, c := range causes {
-		next := append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...)
-		if slices.Contains(s.DiedAgain, c.ID) || s.SupersededCauses[c.ID]+summary.GivenUp(s)[c.ID] >= c.Count {
-			next = append([]string{"dlq", "list", "--cause", c.ID}, scope...)
+		next, choices := append([]string{"dlq", "list", "--cause", c.ID}, scope...), ""
+		if !slices.Contains(s.DiedAgain, c.ID) && s.SupersededCauses[c.ID]+summary.GivenUp(s)[c.ID] < c.Count {
+			next, choices = check(append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...), next)
 		}
 		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, app.TextIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], suggest(a, next...))
 		fmt.Fprintf(b, " %*s  %s\n", digits, "", a.Paint(term.Faint, human.OneLine(cmp.Or(c.Common, "(no error)"), width)))
 		if differences[c.ID] != "" {
 			fmt.Fprintf(b, " %*s  differs in: %s\n", digits, "", differences[c.ID])
+		}
+		if choices != "" && len(causes) > 1 { // otherwise they stand under the number of dead letters
+			fmt.Fprintf(b, " %*s  %s\n", digits, "", describeChoices(a, choices))
 		}
 	}
 	if len(s.DiedAgain) > 0 {

@@ -2,14 +2,18 @@ package jobcmd
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -31,7 +35,7 @@ type insertFlags struct {
 
 func addInsertFlags(a *app.App, cmd *cobra.Command, f *insertFlags) {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the input and show it as JSON, without connecting")
-	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, "go ahead despite this `code`: absent_input or plaintext")
+	app.AddAllowFlag(cmd.Flags(), &a.Flags.Allow, app.AllowHelp)
 	f.tenant.Declare(cmd)
 	f.wait.declare(cmd)
 	a.AddJSONFlag(cmd)
@@ -71,19 +75,29 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 	if err := a.PlaintextGuard().CheckPlan(ctx, st, doc.plan); err != nil {
 		return err
 	}
-	findings, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, a.Flags.Strict, a.Flags.Allow)
-	if err != nil {
-		return err
-	}
+	options := enqueue.Options{Strict: a.Flags.Strict, Allow: a.Flags.Allow, Actor: app.DefaultActor()}
 	if f.dryRun {
+		if _, err := enqueue.Preview(ctx, pgdb.Of(st), doc.plan, options); err != nil {
+			return err
+		}
 		return writeDryRun(a, doc)
 	}
-	a.WarnOfFindings(findings.All())
-	insert := enqueue.Insert
-	if a.Flags.Strict {
-		insert = enqueue.InsertStrict
+	var earlier tree.ID
+	var jobs []enqueue.Inserted
+	var findings enqueue.Findings
+	if caller, ok := callerOf(doc, f.params); ok {
+		earlier, jobs, findings, err = enqueue.InsertFor(ctx, pgdb.Of(st), caller, doc.plan, options)
+	} else {
+		jobs, findings, err = enqueue.InsertWith(ctx, pgdb.Of(st), doc.plan, options)
 	}
-	jobs, err := insert(ctx, pgdb.Of(st), doc.plan)
+	a.WarnOfFindings(findings.All())
+	if earlier != 0 && err == nil {
+		a.Hint("an earlier attempt of this job has inserted tree %d, so nothing was inserted", earlier)
+		if f.wait.enabled {
+			return waitForTree(ctx, a, st, &f.wait, earlier)
+		}
+		return writeInserts(a, view.Inserts{Jobs: []view.Insert{{ID: earlier, IDs: []tree.ID{earlier}, Duplicate: true}}}, false)
+	}
 	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
 		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted")
 	} else if err != nil {
@@ -113,6 +127,16 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		return waitForList(ctx, a, st, &f.wait, view.List(inserts.Jobs, func(in view.Insert) tree.ID { return in.ID }))
 	}
 	return waitForTree(ctx, a, st, &f.wait, inserts.Jobs[0].ID)
+}
+
+// callerOf returns the job whose program runs this command, if it inserts the run of a pipeline file. The request leaves out the steps and
+// the defaults, because the file may be corrected between two attempts, and a day may pass.
+func callerOf(doc *Document, params []string) (enqueue.Caller, bool) {
+	job, jobErr := input.ID(os.Getenv("COPPICE_JOB_ID"))
+	root, rootErr := input.ID(os.Getenv("COPPICE_ROOT_ID"))
+	request := sha256.Sum256(fmt.Appendf(nil, "%q %q", doc.plan.Specs[0].Kind, slices.Sorted(slices.Values(params))))
+	isStep := jobErr == nil && rootErr == nil
+	return enqueue.Caller{Job: tree.ID(job), Root: tree.ID(root), Request: hex.EncodeToString(request[:8])}, isStep && workconfig.IsPipeline(doc.Source)
 }
 
 func writeDryRun(a *app.App, doc *Document) error {

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func treeRerun(a *app.App) *cobra.Command {
@@ -30,7 +33,7 @@ Use this for work that completed wrongly. For work that failed, use "coppice dlq
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID
 and a key, write id:7 or key:7.
 
---skip leaves a step out. If another would lack its result, the rerun needs --allow absent_input.
+--skip leaves a step out. A harmful finding, such as an absent input, stops its tree: see --allow.
 --replace cancels what is left of a stalled tree, without starting its failure job. Otherwise the
 old tree is unchanged, but from then on a retry by filter skips its dead letters.
 
@@ -85,7 +88,10 @@ or was cancelled halfway.`,
 			case err != nil:
 				return app.NotFound(err, "tree", id)
 			case dryRun:
-				return writeRerunPlan(a, plan.Result)
+				return cmp.Or(writeRerunPlan(a, plan.Result), gate.Stop(plan.Result.All))
+			}
+			if err := gate.Stop(plan.Result.All); err != nil {
+				return err
 			}
 			writeRuns(a, view.NamedRuns{{RunLabel: plan.Result.RunLabel, Tree: plan.Result.Source}})
 			confirm := a.ConfirmReversible
@@ -116,7 +122,7 @@ or was cancelled halfway.`,
 	cmd.Flags().BoolVar(&request.UndoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd, &request)
-	app.AddAllowFlag(cmd.Flags(), &request.Allow, "with the `code` absent_input, let steps run without an input")
+	app.AddAllowFlag(cmd.Flags(), &request.Allow, app.AllowHelp)
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")
@@ -136,8 +142,8 @@ func describeRerun(r view.Rerun) string {
 
 // describeRerunWarnings returns the lines of a plan for its warnings, and for the findings that those do not cover.
 func describeRerunWarnings(warnings []string, findings view.RerunFindings) []string {
-	all := slices.Concat(warnings, view.List(findings.Untold, view.DescribeFinding))
-	return view.List(all, func(text string) string { return "warning: " + human.OneLine(text, 1000) })
+	lines := view.List(warnings, func(text string) string { return "warning: " + human.OneLine(text, 1000) })
+	return append(lines, view.List(findings.Untold, func(f tree.Finding) string { return app.FindingLine(f, false) })...)
 }
 
 // describePeriods returns the lines of a plan that name the periods of scheduled runs.

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -25,23 +26,16 @@ func schedulePause(a *app.App) *cobra.Command {
 		Long: `Skip a schedule's ticks until it is resumed.
 
 Runs in progress continue, a backfill in progress waits, and deployments do not lift the pause.
-A tick that is queued behind a run is skipped too, unless the overlap policy is wait.
+A tick that is queued behind a run is skipped and counts as missing, unless the overlap policy is wait.
 --why is shown with the schedule as its note.`,
 		Example: `  coppice schedule pause nightly --why "the warehouse is being migrated"`,
 		Args:    app.Operands("NAME"),
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
-			warnings, err := schedules.PauseWarnings(cmd.Context(), pgdb.Of(target.store), target.Name)
-			if err != nil {
-				return err
-			}
 			s, err := target.scheduler.Pause(cmd.Context(), target.Name, a.Flags.By)
 			if err != nil {
 				return err
 			}
-			for _, warning := range warnings {
-				fmt.Fprintln(a.Err, "warning:", warning)
-			}
-			result := view.ScheduleChange{Changed: target.PausedAt.IsZero() || s.Note != target.Note, Schedule: view.NewSchedule(s), Warnings: warnings}
+			result := view.ScheduleChange{Changed: target.PausedAt.IsZero() || s.Note != target.Note, Schedule: view.NewSchedule(s)}
 			done := "paused"
 			if !target.PausedAt.IsZero() {
 				done = "was already paused" + app.TextIf(result.Changed, "; its note was replaced")
@@ -110,11 +104,11 @@ func scheduleTrigger(a *app.App) *cobra.Command {
 The schedule's overlap policy applies unless --overlap replaces it. If the run is skipped, the exit
 code is 1. A schedule that is declared in code is run by its program, usually within a second.
 
-Params that are not given get their defaults, with dates counted from today in the schedule's zone.
-A past period is better run by "coppice schedule backfill --period", which gives it its own dates.
+Params that are not given get their defaults. Dates count from today in the schedule's zone, or from
+the tick of the period that you name.
 
-The command warns of findings, such as a step that has already completed for the period, or that an
-operator has dismissed. With --strict, it then starts nothing.`,
+A harmful finding stops the trigger, such as a step that an operator has dismissed for that period.
+--allow CODE goes ahead anyway. With --strict, any finding stops it.`,
 		Example: `  coppice schedule trigger nightly
   coppice schedule trigger nightly --param day=2026-03-10 --param region=us
   coppice schedule trigger nightly --overlap allow --json | jq .run.job`,
@@ -144,6 +138,9 @@ operator has dismissed. With --strict, it then starts nothing.`,
 				return err
 			}
 			a.WarnOfFindings(run.Findings())
+			if err := gate.Stop(run.Findings()); err != nil {
+				return err
+			}
 			waiting, err := schedules.WaitingRunsOf(cmd.Context(), pgdb.Of(target.store), target.Name, options.Params)
 			if err != nil {
 				return err
@@ -190,7 +187,7 @@ operator has dismissed. With --strict, it then starts nothing.`,
 	cmd.Flags().StringArrayVar(&values, "param", nil, "value of a declared param, as `NAME=VALUE`; repeatable")
 	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "show the findings, without changing anything")
-	app.AddAllowFlag(cmd.Flags(), &options.Allow, "go ahead despite this `code`: absent_input or plaintext")
+	app.AddAllowFlag(cmd.Flags(), &options.Allow, app.AllowHelp)
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "param", "overlap", "dry-run")

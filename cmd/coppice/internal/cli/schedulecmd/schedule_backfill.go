@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -51,7 +52,7 @@ February 28.
 
 The periods run oldest first. Unless the schedule allows overlap, each run waits for the one before.
 The command shows its plan, hands it to the schedulers and returns at once. "coppice schedule show"
-shows the progress. It fails if it leaves out failed or half-done periods, or reruns nothing.
+shows the progress. It fails if it leaves out failed, half-done or stopped periods, or reruns nothing.
 
 --downstream makes it a bulk operation that also repeats what was built on these periods, and takes
 --skip PIPELINE:STEP. Without --rerun, a period that has run contributes only the outdated steps.`,
@@ -110,7 +111,7 @@ shows the progress. It fails if it leaves out failed or half-done periods, or re
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
-	app.AddAllowFlag(cmd.Flags(), &allow, "with the `code` absent_input, let steps run without an input")
+	app.AddAllowFlag(cmd.Flags(), &allow, app.AllowHelp)
 	jobcmd.AddFailOnRefused(cmd.Flags(), &f.failOnRefused)
 	a.AddStrictFlag(cmd)
 	a.AddChangeFlags(cmd)
@@ -144,7 +145,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	}
 	plan := view.NewBackfillPlan(target.Name, b)
 	writeBackfillNotes(a, plan)
-	a.WarnOfFindings(b.Preview.BeyondWarning)
+	a.WarnOfFindings(b.Findings())
 	count := describePlan(plan, form.From != "")
 	leavesOut := slices.ContainsFunc(plan.Notes, func(n view.BackfillNote) bool { return n.Reason != "continued" })
 	end := jobcmd.PlanEnd{Shortfall: plan.Shortfall, LeavesOut: leavesOut, FailOnRefused: f.failOnRefused, DryRun: f.dryRun}
@@ -166,7 +167,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 		return err
 	}
 	started := view.NewScheduleBackfill(b)
-	started.Findings = b.Findings()
+	started.Findings = gate.Merge(plan.Findings, b.Findings())
 	started.Notes = plan.Notes
 	started.AlreadyRun = max(started.AlreadyRun, plan.AlreadyRun)
 	started.Withheld = max(started.Withheld, plan.Withheld)

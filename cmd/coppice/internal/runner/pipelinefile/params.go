@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
@@ -19,14 +20,24 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Resolve returns the params of a run that starts at a time. Dates count from that day in the zone of the file's schedule, which is
-// UTC by default.
+// UTC by default, or from the tick of the period that the given params name.
 func (f *File) Resolve(given map[string]string, at time.Time) (map[string]string, error) {
-	return params.Resolve(f.Params, given, at.In(f.zone()))
+	ticks, err := f.ticks()
+	if err != nil {
+		return nil, err
+	}
+	return params.Resolve(f.Params, given, period.NewCalendar(ticks, f.Params).TimeOf(given, at))
+}
+
+func (f *File) ticks() (*cron.Schedule, error) {
+	definition := cmp.Or(f.Schedule, &workconfig.Schedule{Cron: cron.Manual, Zone: f.Zone})
+	return cron.Parse(definition.Cron, definition.Zone)
 }
 
 // paramsOf returns the params of a job's run. It refuses a job that the file would not have put where it is, so that an insert

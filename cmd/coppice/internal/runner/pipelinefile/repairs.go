@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
-	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/params"
@@ -65,8 +64,7 @@ func (f *File) sameWork(ctx context.Context, db *pgdb.DB, run onfailure.Run, oth
 	if len(others) == 0 {
 		return nil, nil
 	}
-	definition := cmp.Or(f.Schedule, &workconfig.Schedule{Cron: cron.Manual, Zone: f.Zone})
-	ticks, err := cron.Parse(definition.Cron, definition.Zone)
+	ticks, err := f.ticks()
 	if err != nil {
 		return nil, err
 	}

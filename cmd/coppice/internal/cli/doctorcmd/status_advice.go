@@ -1,0 +1,32 @@
+package doctorcmd
+
+import (
+	"context"
+	"strings"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
+	"github.com/coppicehq/coppice/internal/store/inspect/summary"
+	"github.com/coppicehq/coppice/internal/util/human"
+)
+
+// checkRetry returns the retry to suggest in place of one. If none is safe, it returns the command that lists the dead letters, and the choices.
+type checkRetry func(retry, list []string) (next []string, choices string)
+
+func describeChoices(a *app.App, choices string) string {
+	return a.Invocation.Rewrite(human.Sanitize(choices))
+}
+
+// retryChecker puts retries through their planner. The suggestion stays a dry run of everything if there is too much to plan, or no checker.
+func retryChecker(ctx context.Context, checker *advice.Checker, s *summary.Status) checkRetry {
+	return func(retry, list []string) ([]string, string) {
+		if checker == nil || s.DeadLetters > advice.MaxPlanned {
+			return retry, ""
+		}
+		v := checker.Check(ctx, retry, false)
+		if v.Command == nil {
+			return list, strings.TrimPrefix(v.Choices, "; ")
+		}
+		return v.Command, ""
+	}
+}
