@@ -154,6 +154,8 @@ func makeUpMissingDays(t *testing.T, s nightlySite, b *tab) {
 	b.click("Make up all")
 	b.click("More options")
 	b.complete("Skip steps", "ma", "mail")
+	b.seeIn("dialog .notice.bad", "day=2080-03-27: left out")
+	b.click("Overrule the decision") // that run was cancelled
 	b.seeExactly("dialog .tag", "2080-03-13 to 2080-03-15", "2080-03-27", "mail")
 	b.seeIn("dialog .notice", "2080-03-24")
 	b.assertAccessible("backfill of periods")

@@ -28,7 +28,8 @@ interface Detail {
   outdated?: boolean;
   kind?: string;
   matched?: number;
-  options?: Record<string, unknown>;
+  allow?: string[];
+  options?: Record<string, unknown> & { allow?: string[] };
   filter?: { where?: string[]; downstream?: boolean };
 }
 
@@ -38,7 +39,8 @@ function detailOf(row: Row): Detail {
 
 /** Returns the name of an action and one line about it. All settings are in its details. */
 function describe(row: Row): { name: string; summary?: string } {
-  const { after, periods, ticks = 0, rerun, needs, outdated, kind = "", matched = 0, options = {}, filter } = detailOf(row);
+  const { after, periods, ticks = 0, rerun, needs, outdated, kind = "", matched = 0, options = {}, filter, allow } = detailOf(row);
+  const allowed = (allow ?? options.allow ?? []).map((code) => `allow ${code}`);
   switch (row.action) {
     case "bulk_start": {
       const noun = { retry: "dead letter", delete: "dead letter", rerun: "tree" }[kind];
@@ -46,15 +48,17 @@ function describe(row: Row): { name: string; summary?: string } {
       const where = Array.isArray(filter?.where) && !filter.downstream ? filter.where : [];
       return {
         name: filter?.downstream ? "Downstream rerun" : `Bulk ${label(kind).toLowerCase()}`,
-        summary: [noun ? plural(matched, noun) : `${count(matched)} selected`, ...where, ...chosen].join(" · "),
+        summary: [noun ? plural(matched, noun) : `${count(matched)} selected`, ...where, ...chosen, ...allowed].join(" · "),
       };
     }
-    case "schedule_backfill":
-      return {
-        name: "Backfill",
-        summary:
-          (periods ? periods.split(",").map(periodName).join(", ") : plural(ticks, "tick")) + (rerun ? ", even if already run" : ""),
-      };
+    case "schedule_backfill": {
+      const selected = periods ? periods.split(",").map(periodName).join(", ") : plural(ticks, "tick");
+      return { name: "Backfill", summary: [selected + (rerun ? ", even if already run" : ""), ...allowed].join(" · ") };
+    }
+    case "insert":
+      return { name: "Insert despite a stop", summary: row.summary };
+    case "refuse_insert":
+      return { name: "Insert refused", summary: "A job of this stalled tree holds the dedup key." };
     case "schedule_create":
       return { name: label(row.action), summary: after?.cron };
     case "waive_need":

@@ -4,15 +4,14 @@ import { get, send, type Schema } from "../data/api";
 import { count, duration, parseList, plural } from "../data/format";
 import { parsePeriods, periodName, periodParam } from "../data/periods";
 import { useCan } from "../data/session";
-import { ActionDialog, usePreview } from "../ui/action";
+import { ActionDialog, usePreview, type Outcome } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog, opening } from "../ui/dialog";
 import { Check, Field, useForm } from "../ui/form";
 import { Card } from "../ui/layout";
-import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useAllow, type PlanParts } from "../ui/plan";
 import { Bar, State } from "../ui/state";
 import { Names, Time } from "../ui/values";
-import { useAbsentInput } from "./absent-input";
 import { Notes, useDownstream } from "./downstream";
 import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, type Step } from "./step-input";
@@ -53,10 +52,11 @@ function partsOf(plan: Backfill, unit: string, inTurn: boolean, remedy: Componen
         <Contents backfill={plan} />
       </>
     ),
+    stops: { findings: plan.findings },
     findings: (
       <>
         <Notes notes={plan.notes} />
-        <Findings warnings={[plan.warning]} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
+        <Findings warnings={[plan.warning]} findings={plan.findings} />
         {remedy}
       </>
     ),
@@ -85,7 +85,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
   const param = periodParam(schedule);
   const unit = unitOf(schedule);
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
-  const absent = useAbsentInput();
+  const { allow, allowed } = useAllow();
   const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: skip.join(", "), pace: "", rerun });
   const named = parsePeriods(form.periods);
   const request = {
@@ -94,7 +94,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
     from: form.from.trim() || undefined,
     to: form.to.trim() || undefined,
     skip: parseList(form.skip),
-    allow: absent.allow,
+    allow,
     pace: form.pace.trim() || undefined,
   };
   const selected = request.from || request.missing || request.periods;
@@ -110,15 +110,18 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
     (body, signal) => send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
     first.downstream,
   );
-  const run = async (reason?: string) => {
+  const run = async (reason?: string): Promise<Outcome> => {
     // Time passes while the plan is read, so the request is limited to what the plan showed.
     const shown = {
       ...(request.from && { from: plan?.from, to: plan?.to }),
       ...(request.missing && { periods: plan?.periods }),
       max_ticks: plan?.ticks,
     };
-    const { ticks } = await send("post", "/schedules/{name}/backfill", { ...plain, ...shown, reason }, { params: { name } });
-    return { message: `Started a backfill of ${plural(ticks, unit)}.` };
+    const { ticks, notes = [] } = await send("post", "/schedules/{name}/backfill", { ...plain, ...shown, reason }, { params: { name } });
+    const message = `Started a backfill of ${plural(ticks, unit)}.`;
+    // The limited request may no longer select the periods that were stopped.
+    const stopped = [...(plan?.notes ?? []), ...notes].find((note) => note.reason === "stopped");
+    return stopped ? { message: `${message} ${stopped.text}.`, tone: "warn" } : { message };
   };
   const skipInput = (downstream.steps || steps.length > 0 || schedule.job === "(hidden)") && (
     <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
@@ -145,6 +148,7 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
       disabled={!plan?.ticks}
       run={run}
       preview={preview}
+      allowed={allowed}
       parts={preview.data && partsOf(preview.data, unit, overlap !== "allow", once.offer(preview.data.findings))}
       {...downstream.dialog}
       options={skip.length > 0 && skipInput}
@@ -155,7 +159,6 @@ export function BackfillDialog({ schedule, ...first }: BackfillForm & { schedule
             {skip.length === 0 && skipInput}
             <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
           </div>
-          {skipInput && absent.check}
           {form.rerun && !downstream.steps && (
             <Check label="Repeat once-only effects" hint="They happen a second time." {...bindEffects("repeat_once_only")} />
           )}

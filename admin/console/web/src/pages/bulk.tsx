@@ -6,6 +6,7 @@ import { pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
+import { whyRefused } from "../data/stops";
 import { ActionDialog, perform, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
@@ -154,13 +155,13 @@ function Problems({ bulk }: { bulk: Bulk }) {
   if (bulk.refused + bulk.failed === 0) return null;
   return (
     <Card title="Refused and failed">
-      <Facts of={Object.fromEntries(Object.entries(bulk.refused_by).map(([because, n]) => [label(because), count(n)]))} />
+      <Facts of={Object.fromEntries(Object.entries(bulk.refused_by).map(([because, n]) => [capitalize(whyRefused(because)), count(n)]))} />
       <details>
         <summary>Examples</summary>
         <ul class="stack tight">
           {bulk.refusals.map((r) => (
             <li key={r.id}>
-              <JobLink id={r.id} /> {r.detail ? capitalize(r.detail) : label(r.because)}
+              <JobLink id={r.id} /> {capitalize(r.detail || whyRefused(r.because))}
             </li>
           ))}
           {bulk.failures.map((f) => (

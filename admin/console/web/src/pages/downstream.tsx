@@ -4,13 +4,13 @@ import { capitalize, label, parseList, plural, sum } from "../data/format";
 import { groupBy, refName } from "../data/needs";
 import { periodName } from "../data/periods";
 import { href } from "../data/route";
+import { describeStopped, isStopped, stops } from "../data/stops";
 import { usePreview, type Outcome } from "../ui/action";
 import { Check, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useAllow, type PlanParts } from "../ui/plan";
 import { Table, type Column } from "../ui/table";
 import { Names } from "../ui/values";
-import { useAbsentInput } from "./absent-input";
 import { RepairGraph } from "./pipeline-graph";
 import { stepsDone, useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput } from "./step-input";
@@ -90,6 +90,10 @@ function runsOf({ runs, findings }: Plan): Run[] {
   }));
 }
 
+function countLeftOut({ left_out }: Plan): Record<string, number> {
+  return Object.fromEntries(groupBy(left_out, (run) => run.because).map((runs) => [runs[0].because, runs.length]));
+}
+
 function partsOf(plan: Plan): PlanParts {
   const runs = runsOf(plan);
   const done = runs.flatMap((run) => run.steps).filter(({ why }) => why === "once_only").length;
@@ -115,12 +119,16 @@ function partsOf(plan: Plan): PlanParts {
         {isLong ? <p class="muted">All steps are listed below.</p> : table}
       </>
     ) : (
-      <Notice tone="info">There is nothing to repeat.</Notice>
+      <Notice tone="info">{isStopped(plan.findings) ? "Nothing is left to run." : "There is nothing to repeat."}</Notice>
     ),
+    stops: { findings: plan.findings, refused: { counts: countLeftOut(plan), noun: "run" } },
     findings: (
       <>
         <Replaced plan={cancelledBy(plan.runs)} />
-        {groupBy(plan.left_out, (run) => run.because).map((runs) => (
+        {groupBy(
+          plan.left_out.filter((run) => !(run.because in stops)),
+          (run) => run.because,
+        ).map((runs) => (
           <Notice key={runs[0].because} tone="warn">
             <strong>{`${plural(runs.length, "run")} left out: ${label(runs[0].because).toLowerCase()}`}</strong>
             <span class="wrap">{capitalize(runs[0].detail)}</span>
@@ -137,8 +145,9 @@ function partsOf(plan: Plan): PlanParts {
 
 /** Names the periods that a backfill leaves out, or does not run from the start. */
 export function Notes({ notes }: Pick<Plan, "notes">) {
-  return notes?.map(({ reason, text }) => (
-    <Notice key={reason} tone={reason === "continued" ? "info" : "warn"}>
+  const stoppedFirst = notes?.toSorted((a, b) => Number(b.reason === "stopped") - Number(a.reason === "stopped"));
+  return stoppedFirst?.map(({ reason, text }) => (
+    <Notice key={reason} tone={reason === "stopped" ? "bad" : reason === "continued" ? "info" : "warn"}>
       {text}
     </Notice>
   ));
@@ -182,8 +191,9 @@ export function useDownstream<R extends object>(
 
   const run = async (reason?: string): Promise<Outcome> => {
     try {
-      const bulk = body && (await post({ ...body, plan_digest: plan?.plan_digest, reason })).bulk;
-      return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing is left to repeat.", tone: "warn" };
+      const result = body && (await post({ ...body, plan_digest: plan?.plan_digest, reason }));
+      if (!result || !result.bulk) return { message: "Nothing is left to repeat.", tone: "warn" };
+      return { next: href(`/bulks/${result.bulk.id}`), message: describeStopped(countLeftOut(result), "run"), tone: "warn" };
     } catch (error) {
       setRevision(revision + 1); // the plan may have changed while the dialog was open
       throw error;
@@ -223,24 +233,19 @@ export function useDownstream<R extends object>(
 /** Repeats the steps that are outdated in some periods of a schedule or in one tree, and all that is downstream of them. */
 export function RepeatOutdatedDialog({ remedy: { schedule: name, periods, tree, from, rerun, skip } }: { remedy: Schema["Remedy"] }) {
   const [form, bind] = useForm({ skip: skip?.join(", ") ?? "" });
-  const absent = useAbsentInput();
+  const { allow, allowed } = useAllow();
   const { dialog, steps } = useDownstream(
-    { skip: parseList(form.skip), allow: absent.allow },
+    { skip: parseList(form.skip), allow },
     (body, signal) =>
       tree
         ? send("post", "/trees/rerun/downstream", { ...body, tree, from }, { signal })
         : send("post", "/schedules/{name}/backfill/downstream", { ...body, periods, rerun }, { params: { name }, signal }),
     true,
   );
-  const skipInput = (
-    <>
-      <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />
-      {absent.check}
-    </>
-  );
+  const skipInput = <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />;
   return (
     dialog && (
-      <PlanDialog title="Repeat outdated steps" {...dialog} options={skip && skipInput} rareOptions={!skip && skipInput}>
+      <PlanDialog title="Repeat outdated steps" {...dialog} allowed={allowed} options={skip && skipInput} rareOptions={!skip && skipInput}>
         <p class="muted">This repeats the outdated steps, the steps after them, and all that needed those.</p>
       </PlanDialog>
     )

@@ -3,9 +3,11 @@ import { send, type Schema } from "../data/api";
 import { parseList, parseNumber } from "../data/format";
 import { encryptionKey, parseField, pretty } from "../data/json";
 import { href } from "../data/route";
-import { ActionDialog, type Outcome } from "../ui/action";
+import { isStopped } from "../data/stops";
+import { ActionDialog, usePreview, type Outcome } from "../ui/action";
 import { Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
+import { Findings, Stops, useAllow } from "../ui/plan";
 
 /** A form for a new job, filled in from another job if one is given. */
 export function InsertDialog({ from }: { from?: Schema["Job"] }) {
@@ -24,9 +26,9 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
   });
   // Sending the form again after a lost answer must not insert a second job.
   const [key] = useState(() => crypto.getRandomValues(new Uint32Array(4)).join("-"));
-  const run = async (): Promise<Outcome> => {
+  const job = () => {
     const optional = (text: string) => text.trim() || undefined;
-    const job = {
+    return {
       kind: form.kind.trim(),
       queue: optional(form.queue),
       args: parseField("Args", form.args),
@@ -41,14 +43,31 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
       delay: optional(form.delay),
       dedup_key: optional(form.dedup),
     };
-    const { id, duplicate } = await send("post", "/jobs", job, { headers: { "Idempotency-Key": key } });
+  };
+  const { allow, allowed } = useAllow();
+  const params = { allow: allow?.join(",") };
+  // Only the run of a pipeline file can have findings.
+  const isRun = form.kind.trim().startsWith("pipeline:");
+  const preview = usePreview(isRun && [form, allow], async (signal) =>
+    isRun ? send("post", "/jobs", job(), { params: { ...params, dry_run: true }, signal }) : null,
+  );
+  const findings = preview.data?.findings;
+  const run = async (): Promise<Outcome> => {
+    const { id, duplicate } = await send("post", "/jobs", job(), { params, headers: { "Idempotency-Key": key } });
     const next = href(`/jobs/${id}`);
     return duplicate
       ? { next, tone: "warn", message: `Nothing was inserted: job #${id} has that dedup key.` }
       : { next, message: `Inserted job #${id}.` };
   };
   return (
-    <ActionDialog wide noReason title={from ? `Duplicate job #${from.id}` : "Insert a job"} confirm="Insert" run={run}>
+    <ActionDialog
+      wide
+      noReason
+      title={from ? `Duplicate job #${from.id}` : "Insert a job"}
+      confirm="Insert"
+      disabled={isStopped(findings)}
+      run={run}
+    >
       {from && <Notice tone="info">The copy has only the settings below, and no parent or children.</Notice>}
       {encryptionKey(from?.args) && (
         <Notice tone="info">The args are encrypted. They can be copied only to a job of the same kind.</Notice>
@@ -68,6 +87,8 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
         <Field label="Group" {...bind("group")} />
         <Field label="Limit key" {...bind("limit")} />
       </div>
+      <Stops findings={findings} {...allowed} />
+      {findings && <Findings findings={findings} />}
     </ActionDialog>
   );
 }

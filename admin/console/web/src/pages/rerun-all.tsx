@@ -1,13 +1,13 @@
 import { send, type Answer } from "../data/api";
 import { capitalize, count, label, parseList, plural } from "../data/format";
 import { href } from "../data/route";
+import { describeStopped, stops } from "../data/stops";
 import { Unevaluated } from "../search/coverage";
 import { usePreview, type Outcome } from "../ui/action";
 import { Check, Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { Findings, Headline, PlanDialog, type PlanParts } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useAllow, type PlanParts } from "../ui/plan";
 import { TreeLink } from "../ui/values";
-import { useAbsentInput } from "./absent-input";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
 import { Replaced, useDownstream } from "./downstream";
@@ -72,15 +72,17 @@ function partsOf(plan: Plan): PlanParts {
         <Notice tone="info">{`The figures and warnings leave out ${plural(plan.unchecked, "tree")}. Each is checked when its turn comes.`}</Notice>
       )}
       <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
-      {Object.entries(plan.refused_by).map(([because, n]) => (
-        <Notice key={because} tone="warn">
-          <strong>{`${plural(n, "tree")} refused: ${label(because).toLowerCase()}`}</strong>
-          <span class="wrap">{capitalize(plan.refusals.find((refusal) => refusal.because === because)?.detail ?? "")}</span>
-        </Notice>
-      ))}
+      {Object.entries(plan.refused_by)
+        .filter(([because]) => !(because in stops))
+        .map(([because, n]) => (
+          <Notice key={because} tone="warn">
+            <strong>{`${plural(n, "tree")} refused: ${label(because).toLowerCase()}`}</strong>
+            <span class="wrap">{capitalize(plan.refusals.find((refusal) => refusal.because === because)?.detail ?? "")}</span>
+          </Notice>
+        ))}
     </>
   );
-  return { work, findings };
+  return { work, stops: { findings: plan.findings, refused: { counts: plan.refused_by, noun: "tree" } }, findings };
 }
 
 /** Plans and starts a rerun of every tree in which a job meets the conditions. */
@@ -96,8 +98,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
   });
   const [rollout, bindRollout] = useForm({ rate: "", canary: noCanary });
   const from = form.from.trim() || undefined;
-  const absent = useAbsentInput();
-  const { allow } = absent;
+  const { allow, allowed } = useAllow();
   const request = { ...form, where, from, allow, skip: parseList(form.skip), undo_reused: form.undo_reused && Boolean(from) };
   const preview = usePreview(request, (signal) => send("post", "/trees/rerun", { ...request, dry_run: true }, { signal }));
   const plan = preview.data;
@@ -107,12 +108,14 @@ export function RerunAllDialog({ where }: { where: string[] }) {
     { where, from, skip, allow, again, allow_undone, undo_reused, rate: rollout.rate.trim() || undefined },
     (body, signal) => send("post", "/trees/rerun/downstream", body, { signal }),
   );
-  const isStopped = Boolean(allow ?? plan?.refused_by.absent_input);
   const scheduled = plan?.outdates || plan?.trees.some(({ period }) => period);
   const run = async (reason?: string): Promise<Outcome> => {
     const pace = { rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) };
-    const { bulk } = await send("post", "/trees/rerun", { ...request, ...pace, ...confirmed(plan), reason });
-    return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" };
+    const { bulk, refused_by } = await send("post", "/trees/rerun", { ...request, ...pace, ...confirmed(plan), reason });
+    const message = describeStopped(refused_by, "tree");
+    return bulk
+      ? { next: href(`/bulks/${bulk.id}`), message, tone: "warn" }
+      : { message: message || "Nothing matches any more.", tone: "warn" };
   };
   return (
     <PlanDialog
@@ -122,6 +125,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
       disabled={!preview.current || !plan?.matched}
       run={run}
       preview={preview}
+      allowed={allowed}
       parts={plan && partsOf(plan)}
       {...downstream.dialog}
       options={
@@ -131,7 +135,6 @@ export function RerunAllDialog({ where }: { where: string[] }) {
               !(downstream.dialog && name === "repeat_once_only") &&
               (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
           )}
-          {isStopped && absent.check}
           {!downstream.dialog && <CanaryFields {...bindRollout("canary")} />}
         </>
       }
@@ -141,7 +144,6 @@ export function RerunAllDialog({ where }: { where: string[] }) {
             <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
             <Field label="Rate" placeholder="No limit, or 30/min" hint="Trees are rerun oldest first." {...bindRollout("rate")} />
           </div>
-          {!isStopped && absent.check}
           {from && (
             <Check
               label="Undo everything if a new tree fails"

@@ -7,14 +7,14 @@ import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { fullName, scheduleOf } from "../data/runs";
 import { useCan } from "../data/session";
+import { isStopped } from "../data/stops";
 import { usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Check, useForm } from "../ui/form";
-import { Findings, Headline, PlanDialog, useSticky, type PlanParts } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useAllow, useSticky, type PlanParts } from "../ui/plan";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
-import { useAbsentInput } from "./absent-input";
 import { Replaced, useDownstream } from "./downstream";
 import { useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, useSteps } from "./step-input";
@@ -44,6 +44,8 @@ function partsOf(plan: Schema["Rerun"], remedy: ComponentChildren): PlanParts {
         <Names label="Skips" names={plan.skipped?.map(nameOf)} />
       </>
     ),
+    stopped: isStopped(plan.findings),
+    stops: { findings: plan.findings },
     findings: (
       <>
         <Replaced plan={plan} />
@@ -65,13 +67,13 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
     skip: "",
   });
   const once = useRepeatOnce();
-  const absent = useAbsentInput();
-  const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat, allow: absent.allow };
+  const { allow, allowed } = useAllow();
+  const request = { ...form, from, skip: parseList(form.skip), repeat: once.repeat, allow };
   const steps = useSteps(job.tree);
   const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
   const hasUndo = "coppice.on_failure_undoes" in ((root.meta ?? {}) as Record<string, string>);
   const preview = usePreview(request, (signal) => send("post", "/trees/{id}/rerun", { ...request, dry_run: true }, { params, signal }));
-  const { allow_undone, undo_reused, skip, allow } = request;
+  const { allow_undone, undo_reused, skip } = request;
   const downstream = useDownstream({ tree: job.tree, from, skip, allow, allow_undone, undo_reused }, (body, signal) =>
     send("post", "/trees/rerun/downstream", body, { signal }),
   );
@@ -91,6 +93,7 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
       disabled={!preview.current}
       run={run}
       preview={preview}
+      allowed={allowed}
       parts={preview.data && partsOf(preview.data, once.offer(preview.data.findings))}
       {...downstream.dialog}
       options={
@@ -106,7 +109,6 @@ export function RerunDialog({ job, root }: { job: Job; root: Job }) {
         (canSkip || canUndo) && (
           <>
             {canSkip && <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />}
-            {canSkip && absent.check}
             {canUndo && (
               <Check
                 label="Undo everything if the new tree fails"

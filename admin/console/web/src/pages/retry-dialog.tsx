@@ -3,12 +3,13 @@ import { get, send, type Schema } from "../data/api";
 import { capitalize, count, parseNumber, plural, sum } from "../data/format";
 import { refName } from "../data/needs";
 import { href } from "../data/route";
+import { describeStopped, stops } from "../data/stops";
 import { FieldInput } from "../search/completion";
 import { Unevaluated } from "../search/coverage";
 import { usePreview, type Outcome, type Preview } from "../ui/action";
 import { Check, Choice, Field, useForm, type Binding } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { Findings, Headline, PlanDialog, useSticky } from "../ui/plan";
+import { Findings, Headline, PlanDialog, repeatsStop, useAllow, useSticky } from "../ui/plan";
 import { Bar } from "../ui/state";
 import { Names } from "../ui/values";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
@@ -43,14 +44,14 @@ const defaults = {
 type Form = typeof defaults;
 
 /** Returns the options that decide what is restored. */
-function restoreOptions(form: Form) {
+function restoreOptions(form: Form, allow: string[] | undefined) {
   return {
     release: form.release,
     skip_superseded: form.skip_superseded,
     superseded_by: form.superseded_by.trim() || undefined,
     again: form.again,
     allow_undone: form.allow_undone,
-    allow: form.undecided ? ["undecided"] : undefined,
+    allow: form.undecided ? ["undecided", ...(allow ?? [])] : allow,
     only: form.only,
     reopen: form.orphans === "reopen",
     detach: form.orphans === "detach",
@@ -70,15 +71,19 @@ function rolloutOptions(form: Form) {
 }
 
 function outcome(result: Schema["RetryResult"]): Outcome {
-  if (result.bulk) return { next: href(`/bulks/${result.bulk.id}`) };
-  const refused = sum(Object.values(result.refused));
+  const stopped = describeStopped(result.refused, "dead letter");
+  if (result.bulk) return { next: href(`/bulks/${result.bulk.id}`), message: stopped, tone: "warn" };
+  const refused = sum(Object.entries(result.refused).map(([because, n]) => (because in stops ? 0 : n)));
   const parts = [
     `Restored ${plural(result.jobs, "job")}`,
     result.skipped > 0 && `skipped ${count(result.skipped)}`,
     result.cancelled > 0 && `cancelled ${plural(result.cancelled, "job")}`,
     refused > 0 && `refused ${count(refused)}`,
   ];
-  return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 || result.shortfall ? "warn" : "good" };
+  return {
+    message: `${parts.filter(Boolean).join(", ")}. ${stopped}`.trim(),
+    tone: refused > 0 || stopped || result.shortfall ? "warn" : "good",
+  };
 }
 
 /** Shows a quick first plan, and then continues it until it is complete. stopped is why it could not be continued. */
@@ -141,6 +146,13 @@ function Work({ plan, selection }: { plan: Plan; selection: DeadSelection }) {
   );
 }
 
+/** Returns the warnings that no other part of the dialog shows. */
+function plainWarnings({ warnings, findings }: Plan): Plan["warnings"] {
+  return warnings
+    .filter(({ type, parts }) => !parts && !unselectedWarnings.includes(type))
+    .filter(({ because = "", text }) => !(because in stops) && !repeatsStop(text, findings));
+}
+
 const switches = [
   ["release", "Release held trees", "Lifts the holds above the restored jobs."],
   ["skip_superseded", "Skip superseded jobs", "Cancels those whose dedup key a newer job took."],
@@ -184,6 +196,7 @@ function remediesOf(form: Form, bind: <K extends keyof Form>(name: K) => Binding
 export function RetryDialog({ selection: initial }: { selection: DeadSelection }) {
   const [selection, setSelection] = useState(initial);
   const [form, bind] = useForm<Form>({ ...defaults, orphans: initial.params.orphans ? "detach" : "leave" });
+  const { allow, allowed } = useAllow();
   const narrow = (part: DeadSelection, only: boolean) => {
     setSelection(part);
     if (only) bind("only").onChange(true);
@@ -196,13 +209,14 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     form.again,
     form.allow_undone,
     form.undecided,
+    allow,
     form.orphans,
     form.only,
     form.delay,
     form.spread,
     form.priority,
   ];
-  const preview = usePlan(planned, () => ({ ...selection.body(), ...restoreOptions(form) }));
+  const preview = usePlan(planned, () => ({ ...selection.body(), ...restoreOptions(form, allow) }));
   const plan = preview.data;
   const causes = usePreview(selection.params, async (signal) =>
     selection.byFilter ? get("/dead-letters/causes", { ...selection.params, quick: true }, signal) : null,
@@ -211,7 +225,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     selection.byFilter ? get("/dead-letters/compare", selection.params, signal) : null,
   );
   const changes = plan ? plan.jobs + plan.skipped : 0;
-  const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
+  const body = () => ({ ...selection.body(), ...restoreOptions(form, allow), ...rolloutOptions(form) });
   const canary = usePreview([planned, form.canary.enabled, form.canary.trees, form.rate], async (signal) =>
     form.canary.enabled ? send("post", "/dead-letters/retry", { ...body(), dry_run: true }, { signal }) : null,
   );
@@ -222,7 +236,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     return outcome(await send("post", "/dead-letters/retry", { ...body(), ...counted, reason }));
   };
 
-  const mayBeOutOfDate = useSticky(!!plan?.warnings.some(({ type }) => type === "later_run"));
+  const mayBeOutOfDate = useSticky(!!plan?.warnings.some(({ type }) => type === "later_run") || !!plan?.refused.later_run);
   const offersOnly = useSticky(
     form.only || !!plan?.unselected || [...(plan?.warnings ?? []), large].some((warning) => warning && warning.options.includes("only")),
   );
@@ -241,14 +255,11 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
   );
   const parts = plan && {
     work: plan.more ? <Coverage plan={plan} stopped={preview.stopped} /> : <Work plan={plan} selection={selection} />,
+    stops: { findings: plan.findings, refused: { counts: plan.refused, noun: "dead letter" } },
     findings: (
       <>
         <Unevaluated of={plan} noun="dead letter" />
-        <RetryWarnings
-          plan={plan}
-          warnings={plan.warnings.filter((warning) => !warning.parts && !unselectedWarnings.includes(warning.type))}
-          remedies={remediesOf(form, bind)}
-        />
+        <RetryWarnings plan={plan} warnings={plainWarnings(plan)} remedies={remediesOf(form, bind)} />
         <Findings findings={plan.findings} unstated={plan.unstated_findings ?? []} />
         <Lifts plan={plan} what="hold" />
         <Differences plan={plan} selection={selection} narrow={narrow} />
@@ -269,6 +280,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
       disabled={!preview.current || ![causes, compared].every((read) => read.current || read.error) || (changes === 0 && !plan?.more)}
       run={run}
       preview={preview}
+      allowed={allowed}
       parts={parts}
       unfinished={plan?.more && !preview.stopped}
       options={

@@ -82,8 +82,9 @@ export interface Remedy {
 
 /** The warnings that one control resolves, with that control. It stays once they are gone, so that it can be changed back. */
 function Resolvable({ plan, warnings, remedy }: { plan: Plan; warnings: Warning[]; remedy: Remedy }) {
+  const avoidsStop = plan.findings?.some((f) => f.stops && f.remedy?.options?.some((name) => remedy.options.includes(name)));
   return (
-    useSticky(warnings.length > 0 || remedy.chosen) && (
+    useSticky(warnings.length > 0 || avoidsStop || remedy.chosen) && (
       <Notice tone={warnings.length > 0 ? "warn" : "neutral"}>
         {warnings.map((warning) => (
           <WarningLine key={warning.text} plan={plan} warning={warning} />
@@ -105,7 +106,7 @@ export function RetryWarnings({ plan, warnings, remedies }: { plan: Plan; warnin
         <Resolvable key={remedy.options.join()} plan={plan} warnings={byRemedy.get(remedy) ?? []} remedy={remedy} />
       ))}
       {byRemedy.get(undefined)?.map((warning) => (
-        <Notice key={warning.text} tone={warning.type === "keys_dropped" ? "info" : "warn"}>
+        <Notice key={warning.text} tone="warn">
           <WarningLine plan={plan} warning={warning} />
         </Notice>
       ))}

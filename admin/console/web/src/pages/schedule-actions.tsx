@@ -4,15 +4,15 @@ import { plural } from "../data/format";
 import { canBackfill } from "../data/periods";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
+import { isStopped } from "../data/stops";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
 import { Button } from "../ui/button";
 import { Description } from "../ui/description";
 import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { Findings, Headline, PlanDialog } from "../ui/plan";
+import { Findings, Headline, PlanDialog, useAllow } from "../ui/plan";
 import { Names } from "../ui/values";
-import { useAbsentInput } from "./absent-input";
 import { BackfillDialog } from "./backfill";
 import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
@@ -26,14 +26,12 @@ interface Props {
 
 function PauseDialog({ schedule: { name } }: Props) {
   const [form, bind] = useForm({ note: "" });
-  const preview = usePreview(null, (signal) => send("post", "/schedules/{name}/pause", { dry_run: true }, { params: { name }, signal }));
   const run = async () => {
     await send("post", "/schedules/{name}/pause", { reason: form.note.trim() || undefined }, { params: { name } });
     return { message: `Paused schedule ${name}.` };
   };
   return (
     <ActionDialog noReason title={`Pause schedule ${name}`} confirm="Pause" run={run}>
-      {preview.data?.warnings && <Findings warnings={preview.data.warnings} />}
       <p>Its ticks are skipped until it is resumed, and a backfill in progress waits. Runs in progress continue.</p>
       <Field label="Note" placeholder="Optional; shown with the schedule and in the audit log" autofocus {...bind("note")} />
     </ActionDialog>
@@ -70,7 +68,7 @@ function TriggerDialog({ schedule }: Props) {
   const [values, bindParam] = useForm(defaultsOf(schedule));
   const required = declared.filter((param) => param.default == null);
   const complete = required.every((param) => values[param.name]);
-  const { allow, check } = useAbsentInput();
+  const { allow, allowed } = useAllow();
   // Defaults are not sent, because the server may have concealed them.
   const trigger = (defaults: Record<string, string>, body: { dry_run?: boolean; reason?: string }, signal?: AbortSignal) => {
     const given = Object.fromEntries(Object.entries(values).filter(([param, value]) => value !== defaults[param]));
@@ -102,6 +100,8 @@ function TriggerDialog({ schedule }: Props) {
         <Names label="Steps" names={steps.map(({ key, kind }) => key ?? kind ?? "signal")} />
       </>
     ),
+    stopped: isStopped(preview.data.findings),
+    stops: { findings: preview.data.findings },
     findings: (
       <>
         {busy > 0 && (
@@ -124,7 +124,7 @@ function TriggerDialog({ schedule }: Props) {
       run={run}
       preview={preview}
       parts={parts}
-      options={(allow ?? preview.error?.message.includes("absent_input")) && check}
+      allowed={allowed}
     >
       <Description text={schedule.description} />
       {declared.map((param, i) => (

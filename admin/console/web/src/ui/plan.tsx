@@ -1,8 +1,10 @@
 import { createContext, type ComponentChildren, type FunctionComponent } from "preact";
-import { useContext, useRef } from "preact/hooks";
+import { useContext, useRef, useState } from "preact/hooks";
 import type { Schema } from "../data/api";
-import { capitalize } from "../data/format";
+import { capitalize, plural } from "../data/format";
+import { stops, whyRefused } from "../data/stops";
 import { ActionDialog, type ActionProps, type Preview } from "./action";
+import { Check, type Binding } from "./form";
 import { Notice, Skeleton } from "./layout";
 
 type Finding = Schema["ActionFinding"];
@@ -24,19 +26,36 @@ export function useSticky(value: boolean): boolean {
   return seen.current;
 }
 
-/** The codes that only say what the jobs' own options will do. */
-const informing = ["once_only", "keys_dropped"];
-
 /** How many findings with one code are shown at first. */
 const few = 3;
 
-function FindingLine({ finding: { text, remedy } }: { finding: Finding }) {
-  return (
-    <div class="row finding">
+function FindingLines({ of }: { of: Finding[] }) {
+  const lines = of.map(({ text, remedy }) => (
+    <div key={text} class="row finding">
       <span class="grow">{text}</span>
       <Remedies of={[remedy]} />
     </div>
+  ));
+  return (
+    <>
+      {lines.slice(0, few)}
+      {lines.length > few && (
+        <details>
+          <summary>{`${lines.length - few} more like these`}</summary>
+          <div class="stack tight">{lines.slice(few)}</div>
+        </details>
+      )}
+    </>
   );
+}
+
+function isNote(finding: Finding): boolean {
+  return !finding.stops && !finding.allowed;
+}
+
+/** Reports whether a sentence of a plan only repeats one of its stops, allowed or not. */
+export function repeatsStop(text: string, findings: Finding[] | null | undefined): boolean {
+  return Boolean(findings?.some((finding) => !isNote(finding) && finding.text === text));
 }
 
 interface FindingsProps {
@@ -47,14 +66,15 @@ interface FindingsProps {
   unstated?: Finding[] | null;
 }
 
-/** A plan's warnings and findings, each once, with their remedies. A finding begins with a name, which keeps its case. */
+/** A plan's warnings and notes, each once, with their remedies. A finding begins with a name, which keeps its case. */
 export function Findings({ warnings, findings, unstated = findings }: FindingsProps) {
-  const stated = (findings ?? []).filter(({ text }) => !unstated?.some((other) => other.text === text));
+  const stated = (findings ?? []).filter(isNote).filter(({ text }) => !unstated?.some((other) => other.text === text));
   return (
     <>
       {warnings?.map(
         (text) =>
-          text && (
+          text &&
+          !repeatsStop(text, findings) && (
             <Notice key={text} tone="warn">
               {capitalize(text)}
             </Notice>
@@ -63,27 +83,56 @@ export function Findings({ warnings, findings, unstated = findings }: FindingsPr
       <div class="row remedies">
         <Remedies of={stated.slice(0, 2 * few).map(({ remedy }) => remedy)} />
       </div>
-      {[...Map.groupBy(unstated ?? [], ({ code }) => code)].map(([code, same]) => {
-        const lines = same.map((finding) => <FindingLine key={finding.text} finding={finding} />);
-        return (
-          <Notice key={code} tone={informing.includes(code) ? "info" : "warn"}>
-            {lines.slice(0, few)}
-            {lines.length > few && (
-              <details>
-                <summary>{`${lines.length - few} more like these`}</summary>
-                <div class="stack tight">{lines.slice(few)}</div>
-              </details>
-            )}
-          </Notice>
-        );
-      })}
+      {[...Map.groupBy(unstated?.filter(isNote) ?? [], ({ code }) => code)].map(([code, same]) => (
+        <Notice key={code} tone={code === "once_only" ? "info" : "warn"}>
+          <FindingLines of={same} />
+        </Notice>
+      ))}
     </>
   );
+}
+
+/** Holds the codes of the stops that the user has ticked. allow is the request's option. */
+export function useAllow() {
+  const [value, onChange] = useState<string[]>([]);
+  return { allow: value.length > 0 ? value : undefined, allowed: { value, onChange } };
+}
+
+interface StopsProps {
+  findings: Finding[] | null | undefined;
+  /** What the plan leaves out, counted by reason. */
+  refused?: { counts: Record<string, number>; noun: string };
+}
+
+/** One notice for each code that stops work, with the checkbox that allows it. A ticked code stays, even if the plan no longer has it. */
+export function Stops({ findings, refused, value: allowed, onChange }: StopsProps & Binding<string[]>) {
+  const byCode = Map.groupBy(findings?.filter((finding) => !isNote(finding)) ?? [], ({ code }) => code);
+  const counted = Object.keys(refused?.counts ?? {}).filter((because) => because in stops);
+  return [...new Set([...byCode.keys(), ...counted, ...allowed])].sort().map((code) => {
+    const isAllowed = allowed.includes(code);
+    const n = refused?.counts[code];
+    const leftOut = n ? `${plural(n, refused.noun)} left out` : "Left out";
+    return (
+      <Notice key={code} tone={isAllowed ? "warn" : "bad"}>
+        <strong>{`${isAllowed ? "Allowed" : leftOut}: ${whyRefused(code)}`}</strong>
+        <FindingLines of={byCode.get(code) ?? []} />
+        <Check
+          label={stops[code]?.choice ?? "Run it anyway"}
+          hint={stops[code]?.hint}
+          value={isAllowed}
+          onChange={(isOn) => onChange(isOn ? [...allowed, code] : allowed.filter((other) => other !== code))}
+        />
+      </Notice>
+    );
+  });
 }
 
 /** The parts of a plan, in the order in which they are shown. */
 export interface PlanParts {
   work?: ComponentChildren;
+  /** The work is a single run, and it is stopped. */
+  stopped?: boolean;
+  stops: StopsProps;
   findings?: ComponentChildren;
   /** The rest of the work, if it is so long that it would push the findings out of sight. */
   rest?: ComponentChildren;
@@ -94,29 +143,31 @@ interface Props extends Omit<ActionProps, "children" | "wide" | "plan"> {
   children: ComponentChildren;
   preview: Preview<unknown>;
   parts: PlanParts | null | undefined;
+  allowed: Binding<string[]>;
   /** More of the plan is still to come. */
   unfinished?: boolean;
   options?: ComponentChildren;
   rareOptions?: ComponentChildren;
 }
 
-/** The dialog of all that starts work: the selection, what will run, the findings, and then the options. */
-export function PlanDialog({ children, preview, parts, unfinished, options, rareOptions, ...action }: Props) {
+/** The dialog of all that starts work: the selection, what will run, the stops, the notes, and then the options. */
+export function PlanDialog({ children, preview, parts, allowed, unfinished, options, rareOptions, disabled, ...action }: Props) {
   const { data, error, current } = preview;
   const isStale = !current && !error;
   return (
-    <ActionDialog plan {...action}>
+    <ActionDialog plan disabled={parts?.stopped || disabled} {...action}>
       {children}
       {error && <Notice tone="bad">{error.message}</Notice>}
       {data === undefined && !error && <Skeleton lines={3} />}
       {parts && (
         <div class="stack plan-parts" aria-live="polite" aria-busy={isStale || unfinished}>
           <section class="stack options plan-work" hidden={!!error}>
-            <h3>{isStale || unfinished ? "Planning…" : "What will run"}</h3>
+            <h3>{isStale || unfinished ? "Planning…" : parts.stopped ? "What would run" : "What will run"}</h3>
             {parts.work}
           </section>
           <section class="stack options plan-findings">
             <h3>{unfinished ? "Found so far" : "Before you confirm"}</h3>
+            <Stops {...parts.stops} {...allowed} />
             {parts.findings}
           </section>
           {!error && parts.rest}
