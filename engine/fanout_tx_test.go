@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -265,4 +267,32 @@ func TestForgottenFanOutEndsAfterALease(t *testing.T) {
 	k.await(id, tree.Completed)
 	require.Error(t, receive(t, forgotten).Commit(t.Context()))
 	k.requireOnce(t, id, 2, 2)
+}
+
+func TestARerunSaysWhatBecomesOfRowsThatFanOutTxHasMarked(t *testing.T) {
+	t.Parallel()
+	k := newFanOutTxFixture(t, engine.WorkerConfig{})
+	var isDown atomic.Bool
+	isDown.Store(true)
+	row := k.copies(func(context.Context, *engine.JobInfo) (any, error) {
+		if isDown.Load() {
+			return nil, engine.Fatal(errors.New("down"))
+		}
+		return nil, nil
+	})
+	root := k.insert(k.node(func(ctx context.Context, job *engine.JobInfo) (any, error) { return nil, k.fanOut(ctx, job, row()) })).ID
+	k.eventually(func() bool { return one[bool](k.fixture, `SELECT EXISTS (SELECT FROM coppice.dead_jobs)`) }, "the row dies")
+	by := store.By{Actor: "test"}
+	_, err := k.Store().RerunTree(t.Context(), root, store.RerunOptions{Replace: true}, by)
+	require.ErrorContains(t, err, "allow abandoned_children")
+
+	isDown.Store(false)
+	_, err = dlq.New(k.Store()).Retry(t.Context(), by, dlq.Options{}, root+1)
+	require.NoError(t, err)
+	k.Wake(tree.DefaultQueue)
+	k.await(root, tree.Completed)
+	plan, err := k.Store().RerunTree(t.Context(), root, store.RerunOptions{DryRun: true}, by)
+	require.NoError(t, err)
+	require.Len(t, plan.Findings(), 1)
+	assert.Equal(t, tree.FindingCode("marked_rows"), plan.Findings()[0].Code)
 }

@@ -11,7 +11,7 @@ import (
 func TestScheduleChangesWarnOfAKeyThatOutlastsATick(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	job := object{"kind": "sync", "dedup_key": "k", "dedup_for": "24h"}
+	job := object{"kind": "sync", "dedup_key": "k", "dedup_for": "48h"}
 	created := decode[view.ScheduleChange](f.post("/schedules", object{"name": "s", "cron": "@daily", "job": job}))
 	require.Len(t, created.Warnings, 1)
 	require.Equal(t, created.Warnings, created.Schedule.Notes, "the console shows these")

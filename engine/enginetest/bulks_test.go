@@ -2,6 +2,7 @@ package enginetest_test
 
 import (
 	"context"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,9 +41,11 @@ func TestRunForCarriesOutBulkOperations(t *testing.T) {
 		require.NoError(t, err)
 		return b
 	}
+	users := 0
 	die := func(options ...tree.Option) tree.ID {
 		outcome.Store(new(engine.Fatal(errCorrupt)))
-		id := env.Insert(t, tree.New(weeklyDigest{"ann"}, options...))
+		users++
+		id := env.Insert(t, tree.New(weeklyDigest{strconv.Itoa(users)}, options...))
 		env.RunUntilBlocked(t)
 		return id
 	}

@@ -3,6 +3,7 @@ package enginetest_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,6 +46,7 @@ func TestKeyFromArgsFollowsTheEditOfADeadLetter(t *testing.T) {
 		env.RunUntilBlocked(t)
 		require.Len(t, sent, sends, why)
 		sent = nil
+		env.RunFor(t, 2*time.Hour) // until the key is free
 	}
 
 	id := run("bad")

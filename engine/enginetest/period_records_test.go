@@ -50,7 +50,8 @@ func (n *night) start(job *tree.Node, dying ...string) tree.ID {
 }
 
 func (n *night) trigger() tree.ID {
-	run, err := n.Scheduler().TriggerWith(n.t.Context(), "s", schedule.TriggerOptions{Params: map[string]string{"day": "2025-03-02"}}, n.by)
+	o := schedule.TriggerOptions{Params: map[string]string{"day": "2025-03-02"}, Allow: tree.Allow{tree.FindingPending}}
+	run, err := n.Scheduler().TriggerWith(n.t.Context(), "s", o, n.by)
 	require.NoError(n.t, err)
 	return run.JobID
 }

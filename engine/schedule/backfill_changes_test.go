@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
@@ -67,7 +68,7 @@ func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
 		},
 		"a failed run is left to a retry although a trigger of its day was cancelled": func(b *backfills) {
 			b.runNight(1, "mail")
-			_, err := b.TriggerWith(b.t.Context(), "s", schedule.TriggerOptions{}, ann())
+			_, err := b.TriggerWith(b.t.Context(), "s", schedule.TriggerOptions{Allow: tree.Allow{tree.FindingPending}}, ann())
 			require.NoError(b.t, err)
 			b.passDeadlines()
 			require.Equal(b.t, "2099-03-01", b.begin(missing).Retryable)

@@ -41,10 +41,10 @@ func TestABackfillPassesTheGate(t *testing.T) {
 		"a skipped input": func(b *backfills) {
 			b.runNight(1)
 			o := strict
-			o.Skip = "load"
+			o.Skip, o.Strict = "load", false
 			_, err := b.Backfill(b.t.Context(), "s", o, ann())
-			require.ErrorIs(b.t, err, schedule.ErrConflict)
-			o.Allow = "absent_input"
+			require.ErrorIs(b.t, err, tree.ErrStopped)
+			o.Allow, o.Strict = "absent_input", true
 			requireRefused(b, o, tree.FindingAbsentInput)
 		},
 		"a period is left out": func(b *backfills) {
@@ -81,7 +81,7 @@ func TestABackfillPassesTheGate(t *testing.T) {
 			b.jobs.MustCancel(b.triggerMarch("s", 2, "").JobID, engine.ScopeTree)
 			b.requireWork("load 01", "mail 01")
 			require.EqualValues(b.t, 1, b.get().Backfill.Omitted)
-			require.Contains(b.t, b.get().Backfill.Warning, "left out 2099-03-02 for a finding with the code decided")
+			require.Contains(b.t, b.get().Backfill.Warning, "the finding decided has stopped 2099-03-02 at its turn")
 		},
 	})
 }

@@ -22,10 +22,10 @@ func TestDeclaringAKeyThatOutlastsATickWarns(t *testing.T) { //nolint:tparallel 
 			kept, jitter time.Duration
 			warns        bool
 		}{
-			{cron: "@daily", kept: day, warns: true},
-			{cron: "@daily", kept: 23 * time.Hour},
-			{cron: "@daily", kept: 23 * time.Hour, zone: "Europe/Berlin", warns: true},
-			{cron: "@daily", kept: 23 * time.Hour, jitter: 6 * time.Hour, warns: true},
+			{cron: "@daily", kept: day + time.Minute, warns: true},
+			{cron: "@daily", kept: day},
+			{cron: "@daily", kept: day, zone: "Europe/Berlin"},
+			{cron: "@daily", kept: day, jitter: 6 * time.Hour},
 			{cron: "0 9,10 * * *", kept: 2 * time.Hour, warns: true},
 			{cron: "@daily"},
 			{cron: schedule.Manual, kept: day},

@@ -109,7 +109,7 @@ func TestRepairDoesWhatItsPlanSays(t *testing.T) {
 			r.pipeline("s", "pay", "mail pay")
 			r.nights(1)
 			first := r.tree("s", 1)
-			spec := store.RerunBulkSpec{Where: []string{"schedule=s"}}
+			spec := store.RerunBulkSpec{Where: []string{"schedule=s"}, RerunOptions: store.RerunOptions{Allow: tree.Allow{tree.FindingDecided}}}
 			rerunAll := func() *dlq.Bulk {
 				b, err := r.client.Store().StartRerunBulk(r.t.Context(), spec, ann())
 				require.NoError(r.t, err)
@@ -201,7 +201,7 @@ func TestRerunsOfAllSortsHaveTheSameFindings(t *testing.T) {
 			r.pipeline("report", "rates", "sum rates s:load", "chart", "mail sum chart", "extra")
 			r.requireFindings(nil, tree.FindingChangedDefinition)
 			_, err := r.client.Store().StartDownstream(r.t.Context(), confirmed, ann())
-			require.ErrorIs(r.t, err, tree.ErrStrict)
+			require.ErrorContains(r.t, err, "the plan has changed")
 			r.expire()
 			found := r.plan(r.fromLoad(), wholeChain+" chart1").Findings()
 			require.Len(r.t, found, 1)
@@ -276,7 +276,7 @@ func TestARepairTakesTheResultThatStands(t *testing.T) {
 			WHERE root_id = $1 AND child_key = 'fetch' RETURNING id`, int64(r.tree("s", 1)))[0]
 		r.exec(`INSERT INTO coppice.history SELECT c.* FROM coppice.history h, jsonb_populate_record(h, jsonb_build_object(
 			'id', nextval('coppice.job_ids'), 'parent_id', h.id, 'child_key', 'row', 'completed', 0)) c WHERE h.id = $1`, latest)
-		r.succeeds(r.client.Store().RerunTree(r.t.Context(), first, store.RerunOptions{FromKey: "load"}, ann()))
+		r.succeeds(r.client.Store().RerunTree(r.t.Context(), first, store.RerunOptions{FromKey: "load", Allow: tree.Allow{tree.FindingOutdatedInput}}, ann()))
 		r.work()
 		r.done = nil
 		return latest

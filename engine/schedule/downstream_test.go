@@ -73,7 +73,7 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 			spec.Again = true
 			r.plan(spec, wholeChain)
 		},
-		"the step after a skipped one waits for the repeated work": func(r *repairs) {
+		"without the steps after a skipped one": func(r *repairs) {
 			r.chain()
 			r.nights(1)
 			for skip, text := range map[string]string{
@@ -85,11 +85,11 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 			for range 2 {
 				spec := r.fromLoad("report:sum")
 				r.slow = "load1"
-				r.finish(r.start(r.plan(spec, "load1 mail1")))
+				r.finish(r.start(r.plan(spec, "load1")))
 				r.requireDone("")
 				r.settle(r.running)
 				r.work()
-				r.requireDone("load1<mail1")
+				r.requireDone("load1")
 				r.requireOutdated("sum1")
 				r.plan(spec, "")
 				r.expire()
@@ -107,8 +107,9 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 			_, err := r.client.Store().RerunTree(r.t.Context(), r.tree("s", 1), store.RerunOptions{FromKey: "load"}, ann())
 			require.ErrorContains(r.t, err, "has expired")
 			skipping := r.fromLoad("fetch", "report:rates")
-			_, err = r.client.Store().PlanDownstream(r.t.Context(), skipping)
-			require.ErrorContains(r.t, err, "would run without the result of fetch (skipped)")
+			stopped := r.plan(skipping, "").Findings()[0]
+			require.True(r.t, stopped.Stops)
+			require.Contains(r.t, stopped.Text, "would run without the result of fetch (skipped)")
 			skipping.Allow = tree.Allow{tree.FindingAbsentInput}
 			r.plan(skipping, wholeChain)
 			plan := r.repair(r.fromLoad(), wholeChain+" fetch1<load1 rates1<sum1 rates1<quote1")

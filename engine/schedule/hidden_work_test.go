@@ -1,6 +1,7 @@
 package schedule_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -72,7 +73,7 @@ func TestABackfillSeesWorkThatNoStepShows(t *testing.T) {
 			b.completeKinds("load", "mail", "night")
 			b.exec(`UPDATE coppice.period_runs SET kind = NULL, starts_at = NULL, position = NULL, value = NULL;
 				UPDATE coppice.periods SET state = 'skipped', reason = 'missed', root_id = NULL`)
-			require.Contains(b.t, b.begin(schedule.BackfillOptions{Missing: true}).Warning, "2099-03-01 in tree")
+			require.Contains(b.t, fmt.Sprint(b.begin(schedule.BackfillOptions{Missing: true}).Findings()), "for 2099-03-01, which tree")
 			require.Zero(b.t, b.runDue(b.Scheduler))
 			b.requireMissingDays()
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // sales is a nightly schedule whose ticks fall on the previous day in UTC. They begin on the eve of summer time, far in the future.
@@ -35,7 +36,8 @@ func (f *fixture) define(def schedule.Definition) {
 
 func (f *fixture) trigger(overlap schedule.OverlapPolicy, region string) schedule.Run {
 	f.t.Helper()
-	run, err := f.TriggerWith(f.t.Context(), "s", schedule.TriggerOptions{Overlap: overlap, Params: map[string]string{"region": region}}, ann())
+	o := schedule.TriggerOptions{Overlap: overlap, Params: map[string]string{"region": region}, Allow: tree.Allow{tree.FindingPending}}
+	run, err := f.TriggerWith(f.t.Context(), "s", o, ann())
 	require.NoError(f.t, err)
 	return run
 }

@@ -24,7 +24,7 @@ import (
 
 func (f *fixture) triggerMarch(name string, day int, overlap schedule.OverlapPolicy) schedule.Run {
 	f.t.Helper()
-	o := schedule.TriggerOptions{Overlap: overlap, Params: map[string]string{"day": march(day, 0).Format(time.DateOnly)}}
+	o := schedule.TriggerOptions{Overlap: overlap, Params: map[string]string{"day": march(day, 0).Format(time.DateOnly)}, Allow: tree.Allow{tree.FindingPending}}
 	run, err := f.TriggerWith(f.t.Context(), name, o, ann())
 	require.NoError(f.t, err)
 	return run
@@ -32,7 +32,7 @@ func (f *fixture) triggerMarch(name string, day int, overlap schedule.OverlapPol
 
 func (f *fixture) repeatMarch(name string, first, last int, skip string) {
 	f.t.Helper()
-	o := schedule.BackfillOptions{From: march(first, 0), To: march(last, 12), Rerun: true, Pace: 1000, Skip: skip}
+	o := schedule.BackfillOptions{From: march(first, 0), To: march(last, 12), Rerun: true, Pace: 1000, Skip: skip, Allow: "pending"}
 	f.succeeds(f.Backfill(f.t.Context(), name, o, ann()))
 }
 

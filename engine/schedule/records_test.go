@@ -91,9 +91,9 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 			f.succeeds(f.Pause(f.t.Context(), "s", ann()))
 			f.travel(march(6, 9))
 			f.succeeds(f.Resume(f.t.Context(), "s", ann()))
-			f.requireRecords("1 missed!", "2 running", "3 paused", "4 overlap!", "5 missed!", "6 paused")
+			f.requireRecords("1 missed!", "2 running", "3 missed!", "4 overlap!", "5 missed!", "6 paused")
 			s := f.periodSummary()
-			require.Equal(f.t, []any{3, 0, "2099-03-01", "2099-03-04"}, []any{s.Missing, s.Overdue, s.OldestMissing, s.Recent[0].Value})
+			require.Equal(f.t, []any{4, 0, "2099-03-01", "2099-03-04"}, []any{s.Missing, s.Overdue, s.OldestMissing, s.Recent[0].Value})
 		},
 		"no day is lost between two definitions": func(f *fixture) {
 			f.define(atFour())
@@ -201,6 +201,7 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 		"a transaction locks periods only at its commit, and in order": func(f *fixture) {
 			f.define(atFour())
 			f.at(march(2, 4))
+			f.endLast()
 			ctx := f.t.Context()
 			holder, err := f.db.Pool.Begin(ctx)
 			require.NoError(f.t, err)
@@ -208,6 +209,7 @@ func TestEveryTickLeavesARecord(t *testing.T) { //nolint:tparallel // the scenar
 			f.succeeds(holder.Exec(ctx, `SELECT FROM coppice.periods WHERE value = '2099-03-01' FOR UPDATE`))
 			tx, err := f.db.Pool.Begin(ctx)
 			require.NoError(f.t, err)
+			defer func() { _ = tx.Rollback(ctx) }()
 			f.insertRun(f.client.InTx(tx), 2, "eu", tree.DefaultQueue)
 			f.insertRun(f.client.InTx(tx), 1, "eu", tree.DefaultQueue)
 			pid := tx.Conn().PgConn().PID()

@@ -74,15 +74,19 @@ func TestGoingOnWithARunPassesTheGate(t *testing.T) {
 		"a retry on outdated work": func(r *repairs) {
 			letters, dead := r.stallBeforePayouts()
 			r.repeatFirstLoad()
-			plan, err := letters.Plan(ctx, dlq.Options{}, dead)
+			stopped, err := letters.Retry(ctx, ann(), dlq.Options{}, dead)
+			require.NoError(r.t, err)
+			require.ErrorContains(r.t, stopped.Err(), "outdated_input")
+			allowed := dlq.Options{Allow: tree.Allow{tree.FindingOutdatedInput}}
+			plan, err := letters.Plan(ctx, allowed, dead)
 			require.NoError(r.t, err)
 			require.Subset(r.t, onOutdated(r, plan.Findings()), released)
-			planned, err := deadletter.Preview(ctx, pgdb.Of(r.client.Store()), []tree.ID{dead}, deadletter.RestoreOptions{})
+			planned, err := deadletter.Preview(ctx, pgdb.Of(r.client.Store()), []tree.ID{dead}, deadletter.RestoreOptions{Allow: allowed.Allow})
 			require.NoError(r.t, err)
 			require.Contains(r.t, deadletter.Notes(planned)[0].Text, "1 run keeps the results of outdated steps (report:sum)")
 			_, err = letters.Retry(ctx, ann(), strict, dead)
 			require.ErrorIs(r.t, err, tree.ErrStrict)
-			got, err := letters.Retry(ctx, ann(), dlq.Options{}, dead)
+			got, err := letters.Retry(ctx, ann(), allowed, dead)
 			require.NoError(r.t, err)
 			require.Equal(r.t, plan.Findings(), got.Findings())
 		},

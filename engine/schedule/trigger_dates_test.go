@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestATriggerCountsForAPastDayOnlyWithAllItsDates(t *testing.T) {
+func TestATriggerCountsForAPastDayUnlessItIsGivenAnotherDate(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	feedScenarios(t, map[string]func(*feeds){
@@ -25,11 +25,11 @@ func TestATriggerCountsForAPastDayOnlyWithAllItsDates(t *testing.T) {
 				f.complete("load mail pipeline:s")
 			}
 
-			trigger(map[string]string{"day": value})
+			trigger(map[string]string{"day": value, "due": march(9, 0).Format(time.DateOnly)})
 			b.requireMissingDays(value[8:])
 			f.requireUnblocked()
 
-			trigger(map[string]string{"day": value, "due": march(8, 0).Format(time.DateOnly)})
+			trigger(map[string]string{"day": value})
 			b.requireMissingDays()
 			f.requireUnblocked("sum")
 		},

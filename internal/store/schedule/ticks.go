@@ -237,6 +237,9 @@ func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, 
 	if err != nil {
 		return 0, false, err
 	}
+	if err := s.freeKeys(ctx, r, job); err != nil {
+		return 0, false, err
+	}
 	node, err := job.Node()
 	if err != nil {
 		return 0, false, err

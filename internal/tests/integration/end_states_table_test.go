@@ -37,7 +37,8 @@ func (c *tableCase) backfill() int { return c.backfillPeriods("") }
 
 func (c *tableCase) backfillPeriods(periods string) int {
 	tick := time.Date(2024, time.February, 29, 0, 0, 0, 0, time.UTC)
-	plan, err := c.scheduler.Backfill(c.T.Context(), "s", schedule.BackfillOptions{From: tick, To: tick, Rerun: true, Periods: periods}, storetest.Actor())
+	o := schedule.BackfillOptions{From: tick, To: tick, Rerun: true, Periods: periods, Allow: "decided,pending"} // the hazards have the stops
+	plan, err := c.scheduler.Backfill(c.T.Context(), "s", o, storetest.Actor())
 	require.NoError(c.T, err)
 	started, err := c.scheduler.RunDue(c.T.Context())
 	require.NoError(c.T, err)
@@ -160,7 +161,7 @@ func (c *tableCase) repeated(o store.RerunOptions) endstate.Verdict {
 
 // try applies an operation to the job, and reports what became of it. If insist is set, the operator asks for exactly that.
 func (c *tableCase) try(ctx context.Context, op endstate.Operation, insist bool) endstate.Verdict {
-	by, o, before := storetest.Actor(), dlq.Options{AllowUndone: insist}, c.state()
+	by, o, before := storetest.Actor(), dlq.Options{AllowUndone: insist, Allow: tree.Allow{tree.FindingDoneElsewhere}}, c.state()
 	switch op {
 	case endstate.RetryByID:
 		return c.retried(c.letters.Retry(ctx, by, o, c.job))
@@ -182,7 +183,7 @@ func (c *tableCase) try(ctx context.Context, op endstate.Operation, insist bool)
 		return verdictOf(c.state() != before, r.AlreadyRerun+r.GivenUp+r.BesideFailureJob > 0)
 	case endstate.Rerun:
 		if insist && !c.ofTree {
-			return c.repeated(store.RerunOptions{From: c.job})
+			return c.repeated(store.RerunOptions{From: c.job, Allow: tree.Allow{tree.FindingDecided, tree.FindingPending}})
 		}
 		return c.repeated(store.RerunOptions{AllowUndone: insist})
 	case endstate.RerunFrom:

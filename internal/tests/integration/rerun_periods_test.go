@@ -98,7 +98,8 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 	definition.Params = []schedule.Param{{Name: "day", Date: "-1d"}}
 	e.must(scheduler.Create(t.Context(), definition, storetest.Actor()))
 	trigger := func(day int) tree.ID {
-		run, err := scheduler.TriggerWith(t.Context(), "days", schedule.TriggerOptions{Params: map[string]string{"day": fmt.Sprintf("2024-03-%02d", day)}}, storetest.Actor())
+		o := schedule.TriggerOptions{Params: map[string]string{"day": fmt.Sprintf("2024-03-%02d", day)}, Allow: tree.Allow{tree.FindingPending}}
+		run, err := scheduler.TriggerWith(t.Context(), "days", o, storetest.Actor())
 		require.NoError(t, err)
 		return run.JobID
 	}
@@ -129,14 +130,14 @@ func TestRetriesAndRerunsReadTheRecordOfAPeriod(t *testing.T) {
 	e.expire(madeUp)
 	e.retryAll(dlq.Options{}, 1, dlq.RefusedRerun)
 	require.EqualValues(t, 1, e.planReruns(all).RefusedBy[dlq.RefusedRerun])
-	require.Equal(t, 1, e.MustRestore(deadletter.RestoreOptions{}, failed+1).AlreadyRerun)
+	require.Equal(t, 1, e.MustRestore(deadletter.RestoreOptions{Allow: tree.Allow{tree.FindingDoneElsewhere}}, failed+1).AlreadyRerun)
 
 	e.next("of two failed runs of a period, one is retried; a cancelled run does not count")
 	trigger(5)
 	trigger(5)
 	last := e.run("!load !load")
 	e.MustCancel(trigger(5), store.ScopeTree)
-	e.retryAll(dlq.Options{}, 1, dlq.RefusedRerun)
+	e.retryAll(dlq.Options{Allow: tree.Allow{tree.FindingDecided}}, 1, dlq.RefusedRerun)
 	e.RequireState(tree.Ready, last)
 
 	e.next("a period that was given up")

@@ -12,6 +12,7 @@ var (
 	// A next command ends its line. Alternatives are quoted within a sentence.
 	nextCommand   = regexp.MustCompile(`(?m)(?:  |run |: )coppice ([^"\n;]+)$`)
 	quotedCommand = regexp.MustCompile(`"coppice ([^"\n]+)"`)
+	choices       = regexp.MustCompile(`.*no command does that safely.*`)
 	shellWord     = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 )
 
@@ -36,15 +37,41 @@ const maxTries = 3
 
 // followAdvice runs the next commands of the status, those of its problems first, until one changes something. If a command changes
 // nothing and suggests another, that one gets its turn after the rest.
+//
+// Only if none of that helps does the careful operator take over, who may make one of the choices that the status names, and use --allow.
 func (s *scenario) followAdvice(text string, tried map[string]int) {
 	summary, problems, _ := strings.Cut(text, "\n\n")
-	queue := commandsIn(problems+"\n"+summary, nextCommand)
-	for _, c := range queue {
+	advised := commandsIn(problems+"\n"+summary, nextCommand)
+	s.checkAdvice(advised)
+	var own []commandLine
+	for _, c := range advised {
 		if c.name() == "dlq list" {
-			queue = append(queue, afterTheFix(c))
+			own = append(own, afterTheFix(c))
 		}
 	}
-	queue = slices.Concat(queue, s.afterGivingUp(), s.afterAnUndo())
+	own = slices.Concat(own, s.afterGivingUp(), s.afterAnUndo())
+	if s.tryInTurn(slices.Concat(advised, own), text, tried) {
+		return
+	}
+	s.logf("  the operator must choose")
+	s.choosing = true
+	defer func() { s.choosing = false }()
+	if !s.tryInTurn(slices.Concat(commandsIn(strings.Join(choices.FindAllString(text, -1), "\n"), quotedCommand), own), text, tried) {
+		s.fail(adviceEnds, "none of its commands helps")
+	}
+}
+
+// checkAdvice requires that no finding stops a command that the status suggests.
+func (s *scenario) checkAdvice(advised []commandLine) {
+	for _, c := range filter(advised, commandLine.runsWork) {
+		if codes := s.call(c.with("--json", "--dry-run")...).stops(); len(codes) > 0 {
+			s.fail(adviceIsNotStopped, "%v by %v", c, codes)
+		}
+	}
+}
+
+// tryInTurn runs commands until one changes something.
+func (s *scenario) tryInTurn(queue []commandLine, text string, tried map[string]int) bool {
 	before := s.progress(text)
 	seen := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
@@ -56,11 +83,11 @@ func (s *scenario) followAdvice(text string, tried map[string]int) {
 		output := s.follow(c)
 		if s.progress(text) != before || s.progress(s.must("status")) != before { // the first saves a command
 			tried[c.String()]++
-			return
+			return true
 		}
 		queue = slices.Concat(queue, commandsIn(output, nextCommand), commandsIn(output, quotedCommand), afterTheLimit(c, output))
 	}
-	s.fail(adviceEnds, "none of its commands helps")
+	return false
 }
 
 // follow runs a command as it was printed. If that is a preview, it then applies it.
@@ -81,7 +108,11 @@ func (s *scenario) follow(c commandLine) (output string) {
 			c = c.with("--why", "REASON")
 		}
 	}
-	r := s.operate(c)
+	operate := s.operate
+	if s.choosing {
+		operate = s.insist
+	}
+	r := operate(c)
 	if r.code != 0 && r.stderr == "" { // --json has kept back the explanation
 		r = s.call(c.with("--dry-run")...)
 		s.logOutput(r.stdout + r.stderr)

@@ -39,14 +39,14 @@ func (s *scenario) decide() bool {
 
 // acceptsDecision runs the command of a decision, and forces it if it is a retry that has reached the limit of retries.
 func (s *scenario) acceptsDecision(c commandLine) bool {
-	if s.operate(c).code == 0 {
+	if s.insist(c).code == 0 {
 		return true
 	}
 	if c.name() != "dlq retry" {
 		return false
 	}
 	preview := s.call(c.with("--dry-run")...)
-	return slices.ContainsFunc(afterTheLimit(c, preview.stdout+preview.stderr), func(forced commandLine) bool { return s.operate(forced).code == 0 })
+	return slices.ContainsFunc(afterTheLimit(c, preview.stdout+preview.stderr), func(forced commandLine) bool { return s.insist(forced).code == 0 })
 }
 
 // decideTogether answers the questions with two commands, as after an outage, and reports whether there were any. It leaves out those

@@ -11,7 +11,8 @@
 //
 //  1. If "status --exit-code" passes, no output is absent or older than its inputs. What is fresh is not called outdated.
 //  2. Apart from further attempts, a step runs only if a tick or a plan named it. What a plan named runs, or a reason is reported.
-//  3. Following the advice of the status reaches a clean status, and repeats nothing fresh.
+//  3. The advice of the status is never stopped, and repeats nothing fresh. A careful operator, who follows it and otherwise makes one of the
+//     choices that it names, with --allow where needed, reaches a clean status.
 //
 // And at any time:
 //
@@ -19,6 +20,11 @@
 //     for each --repeat, and if the operator retries its undecided dead letter by id or with --allow undecided. A new name changes nothing.
 //  5. A once-only program that fails asks, unless it says not_done. Then it does not ask.
 //  6. A retry exits with 0 if, and only if, it has restored what it selects. A rerun of a tree or a period that does so repeats some of it.
+//  7. Without --allow, no retry, rerun, backfill, trigger or insert runs a step on an input that was already outdated, or leaves two runs of a
+//     period under way.
+//
+// The operator of the random actions is careless: it passes --yes, and never --strict or --allow. Only if the seed is a multiple of 3 does it
+// usually allow what has stopped a command, so that the other properties also meet the states behind the stops.
 //
 // Every other once-only program that is interrupted or cut has done its work. Before it follows the advice, the operator decides each
 // undecided dead letter from the ledger. From 1000 on, the seeds that are no multiples of 4 have once-only steps.

@@ -4,10 +4,8 @@ package ledger
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file has every exception to the properties. Some are part of them: the operator's own decisions and pauses, false conditions,
@@ -24,18 +22,6 @@ func (s *scenario) mayBeAbsent(u unit) bool {
 		// schedules.md: "A schedule without a date or time param has no missing periods, because any run is assumed to do the work
 		// of earlier ones."
 		return s.pipeline(u.pipeline).calendar == ticks
-	}
-}
-
-var skippedTick = regexp.MustCompile(`the pause skips the queued tick of (\S+),`)
-
-// noteSkippedTick counts a tick among those of a pause if the command has warned that it is skipped. schedules.md: "A pause skips the
-// tick that waits under `queue` or `cancel`".
-func (s *scenario) noteSkippedTick(name string, r reply) {
-	if match := skippedTick.FindStringSubmatch(r.stderr); match != nil {
-		tick, err := time.Parse(time.RFC3339, match[1])
-		s.check(err)
-		s.runRecord(run{name, s.pipeline(name).periodOf(tick), usualMode}).ticked = false
 	}
 }
 
@@ -99,13 +85,8 @@ func (s *scenario) mayBeStale(u unit, reason staleness) bool {
 		return true
 	default:
 		wasOutOfFile := s.step(u.kind()).addedAt > r.output.since // since its work began
-		return s.isSwitchedOff(u) || s.hasLostItsCondition(u) || wasOutOfFile
+		return s.hasLostItsCondition(u) || wasOutOfFile
 	}
-}
-
-// allowsAbsentInput reports whether a command lets steps run without their inputs. A warning is not enough.
-func allowsAbsentInput(c commandLine) bool {
-	return slices.Contains(c.values("--allow"), "absent_input")
 }
 
 // mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has
@@ -126,23 +107,6 @@ func (s *scenario) mayNotRun(u unit) bool {
 	default:
 		return s.isConditional(u) && r.firstSkip > 0
 	}
-}
-
-// mayRepeatFresh excuses advice that repeats a fresh step: another step reads its result, which has expired, or its run cannot continue.
-func (s *scenario) mayRepeatFresh(u unit) bool {
-	isRead := slices.ContainsFunc(s.pipeline(u.pipeline).steps, func(st *step) bool { return slices.Contains(st.dependencies(), u.step) })
-	return (s.record(u).output.job.Place == gone && isRead) || s.cannotContinue(u)
-}
-
-// cannotContinue reports whether a step's run was cancelled after its work, and has expired or lacks a step. schedules.md, of a backfill
-// of such a period: "Omitted if jobs have expired, or steps were added", and with --rerun it "Runs". The advice says what that repeats.
-func (s *scenario) cannotContinue(u unit) bool {
-	output := s.record(u).output.job
-	return slices.ContainsFunc(s.trees(u.pipeline, u.period), func(tree *job) bool {
-		hasExpired := tree.Place == gone && output.Place == gone
-		lacksStep := slices.ContainsFunc(s.unitsOf(u.run), func(other unit) bool { return s.stepIn(tree.ID, other.step) == nil })
-		return tree.State == "cancelled" && tree.ID >= output.Root && (hasExpired || lacksStep)
-	})
 }
 
 // isNoInputYet reports whether a job does not depend on what today's file gives it as an input.
@@ -263,7 +227,7 @@ func (s *scenario) afterAnUndo() (commands []commandLine) {
 // decisionAfterAnUndo returns the command that decides about the once-only steps of an undone tree. once.md: "So rerun the
 // tree with `--skip STEP` for each such step whose work stands, and `--repeat STEP` for the others".
 func (s *scenario) decisionAfterAnUndo(j *job) commandLine {
-	c := commandLine{"tree", "rerun", fmt.Sprint(j.Root), allowAbsentInput}
+	c := commandLine{"tree", "rerun", fmt.Sprint(j.Root), "--allow=absent_input"}
 	for _, u := range s.unitsOf(j.unit.run) {
 		switch {
 		case s.stepIn(j.Root, u.step) == nil, s.step(u.kind()).signal:

@@ -44,9 +44,7 @@ func (s *scenario) selectedBy(c commandLine) []*job {
 func (s *scenario) checkRetry(c commandLine, r reply) {
 	selected := s.selectedBy(c)
 	stored := s.storedJobs()
-	left := filter(selected, func(j *job) bool {
-		return slices.ContainsFunc(stored, func(now columns) bool { return now.ID == j.ID && now.FailedAt.Equal(j.FailedAt) })
-	})
+	left := filter(selected, func(j *job) bool { return j.isStillDead(stored) })
 	if undone := find(left, func(j *job) bool { return !s.mayStayDead(j) }); r.code == 0 && undone != nil {
 		s.fail(successIsDone, "%v leaves job %d (%v) dead", c, undone.ID, undone.unit)
 	}
@@ -58,6 +56,10 @@ func (s *scenario) checkRetry(c commandLine, r reply) {
 	if r.code != 0 && len(selected) > 0 && len(left)+result.Cancelled == 0 {
 		s.fail(doneIsSuccess, "%v exits with %d: %s", c, r.code, r.stdout)
 	}
+}
+
+func (j *job) isStillDead(stored []columns) bool {
+	return slices.ContainsFunc(stored, func(now columns) bool { return now.ID == j.ID && now.FailedAt.Equal(j.FailedAt) })
 }
 
 // isOrphan reports whether a job is below one that has ended.

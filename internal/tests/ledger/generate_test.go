@@ -22,12 +22,14 @@ type generator struct {
 	focus   unit            // what was last acted on; most actions stay near it, because a fault usually takes several on the same work
 	favored map[string]bool // features that many steps of this scenario have, so that they meet
 	used    []string
+
+	isCareless bool // the operator never passes --allow
 }
 
 // repertoire names all actions, and all features of pipelines.
 func repertoire() []string {
 	names := []string{"days", "hours", "ticks", "after", "needs", "whole run", "previous", "if", "optional", "rows", "twice", "undo", "advice"}
-	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest", "--allow absent_input")
+	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest", "stop", "--allow")
 	for _, a := range slices.Concat(new(generator).actions(), new(generator).onceActions()) {
 		names = append(names, a.name)
 	}
@@ -39,7 +41,7 @@ func repertoire() []string {
 // Each action draws from a source of its own. If a change to Coppice gives one action other jobs to choose from, the seed therefore
 // still has the same actions after it.
 func generate(s *scenario, seed uint64) []string {
-	g := &generator{scenario: s, random: rand.New(rand.NewPCG(seed, 0))}
+	g := &generator{scenario: s, random: rand.New(rand.NewPCG(seed, 0)), isCareless: seed%3 != 0}
 	actions := g.outline()
 	nights := oneOf(g, 1, 2)
 	g.markLatest(seed)
@@ -114,22 +116,24 @@ func (g *generator) maybe(p float64, word string) string {
 	return ""
 }
 
-// line does a line. If a command is stopped because a step would lack an input, the operator usually accepts that.
+// line does a line. The careless operator leaves it at that. The other one usually allows what has stopped a command.
 func (g *generator) line(words ...string) bool {
 	text := strings.Join(words, " ")
 	g.lastReply = reply{}
 	if g.do(text) {
 		return true
 	}
-	isStopped := strings.Contains(g.lastReply.stdout+g.lastReply.stderr, "absent_input")
-	if !isStopped || !g.chance(0.8) {
+	codes := g.stopsOf(g.lastCommand)
+	if len(codes) == 0 {
 		return false
 	}
-	g.use("--allow absent_input")
-	return g.do(text + " " + allowAbsentInput)
+	g.use("stop")
+	if g.isCareless || !g.chance(0.8) {
+		return false
+	}
+	g.use("--allow")
+	return g.do(text + " " + allowFlag(codes))
 }
-
-const allowAbsentInput = "--allow=absent_input"
 
 // definePipelines makes two or three pipelines. Each needs only those whose ticks come earlier, so that a night can finish.
 func (g *generator) definePipelines() {

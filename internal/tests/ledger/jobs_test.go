@@ -31,7 +31,7 @@ type columns struct {
 	Kind, Queue, Key, State string
 	Period, Mode, Label     string // params of a root
 	Tick                    *time.Time
-	Skipped                 bool
+	Skipped, Held           bool
 	Shop                    string    // in the args of a row
 	Reason                  string    // of a dead letter
 	FailedAt                time.Time // likewise
@@ -39,11 +39,13 @@ type columns struct {
 
 const jobsSQL = `SELECT id, root_id, coalesce(parent_id, 0), place, kind, queue, coalesce(child_key, ''), state,
 	coalesce(args::jsonb ->> 'period', ''), coalesce(args::jsonb ->> 'mode', ''), coalesce(args::jsonb ->> 'label', ''),
-	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped, coalesce(substring(args::text FROM 'north|south'), ''), reason, failed_at
-FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped, '' AS reason,
+	(meta::jsonb ->> 'coppice.scheduled_at')::timestamptz, skipped, held, coalesce(substring(args::text FROM 'north|south'), ''), reason, failed_at
+FROM (SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'live' AS place, false AS skipped, held, '' AS reason,
 		'epoch'::timestamptz AS failed_at FROM coppice.jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false, reason::text, failed_at FROM coppice.dead_jobs
-	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE, '', 'epoch' FROM coppice.history) j
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'dead', false, false, reason::text, failed_at
+		FROM coppice.dead_jobs
+	UNION ALL SELECT id, root_id, parent_id, kind, queue, child_key, state::text, args, meta, 'ended', skipped IS TRUE, false, '', 'epoch'
+		FROM coppice.history) j
 ORDER BY id`
 
 type job struct {
@@ -58,8 +60,10 @@ type job struct {
 	withdrawn bool    // a plan has said that it is skipped
 	started   bool    // a program of its own
 
-	retriedAt moment
-	decidedAt moment // when the operator said that its work had not happened
+	inputs     *inputsThen // of a step, when a retry last let it go on
+	isRestored bool        // by the retry that has just returned
+	retriedAt  moment
+	decidedAt  moment // when the operator said that its work had not happened
 
 	mustAsk, saidNotDone bool // from the failure of its program until the next rest
 }

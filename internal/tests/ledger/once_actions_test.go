@@ -94,7 +94,7 @@ func (g *generator) onceActions() []action {
 		{"decide", 1, g.onQuestion(func(*job) bool { return g.do("decide") })},
 		{"decide together", 2, g.onQuestion(func(*job) bool { return g.do("decide together") })},
 		{"--allow undecided", 2, g.onQuestion(func(j *job) bool { // without asking the bank
-			return g.line("coppice dlq retry", oneOf(g, "--kind="+j.Kind, "--kind="+j.Kind, "--queue="+j.Queue), allowUndecided)
+			return !g.isCareless && g.line("coppice dlq retry", oneOf(g, "--kind="+j.Kind, "--kind="+j.Kind, "--queue="+j.Queue), allowUndecided)
 		})},
 	}
 }

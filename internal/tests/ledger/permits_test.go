@@ -12,6 +12,7 @@ import (
 type permit struct {
 	at       moment
 	needless bool // the advice asked for it while the step's output was fresh
+	inputs   *inputsThen
 }
 
 func (s *scenario) allow(r run) {
@@ -23,7 +24,7 @@ func (s *scenario) allow(r run) {
 func (s *scenario) allowStep(u unit) {
 	r := s.record(u)
 	isCurrent := r.output != nil && s.isFresh(u) && !s.isPossiblyStale(u)
-	r.permits = append(r.permits, &permit{at: s.next(), needless: s.following && isCurrent})
+	r.permits = append(r.permits, &permit{at: s.next(), needless: s.following && !s.choosing && isCurrent, inputs: s.noteInputs(u)})
 }
 
 // promise notes that a plan has named a step, which therefore may run and must run.
@@ -74,7 +75,7 @@ func (s *scenario) admit(j, owner *job, attempt int) {
 	default:
 		owner.permit = r.permits[0]
 		r.permits = r.permits[1:]
-		if owner.permit.needless && s.hasSameInputs(j.unit) && !s.mayRepeatFresh(j.unit) {
+		if owner.permit.needless && s.hasSameInputs(j.unit) {
 			s.fail(repeatsNothingFresh, "%v was fresh, and runs again in tree %d", r.output, j.Root)
 		}
 	}

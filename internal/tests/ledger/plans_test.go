@@ -141,7 +141,6 @@ func (s *scenario) noteDecision(c commandLine, r reply) {
 	switch c.name() {
 	case "queue pause", "queue resume", "schedule pause", "schedule resume":
 		s.paused[pause{c[0], c[2]}] = c[1] == "pause"
-		s.noteSkippedTick(c[2], r)
 	case "tree hold", "job hold":
 		s.held[j.Root] = true
 	case "tree cancel", "job cancel":
@@ -149,7 +148,7 @@ func (s *scenario) noteDecision(c commandLine, r reply) {
 			s.runRecord(j.unit.run).cancelledAt = now
 		}
 	case "dlq dismiss", "dlq delete":
-		if j != nil {
+		if j = cmp.Or(j, s.jobs[number(cmp.Or(c.values("--tree")...))]); j != nil {
 			s.runRecord(j.unit.run).abandonedAt = now
 		}
 	case "schedule give-up":
@@ -191,6 +190,9 @@ func (s *scenario) notePlan(c commandLine, r reply) {
 		s.lastBulk = cmp.Or(decode[struct{ Bulk struct{ ID int64 } }](s, r).Bulk.ID, s.lastBulk)
 	}
 	before := s.clock
+	s.acting = c
+	defer func() { s.acting = nil }()
+	s.mayOverlap = s.mayOverlap || c.allows("pending")
 	switch name := c.name(); {
 	case c.has("--downstream"):
 		s.noteDownstream(c, decode[downstreamPlan](s, r))
@@ -210,7 +212,7 @@ func (s *scenario) notePlan(c commandLine, r reply) {
 	s.noteOverrides(c, before)
 	s.noteOnceFindings(r, before)
 	for _, record := range s.records {
-		if record.wasAllowedAfter(before) && allowsAbsentInput(c) {
+		if record.wasAllowedAfter(before) && c.allows("absent_input") {
 			record.mayLack = true
 		}
 	}
@@ -325,10 +327,17 @@ func (s *scenario) noteRetry(plan retryPlan) {
 	for _, period := range plan.Periods {
 		trees[period.Tree] = true
 	}
-	for _, j := range s.jobsWhere(func(j *job) bool { return j.isDead() && trees[j.Root] }) {
-		j.retry = &permit{at: s.next()}
-		j.retriedAt = s.clock
-		j.withdrawn = false
+	stored := s.storedJobs()
+	for _, j := range s.jobsWhere(func(j *job) bool { return trees[j.Root] }) {
+		j.isRestored = j.isDead() && !j.isStillDead(stored)
+		if j.isDead() {
+			j.retry = &permit{at: s.next()}
+			j.retriedAt = s.clock
+			j.withdrawn = false
+		}
+	}
+	for root := range trees {
+		s.noteRetriedInputs(root)
 	}
 }
 

@@ -57,6 +57,7 @@ func (s *scenario) hasProgram(j *job) bool { return s.programs[j.ID] != nil }
 // observe enters the programs that have started in the ledger. Outputs change only at rest, so they are still what these found.
 func (s *scenario) observe() {
 	s.readJobs()
+	s.checkRunsUnderWay()
 	for _, j := range s.jobsWhere(func(j *job) bool { return j.mustAsk || j.saidNotDone }) {
 		s.checkQuestion(j)
 	}
@@ -91,6 +92,11 @@ func (s *scenario) begin(j *job, p *program) {
 	s.logf(eventIndent+"%v starts%s", e, e.describeReads())
 	s.admit(j, owner, p.Attempt)
 	e.permit = owner.permit
+	if owner.retriedAt > 0 || owner.inputs != nil {
+		s.checkInputs(e, owner.inputs)
+	} else if owner.permit != nil {
+		s.checkInputs(e, owner.permit.inputs)
+	}
 	j.startedAt = cmp.Or(j.startedAt, e.version)
 	owner.startedAt = cmp.Or(owner.startedAt, e.version)
 	r := s.record(j.unit)

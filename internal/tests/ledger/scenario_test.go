@@ -36,19 +36,23 @@ type scenario struct {
 	held           map[int64]bool // by the operator
 	lastBulk       int64
 	restartedAt    moment
-	unclearEnds    int   // of once-only programs
-	lastReply      reply // to a command that may change something
+	unclearEnds    int         // of once-only programs
+	lastReply      reply       // to a command that may change something
+	lastCommand    commandLine // of the script, that has failed
 
 	jobs       map[int64]*job     // all that were ever seen
 	programs   map[int64]*program // those that wait for the test, by job
 	startsRead int                // bytes of startsFile
 
-	clock     moment
-	records   map[unit]*record
-	runs      map[run]*runRecord
-	versions  map[moment][]*execution // several if one command has completed them
-	following bool                    // the advice
-	isWritten bool                    // it is a saved script
+	clock      moment
+	records    map[unit]*record
+	runs       map[run]*runRecord
+	versions   map[moment][]*execution // several if one command has completed them
+	following  bool                    // the advice
+	choosing   bool                    // among the choices that the status names instead
+	acting     commandLine             // the command whose plan is being noted
+	mayOverlap bool                    // the operator has allowed a second run of a period
+	isWritten  bool                    // it is a saved script
 }
 
 // pause names a "queue" or a "schedule".
@@ -179,6 +183,7 @@ func (s *scenario) do(line string) bool {
 		if found && s.operate(c).code == 0 {
 			return true
 		}
+		s.lastCommand = c
 		s.script[len(s.script)-1] = "! " + line
 		return false
 	case "night":

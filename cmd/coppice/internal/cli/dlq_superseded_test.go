@@ -303,7 +303,7 @@ func TestOnlyALaterRunWithTheSameParamsMakesANightOutOfDate(t *testing.T) {
 	d := newServedDir(t, "name: p\nparams: {day: {date: -1d}}\nsteps:\n  load: {command: [sh, do, '{day}']}\n")
 	d.serveFile()
 	night := func(day string) {
-		d.do("schedule trigger p --param day=%s", day)
+		d.do("schedule trigger p --allow pending --param day=%s", day)
 		d.serveFile()
 	}
 	d.write("broken", "2026-03-01\n2026-03-02\n")

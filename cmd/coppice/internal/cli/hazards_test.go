@@ -16,11 +16,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -31,7 +33,8 @@ import (
 // hazardReport has a report whose step sum needs orders:load. Its step mail follows sum, and needs lists:build, which needs people:load.
 type hazardReport struct {
 	feeders
-	root tree.ID // of the report's run for hazardDay
+	root  tree.ID    // of the report's run for hazardDay
+	allow tree.Allow // in the previews
 }
 
 const (
@@ -178,20 +181,21 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 	tick := time.Date(2025, 3, 3, 0, 0, 0, 0, time.UTC) // to name the period instead would overrule its give-up
 	return map[endstate.Operation]hazardPreview{
 		endstate.RetryByID: {"dlq retry MAIL", "/dead-letters/retry", `"ids": [MAIL]`, "jobs", func(strict bool) (hasFindings, bool, error) {
-			p, err := dlq.New(h.store).Plan(ctx, dlq.Options{Strict: strict}, h.root+2)
+			p, err := dlq.New(h.store).Plan(ctx, dlq.Options{Strict: strict, Allow: h.allow}, h.root+2)
 			return p, err == nil && p.Jobs > 0, err
 		}},
 		endstate.RetryByFilter: {
 			"dlq retry --queue report", "/dead-letters/retry", `"filter": {"queue": "report"}`, "jobs",
 			func(strict bool) (hasFindings, bool, error) {
-				p, _, err := dlq.New(h.store).PlanMatching(ctx, dlq.Options{Strict: strict}, dlq.Filter{Queues: []string{"report"}})
+				p, _, err := dlq.New(h.store).PlanMatching(ctx, dlq.Options{Strict: strict, Allow: h.allow}, dlq.Filter{Queues: []string{"report"}})
 				return p, err == nil && p.Jobs > 0, err
 			},
 		},
 		endstate.Rerun: {
 			"tree rerun ROOT --from mail --replace", "/trees/ROOT/rerun", `"from": "mail", "replace": true`, "repeated",
 			func(strict bool) (hasFindings, bool, error) {
-				p, err := h.store.RerunTree(ctx, h.root, store.RerunOptions{FromKey: "mail", Replace: true, DryRun: true, Strict: strict}, by)
+				options := store.RerunOptions{FromKey: "mail", Replace: true, DryRun: true, Strict: strict, Allow: h.allow}
+				p, err := h.store.RerunTree(ctx, h.root, options, by)
 				return p, p.Repeated > 0, err
 			},
 		},
@@ -200,7 +204,8 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 			`"where": ["parent=ROOT"], "from": "mail", "replace": true, "again": true`, "repeated",
 			func(strict bool) (hasFindings, bool, error) {
 				spec := store.RerunBulkSpec{
-					Where: []string{h.fill("parent=ROOT")}, RerunOptions: store.RerunOptions{FromKey: "mail", Replace: true, Again: true, Strict: strict},
+					Where:        []string{h.fill("parent=ROOT")},
+					RerunOptions: store.RerunOptions{FromKey: "mail", Replace: true, Again: true, Strict: strict, Allow: h.allow},
 				}
 				p, err := h.store.PlanRerunBulk(ctx, spec)
 				return p, p.Repeated > 0, err
@@ -209,7 +214,7 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 		endstate.Downstream: {
 			"tree rerun ROOT --from mail --downstream", "/trees/rerun/downstream", `"tree": ROOT, "from": "mail"`, "steps",
 			func(strict bool) (hasFindings, bool, error) {
-				p, err := h.store.PlanDownstream(ctx, store.DownstreamSpec{Tree: h.root, FromKey: "mail", Strict: strict})
+				p, err := h.store.PlanDownstream(ctx, store.DownstreamSpec{Tree: h.root, FromKey: "mail", Strict: strict, Allow: h.allow})
 				return p, len(p.Runs) > 0, err
 			},
 		},
@@ -217,19 +222,21 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 			"schedule backfill report --rerun --from 2025-03-03 --to 2025-03-03", "/schedules/report/backfill",
 			`"from": "2025-03-03", "to": "2025-03-03", "rerun": true`, "ticks",
 			func(strict bool) (hasFindings, bool, error) {
-				p, err := h.scheduler().Backfill(ctx, "report", schedule.BackfillOptions{From: tick, To: tick, Rerun: true, DryRun: true, Strict: strict}, by)
+				options := schedule.BackfillOptions{From: tick, To: tick, Rerun: true, DryRun: true, Strict: strict, Allow: h.allowed()}
+				p, err := h.scheduler().Backfill(ctx, "report", options, by)
 				return p, p.Ticks > 0, err
 			},
 		},
 		endstate.Trigger: {
 			"schedule trigger report --param day=" + day, "/schedules/report/trigger", `"params": {"day": "` + day + `"}`, "",
 			func(strict bool) (hasFindings, bool, error) {
-				p, err := h.scheduler().TriggerWith(ctx, "report", schedule.TriggerOptions{Params: map[string]string{"day": day}, DryRun: true, Strict: strict}, by)
+				options := schedule.TriggerOptions{Params: map[string]string{"day": day}, DryRun: true, Strict: strict, Allow: h.allow}
+				p, err := h.scheduler().TriggerWith(ctx, "report", options, by)
 				return p, true, err
 			},
 		},
 		endstate.Insert: {"tree insert " + h.file(hazardRunOf(day)), "/trees", hazardRunOf(day), "", func(strict bool) (hasFindings, bool, error) {
-			p, err := h.store.InsertWith(ctx, h.planOf(day), store.InsertOptions{DryRun: true, Strict: strict})
+			p, err := h.store.InsertWith(ctx, h.planOf(day), store.InsertOptions{DryRun: true, Strict: strict, Allow: h.allow})
 			return p, true, err
 		}},
 	}
@@ -237,10 +244,14 @@ func (h *hazardReport) previews(day string) map[endstate.Operation]hazardPreview
 
 func (h *hazardReport) post(p hazardPreview, strict bool) map[string]any {
 	if p.path == "/trees" {
-		return h.callAPI(fmt.Sprintf("/trees?dry_run=true&strict=%t", strict), p.fields)
+		query := app.TextIf(h.allow != nil, "&allow="+h.allowed())
+		return h.callAPI(fmt.Sprintf("/trees?dry_run=true&strict=%t", strict)+query, p.fields)
 	}
-	return h.callAPI(h.fill(p.path), fmt.Sprintf(`{%s, "dry_run": true, "strict": %t}`, h.fill(p.fields), strict))
+	allow := strings.Join(view.List(h.allow, func(code tree.FindingCode) string { return `"` + string(code) + `"` }), ",")
+	return h.callAPI(h.fill(p.path), fmt.Sprintf(`{%s, "dry_run": true, "strict": %t, "allow": [%s]}`, h.fill(p.fields), strict, allow))
 }
+
+func (h *hazardReport) allowed() string { return strings.ReplaceAll(h.allow.String(), " ", "") }
 
 // findingsIn returns the findings of a JSON result.
 func findingsIn(t *testing.T, result map[string]any) []tree.Finding {
@@ -261,9 +272,20 @@ func (h *hazardReport) checkCell(t *testing.T, p hazardPreview, want endstate.Ve
 	if !errors.Is(err, store.ErrRerunRefused) {
 		require.NoError(t, err)
 	}
-	require.Equal(t, want.Allows(), runs, "whether it goes ahead: %v", err)
+	stops := codesOfFindings(gate.Stopping(plan.Findings()))
+	require.Equal(t, want.Allows(), runs && len(stops) == 0, "whether it goes ahead: %v %v", err, stops)
+	p.command += app.TextIf(h.allow != nil, " --allow "+h.allowed())
 	command := h.fill(p.command) + " --dry-run"
 	response := h.post(p, false)
+	if want == endstate.Stop {
+		require.Contains(t, stops, code)
+		assert.ElementsMatch(t, plan.Findings(), findingsIn(t, response), "in the API")
+		h.requireStop(h.fill(p.command)+" --yes", code)
+		h.allow = append(h.allow, code)
+		p.command, _, _ = strings.Cut(p.command, " --allow")
+		h.checkCell(t, p, endstate.Warn, code)
+		return
+	}
 
 	_, _, strictErr := p.inGo(true)
 	strictResponse := h.post(p, true)
@@ -310,6 +332,10 @@ func TestNoOperationIsSilentAboutAHazard(t *testing.T) {
 			}
 			for _, op := range operations {
 				if want := hazard.Verdicts[op]; want != endstate.NotApplicable {
+					h.allow = nil
+					if isNewRun := op == endstate.Trigger || op == endstate.Insert; isNewRun && hazard.Finding != "" && hazard.Finding != tree.FindingPending {
+						h.allow = tree.Allow{tree.FindingPending} // beside the stalled run
+					}
 					t.Run(string(op), func(t *testing.T) { h.checkCell(t, previews[op], want, hazard.Finding) })
 				}
 			}
@@ -346,7 +372,8 @@ func TestADecisionOutlastsLaterRunsAndTheHistory(t *testing.T) {
 			h.do("reaper run")
 			require.Equal(t, []string{"mail"}, decided(), "without the history")
 
-			h.complete("report")
+			h.do("schedule trigger report --param day=DAY --allow decided")
+			h.drain("report")
 			require.Empty(t, decided(), "once it has been overruled")
 		})
 	}

@@ -332,7 +332,8 @@ func TestAWaivedStepIsOutdatedUntilAcceptedOrRepeated(t *testing.T) {
 	require.Equal(t, "same", steps[0].Needs[0].Waived.Reason)
 	plan := readJSON[view.Downstream](f.runWords(repair + " --dry-run --json"))
 	require.Equal(t, "[{total input} {trend outdated}]", fmt.Sprint(plan.Runs[0].Steps), "the root reads the result that has expired")
-	f.follow(f.problems("outdated_steps")[0].Command)
+	require.Regexp(t, `it would repeat report:total .* your choices: "coppice schedule backfill orders`, f.problems("outdated_steps")[0].Text)
+	f.follow(strings.Fields(repair))
 	f.drain("report")
 	f.runWords("status --strict").ok()
 }

@@ -60,7 +60,7 @@ func TestRetryOfAnOptionalStepOutdatesTheStepsThatWentOnWithoutIt(t *testing.T) 
 	do(rerun()+" --from other", "", "other", "branch last")
 	do("schedule backfill p --period 2025-01-01 --downstream --yes", "", "branch last", "")
 
-	do(rerun(), "extra", "extra last other", "")
+	do(rerun(), "extra", "extra last other", "branch")
 	do(rerun()+" --from other", "", "extra other", "branch last")
 	d.runWords("schedule waive p --outdated --why fine --yes").ok()
 	do(rerun()+" --from other", "", "other", "")

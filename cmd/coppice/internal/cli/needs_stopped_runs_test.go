@@ -119,15 +119,16 @@ func TestStoppedRunThatARepairRepeatsIsNotLeftToARetry(t *testing.T) {
 	require.Contains(t, plan, fmt.Sprintf("dlq retry --tree %d\n", second))
 }
 
-func TestStoppedRunContinuesFromOutdatedStepsWithAWarning(t *testing.T) {
+func TestStoppedRunContinuesFromOutdatedStepsOnlyIfAllowed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f, report := newFailedReport(t, false)
 	f.runWords(fmt.Sprint("tree cancel --yes ", report)).ok()
 	const backfill = "backfill report --period 2025-03-01 --dry-run --json"
-	require.Contains(t, f.schedule(backfill).ok(), "old results")
-	require.NotContains(t, f.schedule(backfill+" --downstream").ok(), "old results")
-	require.NotContains(t, f.schedule(backfill+" --rerun").ok(), "old results")
+	require.Contains(t, f.schedule(backfill).ok(), "it left out 1 period (outdated_input)")
+	require.Contains(t, f.schedule(backfill+" --allow outdated_input").ok(), "would run on outdated work")
+	require.NotContains(t, f.schedule(backfill+" --downstream").ok(), "outdated work")
+	require.NotContains(t, f.schedule(backfill+" --rerun").ok(), "outdated work")
 }
 
 func TestStoppedRunThatWasUndoneAndDismissedIsExplained(t *testing.T) {
@@ -136,7 +137,7 @@ func TestStoppedRunThatWasUndoneAndDismissedIsExplained(t *testing.T) {
 	f, _ := newFailedReport(t, true)
 	f.drain("undo")
 	f.runWords("dlq dismiss --all --why test --yes").ok()
-	require.Contains(t, f.follow(f.problems("outdated_steps")[0].Command), "a trigger with the same params")
+	require.Contains(t, f.problems("outdated_steps")[0].Text, "no command does that safely, because an operator has dismissed")
 }
 
 func TestStoppedRunWithACancelledUndoJobIsRerun(t *testing.T) {

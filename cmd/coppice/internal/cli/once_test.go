@@ -40,6 +40,10 @@ func (d *pipelineDir) rerunPayday() string {
 	return "tree rerun --yes " + d.column("SELECT root_id FROM {s}.periods")
 }
 
+func (d *pipelineDir) acceptOutdated() {
+	d.runWords("schedule waive p --outdated --why paid --yes").ok()
+}
+
 // undecided returns the dead letters that wait for a decision.
 func (d *pipelineDir) undecided() []string {
 	return strings.Fields(d.column("SELECT id FROM {s}.dead_jobs WHERE reason = 'effect_in_flight' ORDER BY id"))
@@ -58,10 +62,13 @@ func TestNoPathRepeatsAOnceOnlyStep(t *testing.T) {
 	} {
 		assert.Contains(t, d.runAndServe(command()), "once-only, and will not be repeated", command())
 		d.ran("book-pay load")
+		assert.Contains(t, d.runWords(backfillPayday).err, "schedule waive --job", "the payment is outdated")
+		d.acceptOutdated()
 	}
 	d.insertRun("day=2025-01-01")
 	d.serveFile()
 	d.ran("book-pay load")
+	d.acceptOutdated()
 
 	d.expireHistory()
 	d.runAndServe(backfillPayday + " --allow absent_input")
@@ -77,7 +84,7 @@ func TestOnlyRepeatOverridesAOnceOnlyStep(t *testing.T) {
 	d := newPayroll(t, payrollPipeline)
 	d.runAndServe(triggerPayday)
 	d.ran("book-pay load pay")
-	d.runAndServe(d.rerunPayday() + " --downstream --repeat-once-only")
+	d.runAndServe(d.rerunPayday() + " --repeat-once-only")
 	d.ran("book-pay load")
 	for _, command := range []func() string{
 		d.rerunPayday,
@@ -197,6 +204,7 @@ func TestOnceOnlyRowsAreKnownByTheirContent(t *testing.T) {
 	require.Len(t, dan, 1, "a new row may be an old one with a correction")
 	d.runAndServe("dlq retry --yes " + dan[0])
 	d.ran("book dan")
+	d.acceptOutdated()
 	d.runAndServe(d.rerunPayday())
 	d.ran("book")
 }
@@ -210,6 +218,7 @@ func TestOnceCoversTheRunsFromBeforeItWasAdded(t *testing.T) {
 	d.serveFile()
 	d.runAndServe(d.rerunPayday())
 	d.ran("book-pay load")
+	d.acceptOutdated()
 	d.runAndServe(backfillPayday)
 	d.ran("book-pay load")
 }
@@ -232,9 +241,9 @@ func TestTheAdviceForAnOutdatedOnceOnlyStepIsToAcceptIt(t *testing.T) {
 	d := newPayroll(t, payrollPipeline)
 	d.runAndServe(triggerPayday)
 	d.ran("book-pay load pay")
-	assert.Contains(t, d.runAndServe(d.rerunPayday()+" --from load --downstream"), "load, pay (once-only, not repeated), book")
+	assert.Contains(t, d.runAndServe(d.rerunPayday()+" --from load --downstream"), "load, pay (once-only, not repeated)\n")
 	d.serveFile()
-	d.ran("book-pay load")
+	d.ran("load")
 
 	assert.Contains(t, d.run("tree", "show", d.column("SELECT root_id FROM {s}.periods")).ok(), "--repeat p:pay")
 	problems := slices.DeleteFunc(readJSON[view.Status](d.run("status", "--json")).Problems, func(p view.StatusProblem) bool { return !p.NeedsAttention })
@@ -364,6 +373,7 @@ func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {
 			}
 			d.ran("book-bank")
 
+			d.acceptOutdated()
 			assert.NotContains(t, d.runAndServe(d.rerunPayday()+" --downstream --no-wait"), "run again")
 			assert.NotContains(t, strings.Fields(d.read("ran")), "pay")
 		})
@@ -424,7 +434,7 @@ func TestTheRerunOfAnUndecidedOrphanIsSkippedIfAnotherJobHasPaid(t *testing.T) {
 	d.runAndServe("dlq retry --yes " + d.undecided()[1])
 	d.ran("book-pay load load pay pay")
 
-	d.runAndServe(strings.ReplaceAll("tree rerun 1 --from id:ID --repeat id:ID --yes", "ID", orphan))
+	d.runAndServe(strings.ReplaceAll("tree rerun 1 --from id:ID --repeat id:ID --yes --allow outdated_input", "ID", orphan))
 	d.ran("book-pay")
 }
 

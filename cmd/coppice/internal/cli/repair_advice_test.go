@@ -117,8 +117,8 @@ func TestTheAdviceAfterAStepWasRenamedRunsItsSuccessor(t *testing.T) {
 	const advice = "schedule backfill q --period 2025-01-01 --rerun --downstream"
 	require.Equal(t, advice+" --dry-run", strings.Join(d.onlyProblem().Command, " "))
 
-	d.do("schedule backfill q --period 2025-01-01 --downstream --skip sum --allow absent_input --yes")
-	d.ran("count send")
+	d.do("schedule backfill q --period 2025-01-01 --downstream --skip sum --yes")
+	d.ran("count")
 	assert.NotContains(t, d.onlyProblem().Text, "tree rerun", "which would be refused")
 
 	d.do(advice + " --yes")

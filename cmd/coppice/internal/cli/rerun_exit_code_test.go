@@ -54,7 +54,7 @@ func TestABulkRerunFailsIfItLeavesATreeHalfDone(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, b.Err(), "cut_short")
 
-	d.do(rerun + "--again")
+	d.do(rerun + "--again --allow decided")
 	d.runWords(rerun).ok()
 	d.runWords(rerun+"--fail-on-refused").fallsShort(t, "left out")
 	d.runWords("tree rerun --where schedule=p --where version=none --yes --fail-on-refused").ok()

@@ -54,14 +54,14 @@ func TestRerunNamesWhoStoppedTheWork(t *testing.T) {
 
 	rerun := []string{"tree", "rerun", "--where", "kind=pipeline:p", "--dry-run"}
 	plan := d.run(append(rerun, "--json")...).ok()
-	assert.Contains(t, plan, "was cancelled by ann: fraud; to leave the tree out, add the condition root!="+whole)
+	assert.Contains(t, plan, "was cancelled by ann: fraud")
 	assert.Contains(t, plan, "was cancelled by bob: a duplicate")
 	assert.NotContains(t, d.run(append(rerun, "--where", "root!="+whole)...).ok(), "fraud")
 	assert.Contains(t, d.run("tree", "rerun", part, "--dry-run").ok(), "was cancelled by bob")
 
 	rejected := d.insertDocument(`{"kind": "order", "on_dead": "fail", "children": [{"kind": "coppice.signal", "wait_for": {"name": "ok"}}]}`)
 	d.run("signal", "reject", rejected, "ok", "--actor", "eve", "--why", "too much", "--yes").ok()
-	assert.Regexp(t, "an operator stopped.*eve.*too much", d.run("tree", "rerun", rejected, "--dry-run").ok())
+	assert.Regexp(t, "stop: .*an operator stopped.*eve.*too much", d.run("tree", "rerun", rejected, "--dry-run").err)
 }
 
 func TestBackfillNamesWhoCancelledATick(t *testing.T) {
@@ -74,7 +74,8 @@ func TestBackfillNamesWhoCancelledATick(t *testing.T) {
 	d.serveFile()
 	d.run("tree", "cancel", d.column("SELECT root_id FROM {s}.dead_jobs"), "--actor", "ann", "--why", "a holiday", "--yes").ok()
 	assert.Contains(t, d.run(append(backfill, "--dry-run", "--json")...).ok(), "was cancelled by ann: a holiday")
-	d.run(backfill...).fails(exitOK, "was cancelled by ann: a holiday")
+	d.run(backfill...).fails(exitFailed, "was cancelled by ann: a holiday")
+	d.run(append(backfill, "--allow", "decided")...).fails(exitOK, "was cancelled by ann: a holiday")
 }
 
 func TestRerunSuggestsALaterRunOnlyIfThatCanBeRerun(t *testing.T) {

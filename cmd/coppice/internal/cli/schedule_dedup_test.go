@@ -10,8 +10,8 @@ import (
 func TestScheduleCommandsWarnOfAKeyThatOutlastsATick(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	const warning = "a job keeps its dedup key for 1d"
-	created := f.run("schedule", "create", "s", "--cron", "@daily", "--job", `{"kind": "sync", "dedup_key": "k", "dedup_for": "24h"}`)
+	const warning = "a job keeps its dedup key for 2d"
+	created := f.run("schedule", "create", "s", "--cron", "@daily", "--job", `{"kind": "sync", "dedup_key": "k", "dedup_for": "48h"}`)
 	created.ok()
 	require.Contains(t, created.err, "warning: "+warning)
 	require.Equal(t, 1, strings.Count(created.err, warning))

@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -23,7 +25,7 @@ func suggestedRerun(t *testing.T, text string) string {
 	return found[1]
 }
 
-func TestTheRerunThatAStalledKeySuggestsPublishesNewData(t *testing.T) {
+func TestAStalledKeyIsReportedOnceItHasRefusedAnInsert(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
@@ -36,23 +38,22 @@ func TestTheRerunThatAStalledKeySuggestsPublishesNewData(t *testing.T) {
 	const sync = `{"kind": "sync", "dedup_key": "sync:shop7"}`
 	root := f.insertDocument(sync)
 	work("old", "false")
+	require.NotContains(t, f.runWords("status").ok(), "dedup key")
 	require.Equal(t, root, f.insertDocument(sync))
 
-	fact := "stalled tree " + root + " has been refusing any inserts of its dedup key sync:shop7 since"
-	rerun := "tree rerun " + root + " --replace"
+	fact := "stalled tree " + root + " has refused inserts of its dedup key sync:shop7 since"
 	for _, line := range []string{"job explain " + root, "tree explain " + root, "dlq retry --all --dry-run", "status"} {
 		out := f.runWords(line).ok()
 		require.Contains(t, out, fact, line)
-		require.Equal(t, rerun, suggestedRerun(t, out))
+		require.NotContains(t, out, "--replace", line)
 	}
 	require.Contains(t, fmt.Sprint(f.callAPI("/dead-letters/plan", `{"filter": {"all": true}, "quick": true}`)["warnings"]), fact)
 
-	require.Contains(t, f.do("%s --dry-run", rerun), "if it has marked their rows as queued")
-	f.runWords(rerun + " --yes").ok()
+	f.run(append(app.Without(f.problemsOf("stalled_key")[0].Command, "--dry-run"), "--yes")...).ok()
 	work("new", "cat > "+published)
 	got, err := os.ReadFile(published)
 	require.NoError(t, err)
-	require.Contains(t, string(got), "new")
+	require.Contains(t, string(got), "old")
 	f.runWords("status --strict").ok()
 	require.NotEqual(t, root, f.insertDocument(sync))
 }
@@ -69,9 +70,11 @@ func TestTheRerunThatAReopeningSuggestsRepeatsTheLaterRound(t *testing.T) {
 	}
 	root := f.insertDocument(`{"kind": "sum", "on_dead": "proceed", "children": [{"kind": "item", "max_attempts": 1}]}`)
 	work("false", 1)
-	plan := f.runWords("dlq retry --all --reopen --dry-run").ok()
+	f.requireStop("dlq retry --all --reopen --yes", "later_rounds")
+	preview := f.runWords("dlq retry --all --reopen --dry-run")
+	plan := strings.ReplaceAll(preview.ok()+preview.err, `"`, "\n") // which ends the command
 	require.Contains(t, plan, "round 2 of job "+root+" is not repeated")
-	f.runWords("dlq retry --all --reopen --yes").ok()
+	f.runWords("dlq retry --all --reopen --yes --allow later_rounds").ok()
 	work("true", 2)
 	f.runWords(suggestedRerun(t, plan)).ok()
 	work("true", 3)

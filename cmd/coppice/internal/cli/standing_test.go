@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestStatusReportsEachOriginOnce(t *testing.T) {
@@ -236,8 +237,8 @@ func TestASkipDoesNotHideAFailedRepeat(t *testing.T) {
 	f.drain("orders")
 	require.False(t, f.problems("outdated_steps")[0].NeedsAttention, "nothing is built on it yet")
 
-	f.schedule("trigger report --param day=2025-03-01 --strict --yes").fails(exitFailed, "outdated work")
-	f.start("report", 1)
+	f.requireStop("schedule trigger report --param day=2025-03-01 --yes", tree.FindingOutdatedInput)
+	f.schedule("trigger report --param day=2025-03-01 --yes --allow outdated_input").ok()
 	f.drain("report")
 	problem := f.problems("outdated_steps")[0]
 	require.True(t, problem.NeedsAttention)

@@ -29,12 +29,12 @@ func TestStatusSuggestsARerunOfAPeriodThatIsTooOldToContinue(t *testing.T) {
 	require.NoError(t, err)
 	k.MustSettle(worker, storetest.Completed(&claimed.Jobs[0]))
 	f.run("tree", "cancel", claimed.Jobs[0].RootID.String(), "--yes").ok()
-	require.Contains(t, f.run("status").ok(), "coppice schedule backfill p --missing\n")
+	require.Contains(t, f.run("status").ok(), "coppice schedule backfill p --period 2025-03-01\n")
 
 	k.Exec(`DELETE FROM coppice.history`)
-	const advice = "backfill p --missing --rerun --dry-run"
-	require.Contains(t, f.run("status").ok(), "coppice schedule "+advice+"\n")
-	require.Contains(t, f.schedule(advice).ok(), "would run 1 tick")
+	const advice = "backfill p --period 2025-03-01 --rerun"
+	require.Contains(t, f.run("status").ok(), `your choices: "coppice schedule `+advice+`"`)
+	require.Contains(t, f.schedule(advice+" --dry-run").ok(), "would run 1 tick")
 }
 
 func TestStatusAndDoctorNameAnIdleTransactionThatBlocksAnother(t *testing.T) {

@@ -76,5 +76,5 @@ func TestARetryNamesTheStepThatWouldRunOnOutdatedWork(t *testing.T) {
 	t.Parallel()
 	h := newHazardReport(t)
 	h.arrange("outdated_dependency")
-	assert.Regexp(t, `warning: report:mail for \S+ would run on outdated work: report:sum .*--downstream`, h.runWords(h.fill("dlq retry MAIL")).err)
+	assert.Regexp(t, `stop: report:mail for \S+ would run on outdated work: report:sum .*--downstream`, h.runWords(h.fill("dlq retry MAIL")).err)
 }

@@ -85,7 +85,7 @@ func TestEveryPlanNamesAnInterruptedStepThatItRepeats(t *testing.T) {
 
 	for _, command := range []string{"tree rerun " + root, "schedule backfill p --period 2024-01-01 --rerun"} {
 		got := d.runWords(command + " --dry-run")
-		assert.Contains(t, got.ok()+got.err, "may be partly done: job "+pay+" (p:pay)\n", command)
+		assert.Regexp(t, "may be partly done: job "+pay+` \(p:pay\)[;\n]`, got.ok()+got.err, command)
 		got = d.runWords(command + " --dry-run --skip pay")
 		assert.NotContains(t, got.ok()+got.err, "partly done", command)
 	}

@@ -45,9 +45,10 @@ steps:
 	for approval, id := range refused {
 		assert.Contains(t, d.column("SELECT error FROM {s}.dead_jobs WHERE root_id = "+id), "only after the signal of the step ok", approval)
 	}
-	for _, id := range []string{approved, d.column("SELECT job_id FROM {s}.schedule_runs")} {
-		d.run("tree", "rerun", id, "--from", "ship", "--yes").ok()
-	}
+	d.run("tree", "rerun", approved, "--from", "ship", "--yes").ok()
+	unapproved := "tree rerun --from ship --yes " + d.column("SELECT job_id FROM {s}.schedule_runs")
+	d.requireStop(unapproved, "changed_definition")
+	d.runWords(unapproved + " --allow changed_definition").ok()
 	d.serveFile()
 	d.ran("approved earlier")
 }

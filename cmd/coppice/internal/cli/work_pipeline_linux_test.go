@@ -107,7 +107,7 @@ func TestSalesExampleGoesFromALaptopToNightlyProduction(t *testing.T) {
 
 	t.Log("one retry finishes both nights with their own dates, and only a new run has the new step")
 	d.write("outage", "")
-	d.run("dlq", "retry", "--queue", "sales", "--yes").ok()
+	d.run("dlq", "retry", "--where", "schedule=sales", "--yes").ok() // which names the paused schedule
 	d.awaitColumn("01 26 27 28 29 30 31", completedDays)
 	assert.Equal(t, "7", d.column(`SELECT count(*) FROM {s}.history WHERE queue = 'sales' AND result ->> 'load' LIKE (args ->> 'day') || ': % 3 shops'`))
 	d.run("schedule", "trigger", "sales", "--param", "day=2025-04-02").ok()

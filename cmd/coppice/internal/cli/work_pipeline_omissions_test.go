@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,8 +29,8 @@ steps:
   post: {command: [sh, do, post]}
 `)
 	d.serveFile()
-	d.runAndServe("schedule trigger p --param day=2024-01-01")
-	warning := "2024-01-01 in tree " + d.column("SELECT root_id FROM {s}.period_runs")
+	d.runAndServe("schedule trigger p --param day=2024-01-01 --param before=2020-01-01")
+	warning := "2024-01-01, which tree " + d.column("SELECT root_id FROM {s}.period_runs")
 	plan := func(options string) string {
 		got := d.runWords("schedule backfill p --dry-run --period " + options)
 		return got.ok() + got.err
@@ -55,7 +56,7 @@ func TestStatusSuggestsNoDeletionUntilTheLaterRunHasCompleted(t *testing.T) {
 	d.write("broken", "pay")
 	d.runAndServe("schedule trigger p --param day=2024-01-01")
 	d.write("broken", "")
-	later := d.insertRun("day=2024-01-01")
+	later := strings.TrimSpace(d.run("tree", "insert", d.path("p.yaml"), "--param", "day=2024-01-01", "--allow", "pending").ok())
 	status := d.run("status").out
 	require.NotContains(t, status, "dlq delete")
 	require.Regexp(t, "superseded.*tree show "+later, status)

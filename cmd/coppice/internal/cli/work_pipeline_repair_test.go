@@ -25,10 +25,10 @@ func TestNewRunWithTheSameParamsSupersedesADeadCleanup(t *testing.T) {
 	d.write("ran", "")
 	d.write("p.yaml", strings.Replace(cleanedPipeline, "params: {", "params: {region: eu, ", 1))
 	d.insertRun("day=2020-01-01")
-	d.insertRun("day=2021-01-01", "region=us")
+	d.do("tree insert %s --param day=2021-01-01 --param region=us --allow pending", d.path("p.yaml"))
 	d.serveFile().ok()
 	d.exec("DELETE FROM {s}.history")
-	d.insertRun("day=2022-01-01") // this repair is still live when its cleanup is retried
+	d.do("tree insert %s --param day=2022-01-01 --allow pending", d.path("p.yaml")) // this repair is still live when its cleanup is retried
 
 	refusal := d.do("dlq retry --queue cleanup --yes")
 	assert.Contains(t, refusal, "belongs to an earlier failure")
@@ -75,6 +75,5 @@ func TestRerunOfACancelledRunNamesItsRejection(t *testing.T) {
 	run := d.insertRun()
 	d.do("signal reject %s --why fraud --yes", d.column("SELECT max(id) FROM {s}.jobs"))
 	d.do("tree cancel --yes %s", run)
-	got := d.run("tree", "rerun", run, "--dry-run")
-	assert.Contains(t, got.ok()+got.err, "fraud")
+	d.run("tree", "rerun", run, "--dry-run").fails(exitFailed, "fraud (use --allow decided)")
 }

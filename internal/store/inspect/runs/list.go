@@ -74,6 +74,9 @@ func Merge(known []Run, roots []Root) []Run {
 			i = len(list)
 			list = append(list, Run{Run: root.asRecord(began[root.Original])})
 		}
+		if original, isKnown := recorded[root.Original]; isKnown { // the record of a trigger has the time of its request, and not its tick
+			list[i].ScheduledAt, list[i].Through = list[original].ScheduledAt, list[original].Through
+		}
 		list[i].Root = &root
 		list[i].Rerun = list[i].Rerun || root.Original != root.ID
 	}

@@ -26,8 +26,6 @@ const (
 			FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind)) x
 		WHERE r.root_id = ANY ($1::bigint[])`
 	schedulesSQL = `SELECT name, queues, {s}.once_steps({name}, name) FROM {s}.schedules WHERE name > ''`
-	wasOnceSQL   = `SELECT u.job FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)
-		WHERE (SELECT once FROM {s}.period_steps WHERE root_id = u.root AND job_id = u.job)`
 )
 
 // outdated is the outdated steps as one reader may see them.
@@ -70,16 +68,9 @@ func (r Reader) readOutdated(ctx context.Context) (*outdated, error) {
 
 // readOnce finds the sources that no repair repeats: those that are once-only in their runs, or that their schedules declare so.
 func (o *outdated) readOnce(ctx context.Context, tx pgdb.Tx, declared map[string][]string) error {
-	sources := pgdb.Without(o.Steps, func(s *standing.OutdatedStep) bool { return s.Source != s })
-	args := []any{
-		pgdb.Column(sources, func(s *standing.OutdatedStep) int64 { return int64(s.Tree) }),
-		pgdb.Column(sources, func(s *standing.OutdatedStep) int64 { return int64(s.Job) }),
-	}
-	wasOnce := map[tree.ID]bool{}
-	var job tree.ID
-	err := pgdb.QueryTx(ctx, tx, o.reader.DB.SQL(wasOnceSQL), args, pgdb.ScanEach([]any{&job}, func() { wasOnce[job] = true }))
-	for _, s := range sources {
-		if wasOnce[s.Job] || slices.Contains(declared[s.Schedule], s.Step) {
+	wasOnce, err := o.ReadOnceOnlySources(ctx, o.reader.DB, tx)
+	for _, s := range o.Steps {
+		if s.Source == s && (wasOnce[s.Job] || slices.Contains(declared[s.Schedule], s.Step)) {
 			o.once[s.Tree] = append(o.once[s.Tree], s.Step)
 		}
 	}

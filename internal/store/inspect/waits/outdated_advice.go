@@ -140,10 +140,13 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 	}
 }
 
-// quoteAll lists the commands of some actions that are all needed.
+// quoteAll lists the commands of some reruns that are all needed, and that run steps after an outdated one.
 func quoteAll(all []tree.Remedy) string {
 	const named = 10
-	text := strings.Join(pgdb.Column(all[:min(len(all), named)], func(r tree.Remedy) string { return quote(r.Command()...) }), " and ")
+	allowed := func(r tree.Remedy) string {
+		return quote(append(r.Command(), "--allow", string(tree.FindingOutdatedInput))...)
+	}
+	text := strings.Join(pgdb.Column(all[:min(len(all), named)], allowed), " and ")
 	if more := len(all) - named; more > 0 {
 		text += ", and likewise for " + human.Plural(more, "more run")
 	}

@@ -18,8 +18,8 @@ outdated_dependency    stop   stop    stop   stop        stop        -         -
 outdated_need          stop   stop    stop   stop        stop        stop      stop     stop
 skipped_dependency     stop   stop    stop   stop        stop        -         -        -
 other_params           warn   warn    warn   warn        warn        warn      warn     warn
-waiting_run            -      -       no     no          no          stop      stop     stop
-requested              stop   stop    stop   stop        stop        -         warn     stop
+waiting_run            -      -       no     no          no          stop      warn     stop
+requested              stop   stop    stop   stop        stop        -         stop     stop
 paused                 warn   stop    warn   stop        warn        warn      warn     warn
 changed_definition     warn   warn    warn   warn        warn        -         -        -
 `

@@ -11,7 +11,7 @@ import (
 
 func TestTableOfHazardsIsCurrent(t *testing.T) {
 	t.Parallel()
-	const path, header = "../../../../docs/reference/end-states.md", "| The step, or its period | Finding |"
+	const path, header = "../../../../docs/reference/findings.md", "| The step, or its period | Finding |"
 	rows, operations := Hazards()
 	require.Len(t, rows, len(parse(hazards).states))
 	var text strings.Builder

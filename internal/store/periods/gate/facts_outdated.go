@@ -53,9 +53,17 @@ func (r *reader) readStale(ctx context.Context) (map[tree.ID][]staleStep, error)
 	if err != nil {
 		return nil, err
 	}
+	wasOnce, err := outdated.ReadOnceOnlySources(ctx, r.db, r.tx)
+	if err != nil {
+		return nil, err
+	}
 	byTree := map[tree.ID][]staleStep{}
 	for _, s := range outdated.Steps {
-		byTree[s.Tree] = append(byTree[s.Tree], staleStep{standing.Foreseen{Work: s.Work}, s.Repair()})
+		remedy := s.Repair()
+		if wasOnce[s.Source.Job] { // no repair repeats it
+			remedy = tree.Remedy{Action: tree.RemedyAccept, Jobs: []tree.ID{s.Source.Job}}
+		}
+		byTree[s.Tree] = append(byTree[s.Tree], staleStep{standing.Foreseen{Work: s.Work}, remedy})
 	}
 	if r.cases[0].Turn != nil {
 		return byTree, nil

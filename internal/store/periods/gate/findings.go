@@ -110,7 +110,7 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 	own := c.selected()
 	if steps, inputs := c.inputsThat(func(input string) bool { return c.usesOldWork(input) && c.isOutdated(input) }); len(steps) > 0 {
 		remedy := c.outdated[inputs[0]]
-		if c.isOnce(inputs[0]) { // no repair repeats it
+		if c.isOnce(inputs[0]) && remedy.Action != tree.RemedyAccept { // it has become so since, and no repair repeats it
 			remedy = inspect(own)
 		}
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, remedy, usesOutdated, c.name(steps...), c.name(inputs...)))
@@ -170,7 +170,8 @@ func (c *runCase) isKept(step string) bool {
 }
 
 func (c *runCase) usesOldWork(step string) bool {
-	return c.isKept(step) || c.actions[step] == ReuseLatest
+	foundDone := c.actions[step] == Reuse && c.selected().step(step).foundWorkDone()
+	return c.isKept(step) || c.actions[step] == ReuseLatest || foundDone || c.isStoppedByOnce(step)
 }
 
 func (c *runCase) isOutdated(step string) bool {
@@ -234,7 +235,9 @@ func (c *runCase) doneElsewhere() (found []tree.Finding) {
 		if c.Period.Kind == "" && c.Tree == 0 && !r.maybeSame {
 			text += "; the new run does not replace that one, so what was built on the period is not repeated"
 		}
-		found = append(found, c.judge(c.finding(tree.FindingDoneElsewhere, r, steps, inspect(r), text, c.name(steps...), r.root), Facts{SameWork: isSame}))
+		cameEarly := c.record.State == period.Skipped // its tick was lost, and no run has made up for that
+		facts := Facts{SameWork: isSame && !cameEarly}
+		found = append(found, c.judge(c.finding(tree.FindingDoneElsewhere, r, steps, inspect(r), text, c.name(steps...), r.root), facts))
 	}
 	return found
 }
@@ -282,7 +285,8 @@ func (c *runCase) pending() (found []tree.Finding) {
 			by = fmt.Sprintf("bulk operation %d", w.Bulk)
 		}
 		f := c.finding(tree.FindingPending, &run{}, nil, tree.Remedy{}, "%s is already waiting to run %s", by, c.name())
-		found = append(found, c.judge(f, Facts{SameWork: !c.onlyMayBePeriod(), TakesTurn: c.TakesTurn}))
+		sharesWork := c.Path == Downstream && w.Source == standing.PendingDownstream // a repair passes over what another has repeated
+		found = append(found, c.judge(f, Facts{SameWork: !c.onlyMayBePeriod(), TakesTurn: c.TakesTurn || sharesWork}))
 	}
 	return found
 }

@@ -391,3 +391,23 @@ func builtOn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps map[tree.ID][]s
 	maps.DeleteFunc(x.uses, func(s *Work, _ []*Input) bool { return isNamed[stepName{s.Tree, s.Step}] })
 	return slices.Collect(maps.Keys(x.uses)), dependents, err
 }
+
+// wasOnceSQL selects those of the steps $2 of the runs $1 that were once-only there. It uses period_steps_pkey.
+const wasOnceSQL = `SELECT u.job FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)
+	WHERE (SELECT once FROM {s}.period_steps WHERE root_id = u.root AND job_id = u.job)`
+
+// ReadOnceOnlySources returns the jobs of the sources that were once-only in their runs.
+func (o *Outdated) ReadOnceOnlySources(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (map[tree.ID]bool, error) {
+	wasOnce := map[tree.ID]bool{}
+	sources := pgdb.Without(o.Steps, func(s *OutdatedStep) bool { return s.Source != s })
+	if len(sources) == 0 {
+		return wasOnce, nil
+	}
+	args := []any{
+		pgdb.Column(sources, func(s *OutdatedStep) int64 { return int64(s.Tree) }),
+		pgdb.Column(sources, func(s *OutdatedStep) int64 { return int64(s.Job) }),
+	}
+	var job tree.ID
+	err := pgdb.QueryTx(ctx, tx, db.SQL(wasOnceSQL), args, pgdb.ScanEach([]any{&job}, func() { wasOnce[job] = true }))
+	return wasOnce, err
+}

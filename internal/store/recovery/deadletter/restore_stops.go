@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/aliases"
@@ -148,6 +149,7 @@ func (c *stateCheck) addReopenedRounds(ctx context.Context, outlook *gate.Outloo
 		err := json.Unmarshal([]byte(text), &rounds)
 		facts.Reopens = rs.reopened[int64(rounds.Tree)]
 		if f := gate.Judge(gate.Retry, c.o.asked(), laterRoundsFinding(rounds), facts); f.Stops || f.Allowed {
+			f.Text = strings.TrimSuffix(f.Text, ": "+commandOf(f.Remedy)) // or the advice to allow it would read as part of that command
 			outlook.Add(f, rounds.Tree)
 		}
 		return err

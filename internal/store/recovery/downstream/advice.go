@@ -68,3 +68,14 @@ func (r *reader) tryRepair(ctx context.Context, run *run) (deadletter.Refusal, e
 	}
 	return deadletter.Refusal{}, err
 }
+
+// followsChange reports whether an outdated or new step comes before s, directly or not. It remembers its answers in known.
+func (s *step) followsChange(known map[*step]bool) bool {
+	if _, ok := known[s]; !ok {
+		known[s] = false
+		known[s] = slices.ContainsFunc(s.After, func(name string) bool {
+			return slices.ContainsFunc(s.run.byName[name], func(d *step) bool { return d.Outdated || d.Presence == rerun.Added || d.followsChange(known) })
+		})
+	}
+	return known[s]
+}

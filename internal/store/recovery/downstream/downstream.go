@@ -126,7 +126,7 @@ type Run struct {
 // are lost, and those that the definition has put after a new step. With startsOver, a backfill repeats the whole period.
 func (r Run) NeedlessSteps(startsOver bool) (names []string) {
 	for _, s := range r.Steps {
-		if s.wasFresh && (s.Why == rerun.WhyInput || r.NewStep || (startsOver && r.Scope == newRun)) {
+		if s.wasFresh && (s.Why == rerun.WhyInput || r.NewStep || (startsOver && r.Scope == newRun && !s.followsChange)) {
 			names = append(names, s.Name)
 		}
 	}
@@ -138,7 +138,8 @@ type Step struct {
 	Name string    `json:"name"`
 	Why  rerun.Why `json:"why"`
 
-	wasFresh bool // it has completed, and is not outdated itself
+	wasFresh      bool // it has completed, and is not outdated itself
+	followsChange bool // an outdated or new step comes before it
 }
 
 // LeftOut is a run with steps that should be repeated, but cannot be.

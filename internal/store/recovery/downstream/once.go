@@ -33,7 +33,7 @@ func (p *planner) warnOfStops(ctx context.Context) error {
 	return p.eachUser(ctx, stops, func(needed, s *step, u user) {
 		if u.released && s.hasStarted() && !s.Runs() {
 			p.warn(s.run, "steps that need the once-only step "+needed.run.schedule+":"+needed.Name+
-				" stay outdated; if they also read other work of its run, rerun from that step with the option downstream afterwards")
+				" stay outdated; if they also read other work of its run, rerun from that step with the option downstream afterwards, and allow outdated_input")
 		}
 	})
 }

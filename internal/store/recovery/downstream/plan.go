@@ -316,9 +316,11 @@ func (p *planner) describe(ctx context.Context) error {
 			Stopped: r.givenUp || r.state == period.Cancelled, replaces: r.replacesTree(), NewStep: r.gainsStep,
 			Asked: r.asked, PlannedAt: now,
 		}
+		changed := map[*step]bool{}
 		for _, s := range r.steps {
 			if s.Runs() {
-				planned.Steps = append(planned.Steps, Step{s.Name, s.Why, s.state == period.Completed && !s.Outdated && !r.undone && !s.staysOnce()})
+				wasFresh := s.state == period.Completed && !s.Outdated && !r.undone && !s.staysOnce()
+				planned.Steps = append(planned.Steps, Step{s.Name, s.Why, wasFresh, s.followsChange(changed)})
 			} else if s.Skipped && s.End == endstate.Live {
 				planned.skippedJobs = append(planned.skippedJobs, int64(s.Job))
 			}

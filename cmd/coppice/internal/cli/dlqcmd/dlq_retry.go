@@ -69,8 +69,8 @@ line. If some jobs are out of date or got further than the rest, it gives a --wh
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 
-The exit code is 1 if selected work is lost, stopped, undecided or refused, or if none of the given
-IDs is retried. Orphans, and work that was rejected, dismissed, given up or replaced, are no failure.`,
+The exit code is 1 if selected work is lost, stopped, undecided or refused, or if no given ID is
+retried. Orphans, and work that was rejected, dismissed, given up or replaced, are no failure.`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --cause 37f06acd --dry-run
   coppice dlq retry --cause 37f06acd --canary 20 --rate 500 --why "smtp is back"

@@ -26,7 +26,7 @@ func schedulePause(a *app.App) *cobra.Command {
 		Long: `Skip a schedule's ticks until it is resumed.
 
 Runs in progress continue, a backfill in progress waits, and deployments do not lift the pause.
-A tick that is queued behind a run is skipped and counts as missing, unless the overlap policy is wait.
+A tick that is queued behind a run is skipped and missing, unless the overlap policy is wait.
 --why is shown with the schedule as its note.`,
 		Example: `  coppice schedule pause nightly --why "the warehouse is being migrated"`,
 		Args:    app.Operands("NAME"),

@@ -52,7 +52,7 @@ February 28.
 
 The periods run oldest first. Unless the schedule allows overlap, each run waits for the one before.
 The command shows its plan, hands it to the schedulers and returns at once. "coppice schedule show"
-shows the progress. It fails if it leaves out failed, half-done or stopped periods, or reruns nothing.
+shows the progress. It fails if it leaves a period failed, half done or stopped, or reruns nothing.
 
 --downstream makes it a bulk operation that also repeats what was built on these periods, and takes
 --skip PIPELINE:STEP. Without --rerun, a period that has run contributes only the outdated steps.`,

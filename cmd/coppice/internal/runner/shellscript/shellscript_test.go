@@ -25,3 +25,8 @@ func FuzzAnalyze(f *testing.F) {
 		}
 	})
 }
+
+func TestAnArrayOfGlobsIsValid(t *testing.T) {
+	t.Parallel()
+	assert.Empty(t, Analyze("files=(part[0-9].csv)").SyntaxError)
+}
