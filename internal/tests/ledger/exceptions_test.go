@@ -89,6 +89,12 @@ func (s *scenario) mayBeStale(u unit, reason staleness) bool {
 	}
 }
 
+// mayHaveBeenRepeated excuses a step that runs on an old result of a once-only step, while the repeat of that step is undecided. If it has
+// happened, the input is not outdated. once.md: the skipped job "has that job's result while the history stores it".
+func (s *scenario) mayHaveBeenRepeated(input unit) bool {
+	return s.anyJob(func(j *job) bool { return j.unit == input && j.isUndecided() })
+}
+
 // mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has
 // given up or replaced.
 func (s *scenario) mayStayDead(j *job) bool {

@@ -53,7 +53,7 @@ func (s *scenario) checkRetry(c commandLine, r reply) {
 	}
 	var result struct{ Cancelled int }
 	_ = json.Unmarshal([]byte(r.stdout), &result) // a refusal may have no output
-	if r.code != 0 && len(selected) > 0 && len(left)+result.Cancelled == 0 {
+	if r.code != 0 && len(selected) > 0 && len(left)+result.Cancelled+len(s.stopsOf(c)) == 0 {
 		s.fail(doneIsSuccess, "%v exits with %d: %s", c, r.code, r.stdout)
 	}
 }

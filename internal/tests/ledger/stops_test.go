@@ -99,7 +99,7 @@ func (s *scenario) checkInputs(e *execution, then *inputsThen) {
 	for _, input := range sortedUnits(e.reads) {
 		read, latest := e.reads[input], then.outputs[input]
 		switch {
-		case read == nil, latest == nil:
+		case read == nil, latest == nil, s.mayHaveBeenRepeated(input):
 		case read == latest && then.outdated[input] && len(s.stale(input)) > 0: // and nobody has accepted that since
 			s.fail(inputsAreCurrent, "%v runs %v, although %s", then.action, e, s.stale(input)[0].why)
 		case read.completedAt < latest.completedAt:
