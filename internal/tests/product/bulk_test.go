@@ -72,11 +72,11 @@ func (s *scenario) runBulk(spec dlq.BulkSpec) *dlq.Bulk {
 
 func (s *scenario) retryMatching(j *job) *bulkRetry {
 	f, matches := s.filterFor(j)
-	options := dlq.Options{SkipSuperseded: s.chance(0.3), Only: s.chance(0.15), AllowUndone: s.chance(0.15)}
+	options := dlq.Options{SkipSuperseded: s.chance(0.3), Only: s.chance(0.15), AllowUndone: s.chance(0.15), Allow: allStops()}
 	undecided := s.where((*job).undecided)
 	var decided []*job
 	if len(undecided) > 0 && s.chance(0.4) {
-		options.Allow, decided = tree.Allow{tree.FindingUndecided}, matches
+		options.Allow, decided = append(options.Allow, tree.FindingUndecided), matches
 	}
 	planned, _, err := s.letters.PlanMatching(s.ctx(), options, f)
 	s.check(nil, err)

@@ -73,7 +73,7 @@ func (d *deployment) takeAdvice(refused commandLine, out output) bool {
 	}
 	var choices []advice
 	for _, a := range d.suggestions(refused, out) {
-		c := a.command
+		c := a.command.insisting()
 		if _, hasPlan := (printedPlan{}).promise(c.name()); !hasPlan || slices.Contains(c, "--dry-run") || slices.Contains(c, "--help") {
 			d.logf("try %v", c)
 			accepted(c, d.quietly(c...))

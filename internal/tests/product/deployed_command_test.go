@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
@@ -104,4 +105,13 @@ func (d *deployment) exec(text string, args ...any) int64 {
 	tag, err := d.db.Pool.Exec(d.ctx(), d.sql(text), args...)
 	d.check(nil, err)
 	return tag.RowsAffected()
+}
+
+// insisting lets a command that runs work go past all stops.
+func (c commandLine) insisting() commandLine {
+	runsWork := slices.Contains([]string{"dlq retry", "tree rerun", "tree insert", "schedule backfill", "schedule trigger"}, c.name())
+	if runsWork || slices.Contains(c, "--retry") {
+		return c.with("--allow", allStopsText())
+	}
+	return c
 }

@@ -48,7 +48,7 @@ func (d *deployment) backfillAgain() bool {
 }
 
 func (d *deployment) startRun(args ...string) bool {
-	c := commandLine(d.sometimes(0.5, args, "--param", "region="+d.newValue()))
+	c := commandLine(d.sometimes(0.5, args, "--param", "region="+d.newValue())).insisting()
 	d.mustRun(c...)
 	d.awaitScheduler(c)
 	if got := d.observe(&c); got.Runs != 1 {

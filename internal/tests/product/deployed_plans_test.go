@@ -146,6 +146,7 @@ func (d *deployment) operate(args ...string) bool {
 
 // planAndApply runs a command after its dry run, and compares the changes with the plan.
 func (d *deployment) planAndApply(c commandLine) (out output, changed bool) {
+	c = c.insisting()
 	dryRun := d.quietly(c.with("--why", "test", "--dry-run", "--json")...)
 	var printed printedPlan
 	if dryRun.stdout != "" {

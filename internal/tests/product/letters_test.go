@@ -44,6 +44,7 @@ func (s *scenario) retryOrDelete(match func(*job) bool) func() {
 // retry restores a dead letter, and compares the result with the plan and with what came back.
 func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	options.AllowUndone = j.root().plan.onFailure != nil && s.chance(0.7)
+	options.Allow = allStops()
 	planned, err := s.letters.Plan(s.ctx(), options, j.id)
 	s.check(nil, err)
 	d := s.planRetry(options, j)
@@ -81,7 +82,7 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 func (s *scenario) planRetry(o dlq.Options, j *job) dryRun {
 	return s.dryRun("/dead-letters/retry", object{
 		"ids": []tree.ID{j.id}, "only": o.Only, "reopen": o.Reopen, "detach": o.Detach, "again": o.Again,
-		"skip_superseded": o.SkipSuperseded, "allow_undone": o.AllowUndone,
+		"skip_superseded": o.SkipSuperseded, "allow_undone": o.AllowUndone, "allow": o.Allow,
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillRequest is a backfill in progress.
@@ -112,7 +111,7 @@ func (l *scheduleLedger) startAnyBackfill() bool {
 	if l.backfill != nil || len(l.periods) == 0 {
 		return false
 	}
-	o := schedule.BackfillOptions{Rerun: l.chance(0.4), Skip: l.maybeStep(0.25), Allow: string(tree.FindingAbsentInput)}
+	o := schedule.BackfillOptions{Rerun: l.chance(0.4), Skip: l.maybeStep(0.25), Allow: allStopsText()}
 	var selected []periodKey
 	switch l.intN(3) {
 	case 0:

@@ -54,6 +54,7 @@ func (s *season) rerunDownstream() bool {
 }
 
 func (s *season) repeatDownstream(spec store.DownstreamSpec) store.DownstreamPlan {
+	spec.Allow = allStops()
 	plan, err := s.store.PlanDownstream(s.ctx(), spec)
 	s.logf("rerun tree %d from %q downstream: %+v; left out: %+v; error: %v", spec.Tree, spec.FromKey, plan.Runs, plan.LeftOut, err)
 	if errors.Is(err, store.ErrRerunRefused) {

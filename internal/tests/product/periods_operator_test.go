@@ -167,6 +167,7 @@ func (l *scheduleLedger) trigger() bool {
 		value = l.timetable.valueAt(oneOf(l, ticks...))
 		options.Params = map[string]string{periodParam: value}
 	}
+	options.Allow = allStops()
 	if l.sharesValue(value) { // the run would have no period, which the ledger cannot follow
 		return false
 	}
@@ -243,7 +244,7 @@ func (l *scheduleLedger) rerunOne() bool {
 	}
 	q := l.askRerun(recentOf(l.trial, runs))
 	_, err := l.store.RerunTree(l.ctx(), q.sources[0].id, store.RerunOptions{
-		FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: tree.Allow{tree.FindingAbsentInput},
+		FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: allStops(),
 	}, operator())
 	if errors.Is(err, store.ErrRerunRefused) || errors.Is(err, store.ErrNotFound) {
 		l.logf("refused: %v", err)
@@ -260,7 +261,7 @@ func (l *scheduleLedger) rerunMany() bool {
 	}
 	q := l.askRerun(runs[len(runs)-4:]...)
 	b, err := l.store.StartRerunBulk(l.ctx(), store.RerunBulkSpec{
-		Where: []string{"schedule=" + l.def.Name, fmt.Sprint("id>=", int64(q.sources[0].id))}, RerunOptions: store.RerunOptions{FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: tree.Allow{tree.FindingAbsentInput}},
+		Where: []string{"schedule=" + l.def.Name, fmt.Sprint("id>=", int64(q.sources[0].id))}, RerunOptions: store.RerunOptions{FromKey: q.from, Skip: q.skipped(), Replace: q.replace, Allow: allStops()},
 	}, operator())
 	l.check(nil, err)
 	l.check(l.letters.Run(l.ctx(), b.ID, nil))
@@ -305,7 +306,7 @@ func (s *season) onDeadLetter(do func(*ledgerRun, seenJob) bool) func() bool {
 }
 
 func (s *season) retryByID(r *ledgerRun, j seenJob) bool {
-	got, err := s.letters.Retry(s.ctx(), operator(), dlq.Options{Again: true}, j.ID)
+	got, err := s.letters.Retry(s.ctx(), operator(), dlq.Options{Again: true, Allow: allStops()}, j.ID)
 	s.check(nil, err)
 	s.logf("retry %q of %v: refused %v", j.Key, r, got.Refused)
 	return got.Jobs > 0
@@ -316,7 +317,7 @@ func (s *season) retryByFilter() bool {
 		return false
 	}
 	s.logf("retry all dead letters")
-	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}, Options: dlq.Options{Again: true}}
+	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{All: true}, Options: dlq.Options{Again: true, Allow: allStops()}}
 	b, err := s.letters.Start(s.ctx(), operator(), spec)
 	s.check(nil, err)
 	s.check(s.letters.Run(s.ctx(), b.ID, nil))

@@ -180,7 +180,7 @@ func (s *season) makeUp() {
 	s.runAllJobs()
 	s.compareStatus()
 	s.step(func() bool {
-		s.command("dlq", "retry", "--queue", remoteQueue, "--again", "--yes")
+		s.command("dlq", "retry", "--queue", remoteQueue, "--again", "--yes", "--allow", allStopsText())
 		return true
 	})
 	s.runAllJobs()
@@ -210,7 +210,7 @@ func (l *scheduleLedger) makeUpMissing() {
 	l.compareCounts()
 	l.requiref(l.backfill == nil && !l.hasLiveRun(), "%s still has work after the retry", l.def.Name)
 	l.step(func() bool {
-		l.backfill = l.askBackfill(schedule.BackfillOptions{Missing: true}, l.missingKeys())
+		l.backfill = l.askBackfill(schedule.BackfillOptions{Missing: true, Allow: allStopsText()}, l.missingKeys())
 		out := l.command("schedule", "backfill", l.def.Name, "--missing", "--yes")
 		l.requiref(out.code == 0, "the backfill failed")
 		return true

@@ -142,7 +142,9 @@ func (s *season) raceRelease() bool {
 	var claimed []claimedJob
 	for i, part := range []func(){s.release, func() { claimed = s.claimJob() }, rerunning.Wait} {
 		if i == begins {
-			rerunning.Go(func() { _, rerunErr = s.store.RerunTree(s.ctx(), source.id, store.RerunOptions{}, operator()) })
+			rerunning.Go(func() {
+				_, rerunErr = s.store.RerunTree(s.ctx(), source.id, store.RerunOptions{Allow: allStops()}, operator())
+			})
 		}
 		if !overlaps {
 			rerunning.Wait()

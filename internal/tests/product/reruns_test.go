@@ -42,7 +42,7 @@ func (s features) Reruns() feature {
 }
 
 func (s *scenario) rerun(from *job) bool {
-	old, body := from.root(), object{"dry_run": true}
+	old, body := from.root(), object{"dry_run": true, "allow": allStops()}
 	if from != old {
 		body["from"] = from.id.String()
 	}
@@ -67,7 +67,7 @@ func (s *scenario) rerun(from *job) bool {
 	delete(body, "dry_run")
 	refused := ""
 	if got.Tree, got.rerunPlan = s.rerunInBulk(from, store.RerunBulkSpec{
-		RerunOptions: store.RerunOptions{AllowUndone: insists, UndoReused: undoesReused, RepeatOnceOnly: repeats},
+		RerunOptions: store.RerunOptions{AllowUndone: insists, UndoReused: undoesReused, RepeatOnceOnly: repeats, Allow: allStops()},
 	}); got.Tree == 0 {
 		refused = s.request(http.MethodPost, path, body, &got)
 	}

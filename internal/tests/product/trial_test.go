@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // trial is the run of one seed: its random choices, its history, and what went wrong.
@@ -104,3 +106,8 @@ func (s *trial) newValue() string {
 func (s *trial) intN(n int) int { return s.rand.IntN(n) }
 
 func oneOf[T any](s interface{ intN(int) int }, choices ...T) T { return choices[s.intN(len(choices))] }
+
+// allStops is what these operators allow, so that they reach the states behind the stops. The ledger test has one who does not.
+func allStops() tree.Allow { return gate.StopCodes() }
+
+func allStopsText() string { return strings.ReplaceAll(allStops().String(), " ", "") }

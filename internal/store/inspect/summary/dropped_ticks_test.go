@@ -65,7 +65,7 @@ func (n nights) dropped() string {
 	return ""
 }
 
-const keepsItsKey = `{"kind": "task", "queue": "q", "dedup_key": "k", "dedup_for": "24h"}`
+const keepsItsKey = `{"kind": "task", "queue": "q", "dedup_key": "k", "dedup_for": "240h"}`
 
 func TestDroppedDuplicatesAreAProblemUntilALaterRunCompletes(t *testing.T) {
 	t.Parallel()

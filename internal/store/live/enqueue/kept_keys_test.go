@@ -102,8 +102,8 @@ func TestOnlyACompletionKeepsAKey(t *testing.T) {
 				in.MustSettle(w, outcome)
 			}
 			got := in.MustInsert(keeping(key))[0]
-			require.Equal(t, name == "completed", got.Duplicate, key)
-			require.Equal(t, name == "completed", got.Completed, key)
+			isKept := name == "completed" || name == "retried"
+			require.Equal(t, []bool{isKept, isKept}, []bool{got.Duplicate, got.Completed}, key)
 		}
 	}
 }

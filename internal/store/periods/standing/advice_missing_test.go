@@ -20,15 +20,15 @@ func TestMissingPeriodsGetOneCommand(t *testing.T) {
 		missing MissingPeriods
 		want    string
 	}{
-		"a period never ran":                     {MissingPeriods{Count: 1}, backfill},
-		"the backfill comes before the retry":    {MissingPeriods{Count: 2, Failed: 1}, backfill},
-		"a backfill in progress rules out more":  {MissingPeriods{Count: 1, HasBackfill: true}, show},
-		"it does not rule out a retry":           {MissingPeriods{Count: 2, Live: 1, Failed: 1, HasBackfill: true}, retry},
-		"all are being made up":                  {MissingPeriods{Count: 2, Live: 2}, show},
-		"only dismissed work is left":            {MissingPeriods{Count: 2, Live: 1, Dismissed: 1}, "schedule give-up orders --missing --dry-run"},
-		"the retry comes before giving up":       {MissingPeriods{Count: 3, Failed: 1, Dismissed: 1, PartlyDone: 1}, retry},
-		"a repeat of work is only previewed":     {MissingPeriods{Count: 2, Dismissed: 1, PartlyDone: 1}, backfill + " --rerun --dry-run"},
-		"that repeat waits for another backfill": {MissingPeriods{Count: 1, PartlyDone: 1, HasBackfill: true}, show},
+		"a period never ran":                         {MissingPeriods{Count: 1}, backfill},
+		"the backfill comes before the retry":        {MissingPeriods{Count: 2, Failed: 1}, backfill},
+		"a backfill in progress rules out more":      {MissingPeriods{Count: 1, HasBackfill: true}, show},
+		"it does not rule out a retry":               {MissingPeriods{Count: 2, Live: 1, Failed: 1, HasBackfill: true}, retry},
+		"all are being made up":                      {MissingPeriods{Count: 2, Live: 2}, show},
+		"only dismissed work is left":                {MissingPeriods{Count: 2, Live: 1, Dismissed: 1}, "schedule give-up orders --missing --dry-run"},
+		"the retry comes before giving up":           {MissingPeriods{Count: 3, Failed: 1, Dismissed: 1, PartlyDone: 1}, retry},
+		"the planner decides about partly done work": {MissingPeriods{Count: 2, Dismissed: 1, PartlyDone: 1}, backfill},
+		"that repeat waits for another backfill":     {MissingPeriods{Count: 1, PartlyDone: 1, HasBackfill: true}, show},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -35,7 +35,7 @@ func resetByRestore(column string) bool {
 	return slices.Contains([]string{
 		"claim_seq", "run_at", "started_at", "age_from", "stalled_at", "deadline_at", "attempt", "lost", "snoozes",
 		"restores", "held", "hold_below", "once_decided_at",
-		"closing", "closing_by", "closing_why", "effect", "dedup_key", "worker_id", "state", "parked", "awaited", "pending", "dead",
+		"closing", "closing_by", "closing_why", "effect", "dedup_key", "dropped_key", "worker_id", "state", "parked", "awaited", "pending", "dead",
 	}, column)
 }
 

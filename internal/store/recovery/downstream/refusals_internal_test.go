@@ -69,7 +69,7 @@ func TestARunIsRepeatedOrLeftOut(t *testing.T) {
 	const backfill = "coppice schedule backfill report --period DAY "
 	for _, c := range []struct{ facts, from, want string }{
 		{"", "sum", "^sum mail file;$"},
-		{"skip", "sum", "^sum file;the skipped step report:mail is not brought up to date"},
+		{"skip", "sum", "^sum;the skipped step report:mail is not brought up to date"},
 		{"stalled dead skip selected", "sum", "^sum file;work stays undone.*report:mail"},
 		{"stalled dead skip", "sum", "its work would be lost.*" + backfill + "--downstream$"},
 
