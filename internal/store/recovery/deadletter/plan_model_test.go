@@ -208,5 +208,6 @@ func TestAPlanOnlyLooksUpTheKeysOfLoneJobs(t *testing.T) {
 	got, err := json.Marshal(inBatches)
 	require.NoError(t, err)
 	require.JSONEq(t, string(want), string(got))
-	require.Equal(t, append(slices.Repeat([]string{"restore successors"}, 3), "restore entries"), sent.StatementNames(), "the last batch of trees is empty")
+	require.Equal(t, append(slices.Repeat([]string{"restore successors"}, 3), "restore plan", "restore successors"), sent.StatementNames(),
+		"only the job with DedupFor, which a finding may stop, takes the long way")
 }
