@@ -136,9 +136,10 @@ func (l *scheduleLedger) pauseOrResume() bool {
 	l.losePendingTicks()
 	for _, t := range l.ticks {
 		if t.isOpen() && t.queued && l.def.Overlap != schedule.OverlapWait {
-			t.state = tickPaused
 			if l.hasNeeds && l.isStillQueued(t) { // it came while late runs were catching up
 				t.state = tickWaiting
+			} else {
+				t.lose() // it was due before the pause
 			}
 		}
 	}

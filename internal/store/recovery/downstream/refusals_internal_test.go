@@ -70,7 +70,7 @@ func TestARunIsRepeatedOrLeftOut(t *testing.T) {
 	for _, c := range []struct{ facts, from, want string }{
 		{"", "sum", "^sum mail file;$"},
 		{"skip", "sum", "^sum;the skipped step report:mail is not brought up to date"},
-		{"stalled dead skip selected", "sum", "^sum file;work stays undone.*report:mail"},
+		{"stalled dead skip selected", "sum", "^sum;work stays undone.*report:mail"},
 		{"stalled dead skip", "sum", "its work would be lost.*" + backfill + "--downstream$"},
 
 		{"optional dead expired", "tidy", "^tidy;"},
