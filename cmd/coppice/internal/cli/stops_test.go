@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -59,6 +60,39 @@ func TestALaterRunStopsARetryOnlyIfTheFileHasNoDate(t *testing.T) {
 	require.Equal(t, []tree.FindingCode{tree.FindingLaterRun}, codesOfFindings(findings))
 	d.runAndServe("dlq retry --all --yes")
 	d.ran("load")
+}
+
+func TestALaterRunNeedNotHaveCompletedToStopARetry(t *testing.T) {
+	t.Parallel()
+	for name, startLater := range map[string]func(*pipelineDir){
+		"it has failed after that step": func(d *pipelineDir) {
+			d.write("broken", "mail")
+			d.runAndServe("schedule trigger p")
+		},
+		"it is under way": func(d *pipelineDir) {
+			d.runWords("queue pause p").ok()
+			d.runAndServe("schedule trigger p")
+		},
+		"it was inserted": func(d *pipelineDir) {
+			d.insertRun()
+			d.serveFile()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newServedDir(t, "name: p\nschedule: '0 0 1 1 *'\nsteps:\n"+loadAndMail)
+			d.serveFile()
+			d.write("broken", "load")
+			d.runAndServe("schedule trigger p")
+			old := d.firstDead()
+			d.write("broken", "")
+			startLater(d)
+			d.requireStop("dlq retry --all --yes", tree.FindingLaterRun)
+			assert.Equal(t, old, d.column("SELECT id FROM {s}.dead_jobs"))
+			verdict := advice.Checker{DB: pgdb.Of(d.store)}.Check(t.Context(), []string{"dlq", "retry", old}, false)
+			assert.Contains(t, verdict.Choices, "--allow later_run", "the status does not get past the stop by naming the job")
+		})
+	}
 }
 
 // newOutdatedMails returns two days whose mails have failed, and the first of them.
@@ -163,13 +197,17 @@ steps:
 	d.ran("2026-02-12+2026-02-06")
 }
 
-func TestARetryIsStoppedIfItWouldBypassANewApproval(t *testing.T) {
+func TestARetryIsStoppedIfItWouldBypassANewApprovalOrNeed(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, yearlyPeriodsHeader+loadStep+"  mail: {after: load, command: [sh, do, mail]}\n")
 	d.serveFile()
 	d.write("broken", "mail")
 	d.runAndServe(triggerPayday)
 	d.edit("  mail: {after: load", "  approve: {after: load, wait_for: ok}\n  mail: {after: [load, approve]")
+	d.serveFile()
+	d.requireStop("dlq retry --yes "+d.firstDead(), tree.FindingChangedDefinition)
+
+	d.write("p.yaml", yearlyPeriodsHeader+loadStep+"  mail: {after: load, needs: [previous], command: [sh, do, mail]}\n")
 	d.serveFile()
 	d.requireStop("dlq retry --yes "+d.firstDead(), tree.FindingChangedDefinition)
 }

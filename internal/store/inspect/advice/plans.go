@@ -48,7 +48,7 @@ func (c Checker) plan(ctx context.Context, words command) (o outcome, err error)
 }
 
 func (c Checker) planRetry(ctx context.Context, words command) (o outcome, err error) {
-	options := deadletter.RestoreOptions{Only: words.has("--only"), Reopen: words.has("--reopen"), Again: words.has("--again")}
+	options := deadletter.RestoreOptions{Only: words.has("--only"), Reopen: words.has("--reopen"), Again: words.has("--again")}.AsAdvice()
 	var plan *deadletter.RestorePlan
 	named := ids(words.operands())
 	if named != nil {
@@ -69,6 +69,9 @@ func (c Checker) planRetry(ctx context.Context, words command) (o outcome, err e
 		return withoutStopped(o, words, stopped, plan.Jobs > 0), nil
 	case plan.Jobs == 0 && len(plan.OrphanGroups) > 0:
 		return reachOrphans(words, plan), nil
+	case plan.Trees > 0 && deadletter.SideEffectsOf(plan).RunsWithRemovedSteps == plan.Trees:
+		o.refusal = "the retry would wait for a step that the schedule no longer has: " + listSome(deadletter.SideEffectsOf(plan).RemovedKinds)
+		o.choices = []choice{{words.without("--dry-run").with("--dry-run"), "see the ways to finish that work"}}
 	}
 	return o, nil // a plan that refuses for another reason says what to do, as for a job that is undecided or has died too often
 }
@@ -84,7 +87,11 @@ func withoutStopped(o outcome, words command, stopped []deadletter.Refusal, hasR
 	default:
 		o.instead = []command{words.with("--where", "root!=["+strings.Join(pgdb.Column(roots, tree.ID.String), ",")+"]")}
 	}
-	o.choices = []choice{{command{"dlq", "dismiss", "--tree", roots[0].String(), "--why", "REASON"}, "do without that work"}}
+	dismiss := command{"dlq", "dismiss"}
+	for _, root := range roots[:min(len(roots), standing.MaxArguments)] {
+		dismiss = dismiss.with("--tree", root.String())
+	}
+	o.choices = []choice{{dismiss.with("--why", "REASON"), "do without that work"}}
 	return o
 }
 
@@ -100,7 +107,7 @@ func reachOrphans(words command, plan *deadletter.RestorePlan) outcome {
 	}
 	if group.Because == deadletter.RefusedResultUsed {
 		from := command{"tree", "rerun", group.RootID.String(), "--from", "id:" + orphan.String()}
-		o.instead = []command{from.with("--downstream"), from}
+		o.instead = []command{from.with("--downstream", "--dry-run"), from.with("--dry-run")} // they repeat the later steps
 	}
 	return o
 }

@@ -26,6 +26,7 @@ type runCase struct {
 	foreseen      map[string]bool           // the steps of the period that a request is about to outdate
 	foreseenNeeds map[string][]outdatedNeed // likewise, or it is about to repeat them and the step would not wait
 	expiredNeeds  map[string][]tree.StepRef // the needed work whose record has expired
+	gainedNeeds   []string                  // the running steps that lack a need of the current definition
 	withoutResult map[string]bool           // the skipped inputs that are optional, or known to have no result
 
 	actions   map[string]Action   // set by completeSteps

@@ -44,11 +44,10 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	if err := r.readOnce(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.readWithoutResult(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.readExpiredNeeds(ctx); err != nil {
-		return nil, err
+	for _, read := range []func(context.Context) error{r.readWithoutResult, r.readExpiredNeeds, r.readGainedNeeds} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return r.cases, r.readOutdated(ctx)
 }

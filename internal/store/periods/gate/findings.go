@@ -318,12 +318,14 @@ func (c *runCase) paused() []tree.Finding {
 // maxRecordedSteps is how many steps of a run have records.
 const maxRecordedSteps = 1000
 
+// mayDiffer reports whether the intent runs an old tree that can be compared with a newer definition.
+func (c *runCase) mayDiffer() bool {
+	return !c.FromDefinition && c.Tree != 0 && c.schedule.changed && len(c.Steps) < maxRecordedSteps
+}
+
 // changedDefinition compares an old tree with the definition, which it does not follow.
 func (c *runCase) changedDefinition() []tree.Finding {
-	if c.FromDefinition || c.Tree == 0 {
-		return nil
-	}
-	if !c.schedule.changed || len(c.Steps) >= maxRecordedSteps {
+	if !c.mayDiffer() {
 		return nil
 	}
 	var added, rewired []string
@@ -332,7 +334,7 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	for _, s := range c.schedule.steps {
 		if action, ok := c.actions[s.Name]; !ok {
 			added = append(added, s.Name)
-		} else if action == Run && !hasSameInputs(s.Name, old, defined) {
+		} else if action == Run && (!hasSameInputs(s.Name, old, defined) || slices.Contains(c.gainedNeeds, s.Name)) {
 			rewired = append(rewired, s.Name)
 		}
 	}
@@ -358,7 +360,9 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	}
 	f := c.finding(tree.FindingChangedDefinition, c.selected(), slices.Concat(added, removed, rewired), remedy,
 		"tree %d differs from the current definition of %s: %s", c.Tree, c.Schedule, strings.Join(changes, "; "))
-	lacking := c.runningThat(func(step string) bool { return c.lacksInput(step, old, defined) })
+	lacking := c.runningThat(func(step string) bool {
+		return slices.Contains(c.gainedNeeds, step) || c.lacksInput(step, old, defined)
+	})
 	if len(lacking) > 0 {
 		f.Text += "; so " + list(lacking) + " would run without an approval or an input that is now required"
 	}

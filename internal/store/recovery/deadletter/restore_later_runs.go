@@ -20,10 +20,10 @@ import (
 // before. If Monday's run failed after it had fetched the prices, and Tuesday's completed, a retry would publish Monday's prices again.
 // With such a param, each run is meant to write only its own period. Coppice cannot check that, so it is a note.
 
-// lateRuns are the restored runs of one schedule after which another has completed.
+// lateRuns are the restored runs of one schedule that would go on after another.
 type lateRuns struct {
 	runs  []period.Run
-	later int64 // one that has completed after the first
+	later int64 // one that came after the first
 }
 
 // addLaterRuns adds a finding for each pipeline file with such runs. A superseded run has other findings.
@@ -41,6 +41,10 @@ func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, ro
 	if err != nil {
 		return err
 	}
+	newer, err := c.readNewerWork(ctx, records, inputs)
+	if err != nil {
+		return err
+	}
 	dated, undated := map[string]lateRuns{}, map[string]lateRuns{}
 	for _, root := range slices.Sorted(maps.Keys(records)) {
 		run, own := records[root], inputs[int64(root)]
@@ -48,7 +52,7 @@ func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, ro
 		if own.record.value != "" {
 			found = dated
 		}
-		later := completed[run.Schedule]
+		later := slices.Concat(completed[run.Schedule], newer[int64(root)])
 		i := slices.IndexFunc(later, func(other completedRun) bool { return isOvertaken(run, own, other, inputs[other.root]) })
 		if i >= 0 && strings.HasPrefix(own.kind, runparams.RootKindPrefix) {
 			late := found[run.Schedule]
@@ -62,13 +66,63 @@ func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, ro
 	for _, name := range slices.Sorted(maps.Keys(dated)) {
 		outlook.Add(dated[name].finding("that is right only if its steps write nothing but the data of their own period"))
 	}
+	asked := c.o.asked()
+	asked.NamesRun = asked.NamesRun && !c.o.isAdvice
 	for _, name := range slices.Sorted(maps.Keys(undated)) {
 		f := undated[name].finding("the pipeline has no date or time param, so old data may replace the new; dismiss the old dead letters, or retry them by ID")
-		if f = gate.Judge(gate.Retry, c.o.asked(), f, gate.Facts{WithoutDate: true}); f.Stops || f.Allowed { // otherwise the plan's differences say it
+		if f = gate.Judge(gate.Retry, asked, f, gate.Facts{WithoutDate: true}); f.Stops || f.Allowed { // otherwise the plan's differences say it
 			outlook.Add(f, pgdb.Column(undated[name].runs, func(r period.Run) tree.ID { return r.Root })...)
 		}
 	}
 	return nil
+}
+
+// newerWorkSQL finds later runs for each of the runs $1, whose roots have the kinds $2, that readCompletedRuns does not know. One of the schedule
+// counts if it is under way, because the retry would then follow it, or if it has completed a step that the retry would run. An inserted run
+// has no record, so the newest 10,000 trees of each table are searched for one. It uses period_runs_period, jobs_roots, history_roots and the
+// primary keys, without locks.
+const newerWorkSQL = `WITH inserted AS MATERIALIZED (SELECT id, kind, created_at FROM (
+		(SELECT id, kind, created_at, stalled_at IS NULL AND closing IS NULL AS counts FROM {s}.jobs
+			WHERE parent_id IS NULL AND round > 0 AND id > (SELECT min(id) FROM unnest($1::bigint[]) AS u(id)) ORDER BY id DESC LIMIT 10000)
+		UNION ALL (SELECT id, kind, created_at, state = 'completed' FROM {s}.history
+			WHERE parent_id IS NULL AND round > 0 AND id > (SELECT min(id) FROM unnest($1::bigint[]) AS u(id)) ORDER BY id DESC LIMIT 10000)) t
+	WHERE counts AND kind = ANY ($2::text[]) AND (SELECT true FROM {s}.period_runs WHERE root_id = t.id) IS NULL
+), own AS MATERIALIZED (
+	SELECT r.root_id, r.schedule, r.tick, u.kind FROM unnest($1::bigint[], $2::text[]) AS u(id, kind)
+	CROSS JOIN LATERAL (SELECT root_id, schedule, tick FROM {s}.period_runs WHERE root_id = u.id OFFSET 0) r
+), unfinished AS MATERIALIZED (
+	SELECT r.* FROM (SELECT DISTINCT schedule FROM own) s CROSS JOIN LATERAL (SELECT root_id, schedule, tick, state FROM {s}.period_runs
+		WHERE schedule = s.schedule AND state NOT IN ('completed', 'ended') AND NOT undone ORDER BY tick DESC LIMIT 100) r)
+SELECT own.root_id, r.root_id, r.tick FROM own JOIN unfinished r ON r.schedule = own.schedule AND r.tick > own.tick
+WHERE r.state = 'running' OR EXISTS (SELECT FROM {s}.period_steps done WHERE done.root_id = r.root_id AND done.state = 'completed'
+	AND (SELECT bool_or(state NOT IN ('completed', 'skipped')) FROM {s}.period_steps WHERE root_id = own.root_id AND name = done.name))
+UNION ALL SELECT own.root_id, i.id, greatest(i.created_at, own.tick + interval '1 microsecond') FROM own
+CROSS JOIN LATERAL (SELECT * FROM inserted WHERE kind = own.kind AND id > own.root_id ORDER BY id DESC LIMIT 100) i`
+
+// readNewerWork returns such runs for each run of a pipeline file without a date, and adds their inputs.
+func (c *stateCheck) readNewerWork(ctx context.Context, records map[tree.ID]period.Run, inputs map[int64]runInput) (map[int64][]completedRun, error) {
+	var roots, others []int64
+	var kinds []string
+	for root := range records {
+		if own := inputs[int64(root)]; own.record.value == "" && strings.HasPrefix(own.kind, runparams.RootKindPrefix) {
+			roots, kinds = append(roots, int64(root)), append(kinds, own.kind)
+		}
+	}
+	newer := map[int64][]completedRun{}
+	if len(roots) == 0 {
+		return newer, nil
+	}
+	var own int64
+	var later completedRun
+	err := pgdb.QueryTx(ctx, c.tx, c.db.SQL(newerWorkSQL), []any{roots, kinds}, pgdb.ScanEach([]any{&own, &later.root, &later.tick}, func() {
+		newer[own], others = append(newer[own], later), append(others, later.root)
+	}))
+	if err != nil || len(others) == 0 {
+		return newer, err
+	}
+	more, err := readInputs(ctx, c.db, c.tx, others)
+	maps.Copy(inputs, more)
+	return newer, err
 }
 
 // isOvertaken reports whether another run has completed a later period or, without periods, the same work for a later tick.
@@ -91,6 +145,6 @@ func (l lateRuns) finding(consequence string) tree.Finding {
 		Steps: pgdb.Column(l.runs[:min(len(l.runs), planExamples)], func(r period.Run) tree.StepRef {
 			return tree.StepRef{Schedule: r.Schedule, Period: r.Value, Tree: r.Root}
 		}),
-		Text: fmt.Sprintf("%s of %s would go on after a later run has completed (tree %d); %s", subject, first.Schedule, l.later, consequence),
+		Text: fmt.Sprintf("%s of %s would go on after a later run (tree %d); %s", subject, first.Schedule, l.later, consequence),
 	}
 }

@@ -40,6 +40,7 @@ type RestoreOptions struct {
 	edit      *Edit       // applied to the single entry after its restore; nil: none
 	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
 	plainOnly bool        // see Request.PlainOnly
+	isAdvice  bool        // see AsAdvice
 	foundBy   *DeadFilter // it has found the entries, although they are given by id; nil: none
 	piecemeal bool        // see Piecemeal
 	previewed bool        // the first check of Strict is done

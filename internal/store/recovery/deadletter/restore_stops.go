@@ -33,6 +33,12 @@ func (o *RestoreOptions) asked() gate.Request {
 	return r
 }
 
+// AsAdvice returns the options with which the status plans a retry. That it names a run is then nobody's decision to replace later work.
+func (o RestoreOptions) AsAdvice() RestoreOptions {
+	o.isAdvice = true
+	return o
+}
+
 // judge returns the findings that the gate has or judges. The dead letters are those that rs restores, and the trees of one job in singles.
 func (c *stateCheck) judge(ctx context.Context, rs *readSet, singles []int64) (gate.Outlook, error) {
 	if len(rs.chosen)+len(singles) == 0 {
@@ -110,7 +116,7 @@ func (c *stateCheck) addKeptKeys(ctx context.Context, outlook *gate.Outlook, rs 
 			return
 		}
 		if trees = append(trees, root); len(trees) == 1 {
-			example = fmt.Sprintf("job %d would repeat job %d, which has completed and keeps their dedup key (dedup_for)", id, newer)
+			example = fmt.Sprintf("job %d would repeat job %d, which has completed with the same dedup key (dedup_for)", id, newer)
 		}
 	}), picked, params{"more": singles})
 	if err != nil || len(trees) == 0 {

@@ -34,7 +34,11 @@ export const stops: Record<string, { why: string; choice: string; hint: string }
     choice: "Run with the old definition",
     hint: "Steps run without an approval or an input that the pipeline now requires.",
   },
-  later_run: { why: "a later run has completed", choice: "Run after the later run", hint: "Old data may replace the new." },
+  later_run: {
+    why: "a later run has done or is doing this work",
+    choice: "Run after the later run",
+    hint: "Old data may replace the new.",
+  },
   keys_completed: {
     why: "a newer job has done the work",
     choice: "Repeat what a newer job has done",

@@ -19,6 +19,8 @@ type Facts struct {
 	ComputesVariables bool
 	// Calls has the first two words of each command, without repeats. A word with quotes or expansions is empty.
 	Calls [][]string
+	// Printing has those whose output may become the script's, because no pipe, substitution or redirection to /dev/null takes it.
+	Printing [][]string
 	// ComputesCommand is true if the name of a command has quotes or expansions.
 	ComputesCommand bool
 
@@ -39,6 +41,7 @@ type Facts struct {
 	hasMaps   bool // so a subscript may be text, which the parser reads as arithmetic
 	quoted    []syntax.Node
 	functions []syntax.Node
+	muted     []syntax.Node // whose output is taken
 }
 
 // Read is a use of a variable or an argument.
@@ -115,6 +118,14 @@ func (f *Facts) visit(node syntax.Node, text string) {
 		f.expansion(n, text)
 	case *syntax.CallExpr:
 		f.call(n)
+	case *syntax.BinaryCmd:
+		if n.Op == syntax.Pipe || n.Op == syntax.PipeAll {
+			f.muted = append(f.muted, n.X)
+		}
+	case *syntax.Stmt:
+		if slices.ContainsFunc(n.Redirs, discardsOutput) {
+			f.muted = append(f.muted, n)
+		}
 	case *syntax.WordIter:
 		f.set[n.Name.Value] = true
 	case *syntax.Assign:
@@ -136,10 +147,16 @@ func (f *Facts) visit(node syntax.Node, text string) {
 		f.arithmetic(n.X, !compares && strings.HasSuffix(n.Op.String(), "="))
 		f.arithmetic(n.Y, false)
 	case *syntax.CmdSubst:
+		f.muted = append(f.muted, n)
 		if len(n.Stmts) > 1 || (len(n.Stmts) == 1 && f.isCompound(n.Stmts[0])) {
 			f.NeedsNewBash = cmp.Or(f.NeedsNewBash, lineOf(n))
 		}
 	}
+}
+
+func discardsOutput(r *syntax.Redirect) bool {
+	isOutput := r.Op == syntax.RdrAll || (r.Op == syntax.RdrOut && (r.N == nil || r.N.Value == "1"))
+	return isOutput && r.Word.Lit() == "/dev/null"
 }
 
 // isCompound reports whether a statement may run several commands in turn.
@@ -196,6 +213,9 @@ func (f *Facts) call(c *syntax.CallExpr) {
 		words = append(words, c.Args[1].Lit())
 	}
 	f.Calls = append(f.Calls, words)
+	if len(c.Args) > 0 && !within(f.muted, c.Pos().Offset()) {
+		f.Printing = append(f.Printing, words)
+	}
 	f.ComputesCommand = f.ComputesCommand || (len(c.Args) > 0 && words[0] == "")
 	switch nameOf(c) {
 	case ".", "source", "eval":

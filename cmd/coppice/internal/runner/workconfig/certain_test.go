@@ -27,6 +27,10 @@ func TestOnlyCertainMistakesAreErrors(t *testing.T) {
 	)
 	for _, c := range []struct{ step, mistake, warning string }{
 		{step: "{command: [test, -f, x]}" + dependent, mistake: `this prints nothing, so the steps with "if: s" never run`},
+		{step: "{script: 'curl -s x | grep -q ready'}" + dependent, mistake: "this prints nothing"},
+		{step: "{script: 'grep a x > /dev/null'}" + dependent, mistake: "this prints nothing"},
+		{step: "{script: 'test \"$(cat x)\" = a'}" + dependent, mistake: "this prints nothing"},
+		{step: "{script: 'curl -s x | grep -q ready && echo true'}" + dependent},
 		{step: "{script: '[[ -s x ]] && grep -q a x'}" + dependent, mistake: "write script: if TEST; then echo true; else echo false; fi"},
 		{step: "{command: [sh, -c, test -f x]}" + dependent, mistake: "this prints nothing"},
 		{step: `{command: [jq, -c, '.shops[] | [.region, .id]', f]}` + rows, mistake: "this prints an array for each row"},

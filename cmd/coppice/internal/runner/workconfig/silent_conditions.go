@@ -40,7 +40,7 @@ func (l *pipelineLoader) onlyTests(t *template) bool {
 		return isSilent(t.args)
 	}
 	facts := shellscript.Analyze(script)
-	return facts.SyntaxError == "" && !slices.ContainsFunc(facts.Calls, func(words []string) bool { return !isSilent(words) })
+	return facts.SyntaxError == "" && !slices.ContainsFunc(facts.Printing, func(words []string) bool { return !isSilent(words) })
 }
 
 // isSilent reports whether a command is known to print nothing.
