@@ -212,6 +212,22 @@ func TestARetryIsStoppedIfItWouldBypassANewApprovalOrNeed(t *testing.T) {
 	d.requireStop("dlq retry --yes "+d.firstDead(), tree.FindingChangedDefinition)
 }
 
+func TestTheAdviceAfterAFixHasAddedAnInputKeepsTheCompletedSteps(t *testing.T) {
+	t.Parallel()
+	d := linkedPipelines{pipelineDir: newServedDir(t, yearlyPeriodsHeader+loadStep+"  mail: {after: load, command: [sh, do, mail]}\n")}
+	d.serve()
+	d.write("broken", "mail")
+	d.do(triggerPayday)
+	d.ran("load mail")
+	d.write("broken", "")
+	d.edit("  mail: {after: load", "  rates: {command: [sh, do, rates]}\n  mail: {after: [load, rates]")
+	d.serve()
+	d.follow(d.onlyProblem().Command)
+	d.do("reaper run")
+	d.ran("mail rates")
+	d.requireHealthy(true)
+}
+
 func TestAStepWhoseConditionIsNowFalseIsOutdated(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, yearlyPeriodsHeader+`  fresh: {script: cat fresh}

@@ -73,6 +73,8 @@ func (c Checker) Check(ctx context.Context, words []string, wantsRepeat bool) Ve
 			return Verdict{Command: queue[i], Remedy: queue[i].remedy(), Changed: true}
 		case i == 0:
 			first = o
+		case len(o.stops) == 0 && o.refusal == "":
+			first.choices = append(first.choices, choice{queue[i].without("--dry-run"), "repeat " + listSome(o.repeats) + " too"})
 		}
 		for _, next := range append(o.instead, remediesOf(o.stops)...) {
 			if !slices.ContainsFunc(queue, func(tried command) bool { return slices.Equal(tried, next) }) {

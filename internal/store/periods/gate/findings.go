@@ -365,6 +365,10 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	})
 	if len(lacking) > 0 {
 		f.Text += "; so " + list(lacking) + " would run without an approval or an input that is now required"
+		i := slices.IndexFunc(added, func(step string) bool { return allBefore(lacking[0], defined)[step] })
+		if i >= 0 && c.Period.Kind != "" && c.Path == Retry { // this keeps the completed steps
+			f.Remedy = tree.Remedy{Action: tree.RemedyRerun, Tree: c.Tree, From: "key:" + added[i], Downstream: true}
+		}
 	}
 	return []tree.Finding{c.judge(f, Facts{LacksInput: len(lacking) > 0})}
 }

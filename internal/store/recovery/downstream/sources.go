@@ -132,8 +132,8 @@ func (p *planner) findFrom(ctx context.Context, r *run, root tree.ID) (_ []*step
 	if p.isWhole(root) {
 		return r.allSteps(), 0, nil
 	}
-	isFinished := r.hasPeriod() && r.state == period.Completed
-	if isNew := name != "" && r.definition.has(name) && !slices.ContainsFunc(r.byName[name], (*step).isRecorded); isNew && isFinished {
+	canGain := r.hasPeriod() && (r.state == period.Completed || r.state == period.Stalled)
+	if isNew := name != "" && r.definition.has(name) && !slices.ContainsFunc(r.byName[name], (*step).isRecorded); isNew && canGain {
 		r.gainsStep = true
 		r.arrange()
 	}
