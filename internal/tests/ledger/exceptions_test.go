@@ -89,10 +89,10 @@ func (s *scenario) mayBeStale(u unit, reason staleness) bool {
 	}
 }
 
-// mayHaveBeenRepeated excuses a step that runs on an old result of a once-only step, while the repeat of that step is undecided. If it has
-// happened, the input is not outdated. once.md: the skipped job "has that job's result while the history stores it".
-func (s *scenario) mayHaveBeenRepeated(input unit) bool {
-	return s.anyJob(func(j *job) bool { return j.unit == input && j.isUndecided() })
+// mayBeOutdatedInput excuses an input of which no plan can know that it stays outdated: its repeat is skipped by a false condition, or it is
+// once-only and its repeat is undecided. once.md: the skipped job "has that job's result while the history stores it".
+func (s *scenario) mayBeOutdatedInput(input unit) bool {
+	return s.isSwitchedOff(input) || s.anyJob(func(j *job) bool { return j.unit == input && j.isUndecided() })
 }
 
 // mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has

@@ -40,6 +40,7 @@ type step struct {
 	name, condition               string
 	otherName                     string // before or after a rename
 	after, needs                  []string
+	needsOfTicks                  []string // those of pipelines without dates
 	optional, rows, signal, twice bool
 	dropped                       bool
 	latest                        bool // its needs of other pipelines have that option
@@ -57,9 +58,14 @@ func (st *step) dependencies() []string {
 
 func (st *step) declaredNeeds() (needs []any) {
 	for _, need := range st.needs {
-		if st.latest && need != "previous" {
+		switch {
+		case need == "previous":
+			needs = append(needs, need)
+		case st.latest:
 			needs = append(needs, object{"step": need, "latest": true})
-		} else {
+		case slices.Contains(st.needsOfTicks, need): // otherwise the check refuses a need that passes over tonight's run
+			needs = append(needs, object{"step": need, "from": "0d"})
+		default:
 			needs = append(needs, need)
 		}
 	}
@@ -127,6 +133,10 @@ func (s *scenario) addStep(kind string, words []string) {
 		}),
 		optional: slices.Contains(words, "optional"), rows: slices.Contains(words, "rows"),
 		signal: slices.Contains(words, "signal"), twice: slices.Contains(words, "twice"),
+	})
+	s.step(kind).needsOfTicks = filter(s.step(kind).needs, func(need string) bool {
+		needed, _, _ := strings.Cut(need, ":")
+		return need != "previous" && s.pipeline(needed).calendar == ticks
 	})
 	s.allowInPendingRuns(p, name)
 	for _, later := range siblings("before") {

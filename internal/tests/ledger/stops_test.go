@@ -63,9 +63,10 @@ type inputsThen struct {
 	outdated map[unit]bool
 }
 
-// noteInputs returns the inputs of a step that the current command asks for, or nil if that may run it on outdated ones. So may a tick.
+// noteInputs returns the inputs of a step that the current command asks for, or nil if that may run it on outdated ones. So may a tick, and a run
+// with other params, which only may be the same work as another.
 func (s *scenario) noteInputs(u unit) *inputsThen {
-	if s.acting == nil || s.acting.allows("outdated_input") || s.step(u.kind()) == nil {
+	if s.acting == nil || s.acting.allows("outdated_input") || s.step(u.kind()) == nil || u.mode != usualMode {
 		return nil
 	}
 	then := &inputsThen{s.acting, map[unit]*execution{}, map[unit]bool{}}
@@ -99,7 +100,7 @@ func (s *scenario) checkInputs(e *execution, then *inputsThen) {
 	for _, input := range sortedUnits(e.reads) {
 		read, latest := e.reads[input], then.outputs[input]
 		switch {
-		case read == nil, latest == nil, s.mayHaveBeenRepeated(input):
+		case read == nil, latest == nil, s.mayBeOutdatedInput(input):
 		case read == latest && then.outdated[input] && len(s.stale(input)) > 0: // and nobody has accepted that since
 			s.fail(inputsAreCurrent, "%v runs %v, although %s", then.action, e, s.stale(input)[0].why)
 		case read.completedAt < latest.completedAt:
