@@ -53,7 +53,7 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 				tolerate_count = 7, tolerate_ratio = 0.5, progress = 0.25, group_key = 'g', limit_key = 'l', effect = 'e',
 				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true,
 				hold_below = true, closing_by = 'b', closing_why = 'w', tree_limit = 10, tree_level = 1, tree_parked = false,
-				waits_for = 'w', max_suspects = 1, skip_on_timeout = true, dedup_ms = 1, skipped_hash = 1,
+				waits_for = 'w', max_suspects = 1, skip_on_timeout = true, dedup_ms = 1, skipped_hash = 1, fanned_out_in_tx = true,
 				once_ms = 1, once_key = 'o', once_decided_at = now(), once_repeat_at = now()
 				WHERE id = $1`, id)
 			read := func(from string) (row map[string]any) {
@@ -64,7 +64,7 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 			live := read("jobs")
 			for column, v := range live {
 				switch column {
-				case "pending", "dead", "closing", "blocked_on": // zero and empty here
+				case "pending", "dead", "closing", "blocked_on", "dropped_key": // zero and empty here
 				default:
 					require.NotNil(t, v, "the test leaves %s empty", column)
 				}
@@ -74,6 +74,7 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 			gone := read(table)
 			live["circuit"], live["unparked_at"], live["tree_parked"], live["waits_for"], live["max_suspects"] = nil, nil, nil, nil, nil
 			delete(live, "dedup_ms")     // it applies only while the job has its key
+			delete(live, "dropped_key")  // only a retried job has one
 			delete(live, "skipped_hash") // it only counts attempts, which a retry resets
 			for column, v := range c.changed {
 				live[column] = v
