@@ -88,6 +88,7 @@ func TestAnExpiredResultOfAOnceOnlyStepStopsItsReaders(t *testing.T) {
 	for _, command := range []string{triggerPayday, insert} {
 		assert.Contains(t, d.runAndServe(command+" --allow absent_input"), "without the result of pay")
 		d.ran("book- load")
+		d.acceptOutdated()
 	}
 }
 

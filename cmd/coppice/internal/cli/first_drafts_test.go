@@ -45,7 +45,7 @@ func TestAStepFailsIfItsResultCanBeReadInTwoWays(t *testing.T) {
 	}
 	add("if", map[string]string{
 		"psql": "echo f", "word": "echo No", "switch": "echo off", "plain": "echo false", "one": "echo 1", "text": "echo false; echo done",
-		"count": "echo 0", "chatty": "echo checking; echo false",
+		"count": "echo 0", "chatty": "echo checking; echo false", "table": "echo bool; echo ' f'; echo '(1 row)'",
 	})
 	add("each", map[string]string{
 		"regions": `echo '["eu",null,"us"]'`, "objects": `echo '{"id":7}'`, "quoted": `echo '"rome"'`, "quotes": `echo '"rome"'; echo '"oslo"'`,
@@ -58,7 +58,7 @@ func TestAStepFailsIfItsResultCanBeReadInTwoWays(t *testing.T) {
 	keys := func(from string) string {
 		return d.column(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM {s}.` + from)
 	}
-	assert.Equal(t, "arrays chatty count large single", keys(`dead_jobs`))
+	assert.Equal(t, "arrays chatty count large single table", keys(`dead_jobs`))
 	assert.Equal(t, "plain_user psql_user switch_user word_user", keys(`history WHERE skipped`))
 	assert.Equal(t, "objects_user one_user quoted_user quotes_user regions_user text_user", keys(`history WHERE child_key ~ '_user' AND NOT skipped`))
 	assert.Contains(t, d.column(`SELECT error FROM {s}.dead_jobs WHERE child_key = 'count'`), "print only the word true or false")

@@ -50,11 +50,11 @@ func isTooLarge(result json.RawMessage) bool {
 }
 
 // mayMeanFalse reports whether a result that would count as true may be a way to say no. 0 is no rows as a count, but success as an exit
-// code. And false among other lines may be the answer, as in a table of psql, or a line of data.
+// code. And false after other lines may be the answer, as in a table of psql, or a line of data.
 func mayMeanFalse(result json.RawMessage) bool {
 	text := strings.ToLower(strings.TrimSpace(placeholder.Text(result)))
 	if lines := strings.Split(text, "\n"); len(lines) > 1 {
-		return slices.ContainsFunc(lines, func(line string) bool {
+		return slices.ContainsFunc(lines[1:], func(line string) bool {
 			return slices.Contains([]string{"false", "f", "no", "off"}, strings.TrimSpace(line))
 		})
 	}
