@@ -172,8 +172,8 @@ func (c Checker) planBackfill(ctx context.Context, words command) (o outcome, _ 
 		o.choices = []choice{{again, "repeat all its steps"}}
 		if len(done) > 0 {
 			o.choices[0].effect = "repeat " + listSome(done) + " too"
-			o.choices = append(o.choices, choice{again.with("--skip", strings.Join(done, ",")).allowing(tree.Allow{tree.FindingAbsentInput}),
-				"run the other steps without those results"})
+			skipping := again.with("--skip", strings.Join(done, ",")).allowing(tree.Allow{tree.FindingAbsentInput})
+			o.choices = append(o.choices, choice{skipping, "run the other steps without those results"})
 		}
 		o.choices = append(o.choices, giveUp(partlyDone[0]))
 	}

@@ -41,7 +41,7 @@ type Facts struct {
 }
 
 // stops says when a finding stops. Any other code is a note. So is a finding about a step that would only wait, which nobody judges.
-var stops = map[tree.FindingCode]func(Path, Request, Facts) bool{
+var stops = map[tree.FindingCode]func(Path, Request, Facts) bool{ //nolint:gochecknoglobals // it is never modified
 	tree.FindingDecided: func(_ Path, r Request, f Facts) bool {
 		isMeant := (f.OnlyCancelled && r.NamesRun) || (f.ByHand && r.RepeatOnceOnly)
 		return !isMeant
