@@ -162,7 +162,7 @@ func (u upgrade) wakeFrozenWorker() {
 	require.NoError(t, worker.Process.Signal(syscall.SIGCONT))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		logged, _ := os.ReadFile(log.Name())
-		assert.Contains(c, string(logged), "register worker")
+		assert.Regexp(c, "register worker|upgrade the program", string(logged)) // whether its heartbeat or its claim comes first
 	}, time.Minute, 20*time.Millisecond)
 	require.NoError(t, worker.Process.Signal(syscall.SIGTERM))
 	_ = worker.Wait() // it may report an outcome that it could not write

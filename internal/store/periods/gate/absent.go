@@ -28,6 +28,12 @@ func (c *runCase) absentInputs() (found []tree.Finding) {
 	report("expired", Facts{}, c.hasExpired)
 	report("its condition has expired", Facts{}, c.losesCondition)
 	for _, s := range c.running() {
+		// A step further down a branch has the branch's condition, although it does not name it.
+		lost := pgdb.Without(c.schedule.conditions[s.Name], func(name string) bool { return !c.hasExpired(name) })
+		if len(lost) > 0 && !slices.ContainsFunc(s.Inputs, func(input string) bool { return c.hasExpired(input) || c.losesCondition(input) }) {
+			found = append(found, c.judge(c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
+				"%s would be skipped, because the result of its condition %s has expired", c.name(s.Name), list(lost)), Facts{}))
+		}
 		if needed := c.expiredNeeds[s.Name]; len(needed) > 0 {
 			f := c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
 				"%s would wait until you repeat or waive what it needs, whose record has expired: %s", c.name(s.Name), list(pgdb.Column(needed, tree.StepRef.String)))
