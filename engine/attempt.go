@@ -38,7 +38,8 @@ type jobAttempt struct {
 	started  time.Time       // zero if no hook observes the outcome
 	ctx      context.Context //nolint:containedctx // the handler's, whose values the hooks of a fan-out get
 
-	batch *batchMember // nil: not that of a batch handler
+	batch     *batchMember // nil: not that of a batch handler
+	readsPage bool         // it calls the page function of a paged job
 
 	gate        *startGate // nil: its handler has no gate, or the job has several attempts
 	interrupted bool       // the worker stopped it after the gate, which uses the attempt

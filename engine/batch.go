@@ -74,13 +74,13 @@ func WorkBatch[A tree.Args, R any](
 		return nil
 	}}
 	options = append(slices.Clip(options), func(o *handlerOptions) { o.batch = batch })
-	return add(reg, &reg.work, options, func(ctx context.Context, job *Job[A], _ *Children) (any, error) {
+	return add(reg, options, func(ctx context.Context, job *Job[A], _ *Children) (any, error) {
 		key := ""
 		if keyOf, ok := job.attempt.handler.options.batchKey.(func(*Job[A]) string); ok {
 			key = keyOf(job)
 		}
 		return job.attempt.batch.join(ctx, job, key)
-	})
+	}, &reg.work)
 }
 
 // MustWorkBatch is like [WorkBatch] but panics on an error.

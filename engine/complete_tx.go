@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"database/sql"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 
@@ -47,6 +48,9 @@ func CompleteSQLTx[R any](ctx context.Context, tx *sql.Tx, result R) error {
 func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 	return endInTx(ctx, tx, "CompleteTx", "complete", func(j *JobInfo) (*txEnd, error) {
 		r, a := j.runner, j.attempt
+		if a.readsPage {
+			return nil, Fatal(errors.New("a page function cannot complete its job, whose finalizer would not run; call CompleteTx there"))
+		}
 		outcome := failure.OutcomeOf(a.claim, settle.Completed)
 		outcome.Keep = a.keepsHistory()
 		raw, err := j.encode(result)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/holding"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -48,6 +49,8 @@ type controlError struct {
 	err    error
 	nodes  []*tree.Node // actFanOut; delay is then how long the job stays open
 	open   bool         // actFanOut: the job stays open
+
+	position *jobsql.PagePosition // actFanOut of a page: what follows it
 
 	circuit  string        // actPostpone: the name of the open circuit
 	minDelay time.Duration // actPostpone: the time until it may close

@@ -54,7 +54,7 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true,
 				hold_below = true, closing_by = 'b', closing_why = 'w', tree_limit = 10, tree_level = 1, tree_parked = false,
 				waits_for = 'w', max_suspects = 1, skip_on_timeout = true, dedup_ms = 1, skipped_hash = 1, fanned_out_in_tx = true,
-				once_ms = 1, once_key = 'o', once_decided_at = now(), once_repeat_at = now()
+				more_pages = true, page_ratio = 0.5, once_ms = 1, once_key = 'o', once_decided_at = now(), once_repeat_at = now()
 				WHERE id = $1`, id)
 			read := func(from string) (row map[string]any) {
 				text := one[string](k, `SELECT row_to_json(j)::text FROM coppice.`+from+` j WHERE id = $1`, id)

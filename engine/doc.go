@@ -100,7 +100,8 @@
 // Add is for children that are known at the insert. For others, choose by who finds them:
 //
 //   - The job's handler: return [FanOut]. This is the usual way.
-//   - The job's handler, while it changes your rows, as when it marks a page of them as queued: call [FanOutTx] in that transaction.
+//   - The job's handler, while it changes your rows, as when it marks them as queued: call [FanOutTx] in that transaction.
+//   - The job itself, a page at a time, from a large table or a paged API: register it with [Paged].
 //   - A producer with more children than fit in memory: call [Client.Stream].
 //   - Other jobs or processes, over time: insert the job with [tree.Open], or return [FanOutOpen]. It then accepts
 //     [Inserter.AddChildren] and [Client.AddStream] until [Inserter.Seal].

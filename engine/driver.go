@@ -23,6 +23,12 @@ func (d driver) Kinds() (work, finalize []string) {
 	return assigned.workKinds, assigned.finalizeKinds
 }
 
+// IsPaged implements [bridge.Worker].
+func (d driver) IsPaged(kind string) bool {
+	h := d.w.env.assigned.Load().handlers.work[kind]
+	return h != nil && h.options.paged
+}
+
 // FormerNames implements [bridge.Worker].
 func (d driver) FormerNames() map[string][]string {
 	return d.w.env.assigned.Load().handlers.formerNames()

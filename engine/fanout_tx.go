@@ -18,8 +18,8 @@ import (
 )
 
 // FanOutTx gives the handler's job children in tx, so that they and the transaction's other writes exist together or not at
-// all. Use it to page through your own rows: mark a page as queued, and add a child for each row. With [FanOut], a crash after
-// your commit would leave marked rows without jobs.
+// all. Use it if you write rows of your own for the children, such as a mark on each order that has a job. With [FanOut], a crash after
+// your commit would leave marked rows without jobs. To walk a table without writing to it, use [Paged].
 //
 // The commit has the effect of FanOut, whose rules for rounds apply: the job waits for its children, and then its
 // [Finalize] handler runs. The commit also wakes the workers. But a child with the tree.Key of an earlier one is invalid, since
@@ -59,6 +59,9 @@ func fanOutTx(ctx context.Context, tx pgdb.Tx, children []*tree.Node) error {
 	return endInTx(ctx, tx, "FanOutTx", "fan out from", func(j *JobInfo) (*txEnd, error) {
 		if err := j.undecrypted.err(); err != nil { // the children could be based on incomplete input
 			return nil, err
+		}
+		if j.isPaged() {
+			return nil, &badFanOutError{Err: errPagedFanOut}
 		}
 		plan, err := tree.NewFanOut(children...)
 		if err != nil {

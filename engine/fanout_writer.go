@@ -52,7 +52,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		a.err = &badFanOutError{Err: w.client.db.Cipher().RedactPlanError(err)}
 		return false
 	}
-	progress, err := a.fanOutProgress()
+	progress, err := a.fanOutProgress(c)
 	if err != nil {
 		a.err = err
 		return false
@@ -63,6 +63,9 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		return false
 	}
 	r := enqueue.FanOutRequest{Fence: a.claim.Fence, Plan: plan, Progress: progress}
+	if c.position != nil {
+		r.Page = &enqueue.Page{Last: c.position.Last}
+	}
 	w.start(r, len(a.claim.Args), func() {
 		a.expectLog(w.ctx)
 		w.write(a, r, call)
@@ -87,7 +90,11 @@ func (a *jobAttempt) planFanOut(c *controlError) (*tree.Plan, error) {
 	case c.open:
 		return tree.NewOpenFanOut(c.delay, c.nodes...)
 	}
-	return tree.NewFanOut(c.nodes...)
+	plan, err := tree.NewFanOut(c.nodes...)
+	if err == nil && c.position != nil {
+		err = checkPage(plan)
+	}
+	return plan, err
 }
 
 // wait returns when no fan-out is in the background. No handler may be running.

@@ -21,6 +21,7 @@ type handlerOptions struct {
 	guard   any // the function passed to Guard; nil: none
 
 	inheritsValues bool
+	paged          bool // set by Paged
 
 	circuit    *CircuitConfig // nil: none
 	circuitKey any            // the function passed to CircuitKey; nil: none

@@ -33,6 +33,9 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 	if err != nil {
 		return err
 	}
+	if raw != nil && j.isPaged() {
+		return errPagedCheckpoint
+	}
 	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
 	err = j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (held bool, err error) {
 		return j.runner.store.SaveProgress(ctx, j.runner.ID(), j.fence, float64(float32(fraction)), raw)
@@ -68,8 +71,11 @@ func (j *JobInfo) encodeCheckpoint(checkpoint any) ([]byte, error) {
 }
 
 // fanOutProgress returns the progress that came with the attempt's fan-out, or nil.
-func (a *jobAttempt) fanOutProgress() (progress *enqueue.Progress, err error) {
-	if p := find[bridge.ProgressError](a.err); p != nil {
+func (a *jobAttempt) fanOutProgress(c *controlError) (progress *enqueue.Progress, err error) {
+	if c.position != nil {
+		progress = new(enqueue.Progress)
+		progress.Checkpoint, err = a.info.encodeCheckpoint(c.position)
+	} else if p := find[bridge.ProgressError](a.err); p != nil {
 		progress = &enqueue.Progress{Fraction: p.Fraction}
 		progress.Checkpoint, err = a.info.encodeCheckpoint(p.Checkpoint)
 	}
@@ -79,7 +85,7 @@ func (a *jobAttempt) fanOutProgress() (progress *enqueue.Progress, err error) {
 // Checkpoint decodes the last checkpoint that an earlier attempt recorded with [JobInfo.SetProgress], and reports
 // whether there was one. It does not see checkpoints recorded by the current attempt.
 func (j *JobInfo) Checkpoint(into any) (bool, error) {
-	if j == nil || len(j.checkpoint) == 0 {
+	if j == nil || len(j.checkpoint) == 0 || j.isPaged() {
 		return false, nil
 	}
 	if err := j.decodePayload(payload.Checkpoint(j.Kind), j.checkpoint, into); err != nil {

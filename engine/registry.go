@@ -66,7 +66,7 @@ func Work[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Jo
 	if reg == nil || f == nil {
 		return errNilRegistration
 	}
-	return add(reg, &reg.work, options, func(ctx context.Context, job *Job[A], _ *Children) (R, error) { return f(ctx, job) })
+	return add(reg, options, func(ctx context.Context, job *Job[A], _ *Children) (R, error) { return f(ctx, job) }, &reg.work)
 }
 
 // Finalize registers the handler for jobs of A's kind that have children. It runs after all children have settled. The
@@ -77,7 +77,7 @@ func Finalize[A tree.Args, R any](
 	if reg == nil || f == nil {
 		return errNilRegistration
 	}
-	return add(reg, &reg.finalize, options, f)
+	return add(reg, options, f, &reg.finalize)
 }
 
 // MustWork is like [Work] but panics on an error.
@@ -96,9 +96,9 @@ func MustFinalize[A tree.Args, R any](
 	}
 }
 
-// add registers f under the kind of A and its aliases in one of the registry's maps.
-func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options []HandlerOption,
-	f func(context.Context, *Job[A], *Children) (R, error),
+// add registers f under the kind of A and its aliases in one or both of the registry's maps.
+func add[A tree.Args, R any](
+	reg *Registry, options []HandlerOption, f func(context.Context, *Job[A], *Children) (R, error), into ...*map[string]*handler,
 ) error {
 	kind, err := kindOf[A]()
 	if err != nil {
@@ -126,25 +126,30 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 		errs = append(errs, err)
 	}
 	which := "Work"
-	if into == &reg.finalize {
+	if h.options.paged {
+		which = "Paged"
+	} else if into[0] == &reg.finalize {
 		which = "Finalize"
 	}
 	reg.mu.Lock()
 	defer reg.mu.Unlock()
 	names := append([]string{kind}, h.options.aliases...)
 	for i, name := range names {
-		if _, taken := (*into)[name]; taken || name == tree.GroupKind || slices.Contains(names[:i], name) {
+		taken := slices.ContainsFunc(into, func(handlers *map[string]*handler) bool { return (*handlers)[name] != nil })
+		if taken || name == tree.GroupKind || slices.Contains(names[:i], name) {
 			errs = append(errs, fmt.Errorf("%w: %q", ErrRegistered, name))
 		}
 	}
 	if len(errs) > 0 {
 		return fmt.Errorf("coppice: register the %s handler of %q (%v): %w", which, kind, reflect.TypeFor[A](), errors.Join(errs...))
 	}
-	if *into == nil {
-		*into = map[string]*handler{}
-	}
-	for _, name := range names {
-		(*into)[name] = h
+	for _, handlers := range into {
+		if *handlers == nil {
+			*handlers = map[string]*handler{}
+		}
+		for _, name := range names {
+			(*handlers)[name] = h
+		}
 	}
 	return nil
 }

@@ -30,11 +30,13 @@ type ChildRow struct {
 	Round       int             `db:"round"`     // above zero: it has, or had, children of its own
 	Attempt     int             `db:"attempt"`
 	MaxAttempts int             `db:"max_attempts"`
-	Reason      tree.Reason     `db:"reason"`   // of a dead letter
-	After       KeyList         `db:"after"`    // its dependencies
-	Blocked     bool            `db:"blocked"`  // as in [JobRow]
-	Skipped     bool            `db:"skipped"`  // as in [JobRow]
-	Optional    bool            `db:"optional"` // it is a step of a pipeline file whose run goes on if it dies
+	Reason      tree.Reason     `db:"reason"`     // of a dead letter
+	After       KeyList         `db:"after"`      // its dependencies
+	Blocked     bool            `db:"blocked"`    // as in [JobRow]
+	Skipped     bool            `db:"skipped"`    // as in [JobRow]
+	Optional    bool            `db:"optional"`   // it is a step of a pipeline file whose run goes on if it dies
+	Paged       bool            `db:"paged"`      // as in [JobRow]
+	MorePages   bool            `db:"more_pages"` // as in [JobRow]
 	storetype.Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
@@ -57,8 +59,9 @@ func (l KeyList) Keys() (keys []string) {
 const (
 	// childColumns are the columns of a ChildRow that the three job tables share. They also apply to rows of storedChildColumns.
 	childColumns = plainChildColumns + `, ` + jobsql.ShownRound + ` AS round, ` + jobsql.Blocked + ` AS blocked,
-	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + reserved.After + `' ELSE '' END AS after, ` + jobsql.IsOptional + ` AS optional`
-	storedChildColumns = plainChildColumns + `, round, blocked_on, meta`
+	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + reserved.After + `' ELSE '' END AS after, ` + jobsql.IsOptional + ` AS optional,
+	more_pages IS NOT NULL AS paged, more_pages IS TRUE AS more_pages`
+	storedChildColumns = plainChildColumns + `, round, blocked_on, meta, more_pages`
 )
 
 const plainChildColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_key, held, coalesce(closing, '') AS closing,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -104,7 +105,7 @@ type TreeTotals struct {
 	Completed int64
 	Cancelled int64
 	Dead      int64 // in the dead-letter queue
-	More      bool  // the tree is too large to count in full, so these are lower bounds
+	More      bool  // the tree is too large to count in full, or has pages to come, so these are lower bounds
 }
 
 // pageCountCap is how many rows of each table one page of trees counts, in equal shares.
@@ -130,6 +131,7 @@ var totalsSQL = sync.OnceValue(func() string {
 		sum(n) FILTER (WHERE state = 'completed')::bigint, sum(n) FILTER (WHERE state = 'cancelled')::bigint,
 		sum(n) FILTER (WHERE state = 'dead')::bigint,
 		greatest(max(n) FILTER (WHERE place <> ''), sum(n) FILTER (WHERE place = 'history')) >= $2::bigint
+			OR ` + jobsql.HasMorePages("u.root") + `
 	FROM counted
 ) t`
 })

@@ -35,6 +35,7 @@ type Attempt struct {
 	Inserted   Jobs            // other jobs that it inserted, likewise; a transaction may have rolled them back
 	Progress   []float64       // each value that it recorded, to about seven digits
 	Checkpoint json.RawMessage // what the next attempt would get; nil: none
+	Cursor     json.RawMessage // of the next page, after a page of a paged job; nil: that was the last
 	Steps      []Step          // the once-only effects that it began, in order
 }
 
@@ -103,7 +104,7 @@ func Result[T any](t testing.TB, of Ended) T {
 	return Decode[T](t, raw)
 }
 
-// Decode decodes args, a checkpoint or a step's result. It stops the test if there is none, or it is not a T.
+// Decode decodes args, a checkpoint, a cursor or a step's result. It stops the test if there is none, or it is not a T.
 func Decode[T any](t testing.TB, raw json.RawMessage) (value T) {
 	t.Helper()
 	if len(raw) == 0 {

@@ -38,6 +38,8 @@ type Input struct {
 	Age time.Duration
 	// Checkpoint is what an earlier attempt recorded. Nil means none.
 	Checkpoint any
+	// Cursor is what the page function of a paged job gets. Nil means the first page or, with Children or a Round, the finalizer.
+	Cursor any
 	// Steps are the results of the once-only effects that earlier attempts did, by name.
 	Steps map[string]any
 	// Interrupt, if not nil, is the cause with which the handler's context has ended, such as engine.ErrShutdown.
@@ -101,6 +103,7 @@ func Call(t testing.TB, reg *engine.Registry, job *tree.Node, in Input) *Attempt
 	check(t, err, operation)
 	defer r.worker.Close()
 	check(t, findHandler(r, claimed), operation)
+	check(t, in.position(claimed, r.worker.IsPaged(claimed.Kind)), operation)
 
 	r.timeout = cmp.Or(in.Timeout, r.timeout)
 	r.write = func(context.Context, []settle.Outcome) (*settle.Result, error) { return &settle.Result{}, nil }
@@ -194,6 +197,25 @@ func (in *Input) claim(s *tree.Spec) (c *claim.Claim, err error) {
 			"or tree.Tolerate, as in production", c.Dead, len(in.Children))
 	}
 	return c, nil
+}
+
+// position gives the claim of a paged job its checkpoint.
+func (in *Input) position(c *claim.Claim, isPaged bool) (err error) {
+	switch {
+	case !isPaged && in.Cursor != nil:
+		return errors.New("it is not a paged job, so it has no use for Input.Cursor")
+	case isPaged && in.Checkpoint != nil:
+		return errors.New("it is a paged job; set Input.Cursor instead of Input.Checkpoint")
+	case !isPaged, in.Cursor == nil && c.Round == 0:
+		return nil
+	}
+	at := jobsql.PagePosition{Last: in.Cursor == nil}
+	if at.Cursor, err = encode(in.Cursor); err != nil {
+		return fmt.Errorf("encode Input.Cursor: %w", err)
+	}
+	c.Round = max(c.Round, 1)
+	c.Checkpoint, err = encode(at)
+	return err
 }
 
 // encode returns a value as JSON, or nil for null.

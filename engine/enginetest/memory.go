@@ -157,7 +157,7 @@ func (m *memoryStore) FanOut(_ context.Context, _ tree.WorkerID, r enqueue.FanOu
 		case plan.Specs[i].Parent >= 0:
 		case existing == nil:
 			out.Made++
-		case existing.Err == nil:
+		case existing.Err == nil, r.Page != nil:
 			out.Found++
 		default:
 			dead = cmp.Or(dead, &storetype.DeadChildError{Key: existing.Key, ID: existing.id})
@@ -167,7 +167,7 @@ func (m *memoryStore) FanOut(_ context.Context, _ tree.WorkerID, r enqueue.FanOu
 	switch {
 	case dead != nil:
 		return nil, dead
-	case m.mustGrow && out.Made == 0 && plan.SealBy == 0:
+	case m.mustGrow && r.Page == nil && out.Made == 0 && plan.SealBy == 0:
 		return nil, enqueue.ErrNoNewChild
 	}
 	return &out, nil

@@ -160,6 +160,7 @@ type row struct {
 	TreeLimit     int               `json:"tree_limit"`
 	Tolerate      int               `json:"tolerate_count"`
 	TolerateRatio float64           `json:"tolerate_ratio"`
+	PageRatio     float64           `json:"page_ratio"`
 	SkipOnTimeout bool              `json:"skip_on_timeout"`
 }
 
@@ -191,7 +192,7 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		Kind: r.Kind, Args: j.Args, Finalizes: r.Round > 0, Queue: r.Queue, Priority: r.Priority, Delay: afterInsert(r.RunAt), DueAt: r.RunAt,
 		MaxAttempts: r.MaxAttempts, Timeout: max(millis(r.Timeout), tree.NoTimeout), MaxAge: millis(r.MaxAge),
 		DedupKey: cmp.Or(r.DedupKey, r.DroppedKey), ChildKey: r.ChildKey, Tags: r.Tags, Meta: r.Meta, OnDead: r.OnDead,
-		Tolerate: r.Tolerate, TolerateRatio: r.TolerateRatio, OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
+		Tolerate: r.Tolerate, TolerateRatio: cmp.Or(r.PageRatio, r.TolerateRatio), OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
 		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy), SkipOnTimeout: r.SkipOnTimeout, DedupFor: millis(r.DedupFor),
 	}
 	if r.Kind == tree.SignalKind && j.Options.SealBy == 0 {

@@ -275,7 +275,16 @@ func (r *runner) FanOutBatch(_ context.Context, _ tree.WorkerID, requests []enqu
 // FanOut implements [bridge.Store].
 func (r *runner) FanOut(ctx context.Context, w tree.WorkerID, request enqueue.FanOutRequest) (*enqueue.FanOutResult, error) {
 	got, err := r.Store.FanOut(ctx, w, request)
-	if p := request.Progress; p != nil && err == nil && !got.Lost && !got.Stopped {
+	switch p := request.Progress; {
+	case p == nil, err != nil, got.Lost, got.Stopped:
+	case request.Page != nil:
+		r.record(request.Fence, func(a *Attempt) {
+			var at jobsql.PagePosition
+			a.Checkpoint = plaintext(r.cipher, payload.Checkpoint(a.Kind), p.Checkpoint)
+			_ = json.Unmarshal(a.Checkpoint, &at) // the worker has just encoded it
+			a.Cursor = at.Cursor
+		})
+	default:
 		r.recordProgress(request.Fence, p.Fraction, p.Checkpoint)
 	}
 	return got, err

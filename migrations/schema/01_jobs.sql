@@ -168,6 +168,10 @@ CREATE TABLE coppice.jobs (
   skip_on_timeout boolean,
   -- True if it has added children in its handler's transaction, which may have marked their rows as queued. It would not add them again.
   fanned_out_in_tx boolean,
+  -- Set if it is a paged job that has read a page: whether another follows. Each round is a page, and the checkpoint has the next cursor.
+  more_pages boolean,
+  -- The tolerate_ratio that a paged job was inserted with. Each page sets that column to what allows this share of the page to die.
+  page_ratio real,
   -- How long kept_keys remembers dedup_key or dropped_key after the job has completed. NULL: not at all.
   dedup_ms bigint,
   -- If its last fan-out skipped all its children as duplicates: a hash of their keys, which detects a handler that repeats that fan-out forever.
@@ -252,6 +256,10 @@ CREATE INDEX jobs_stalled ON coppice.jobs (root_id, stalled_at)
 -- What is being cancelled or stopped, by tree.
 CREATE INDEX jobs_closing ON coppice.jobs (root_id, id)
   WHERE closing IS NOT NULL;
+
+-- The trees whose size is not known yet.
+CREATE INDEX jobs_paging ON coppice.jobs (root_id)
+  WHERE more_pages;
 
 -- The next deadline.
 CREATE INDEX jobs_deadline ON coppice.jobs (deadline_at)

@@ -61,6 +61,9 @@ type JobRow struct {
 	TolerateRatio float32         `db:"tolerate_ratio"` // share of the children that may be dead
 	MaxRunning    int             `db:"max_running"`    // of a root: how many jobs of its tree may run at once; zero: no limit
 
+	Paged     bool `db:"paged"`      // it is a paged job, and has read as many pages as it has rounds
+	MorePages bool `db:"more_pages"` // it has not read its last page
+
 	SkipOnTimeout bool `db:"skip_on_timeout"` // of a signal step: at SealBy it is skipped, not dead-lettered
 
 	After   []string `db:"after"`   // the keys of its dependencies

@@ -16,6 +16,8 @@ import (
 type Worker interface {
 	// Kinds returns the kinds that have a Work handler and those that have a Finalize handler, sorted.
 	Kinds() (work, finalize []string)
+	// IsPaged reports whether a kind is that of a paged job.
+	IsPaged(kind string) bool
 	// FormerNames returns every kind with its aliases, if any.
 	FormerNames() map[string][]string
 	// IsHandlerContext reports whether ctx derives from that of one of the worker's handlers. It may be called on any worker, at any time.

@@ -59,6 +59,7 @@ type Job struct {
 	MaxRunning     int             `json:"max_running,omitempty"` // of a root: the limit of its tree
 	OnDead         tree.DeadPolicy `json:"on_dead"`
 	Children       Counters        `json:"children"`
+	Pages          *Pages          `json:"pages,omitempty"` // if it is a paged job
 	Key            string          `json:"key,omitempty"`
 	DedupKey       string          `json:"dedup_key,omitempty"`
 	DroppedKey     string          `json:"dropped_key,omitempty"`
@@ -153,7 +154,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []storetype.AttemptError)
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
 		Error: j.Error, Headline: headline.Of(j.Error), Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
-		Share: j.Share, Subject: j.Subject, Origin: j.Origin, Impact: j.Impact,
+		Share: j.Share, Subject: j.Subject, Origin: j.Origin, Impact: j.Impact, Pages: PagesOf(j),
 	}
 	if j.Timeout == tree.NoTimeout {
 		out.TimeoutSeconds = -1

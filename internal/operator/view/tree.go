@@ -73,6 +73,7 @@ type Child struct {
 	LastError   string          `json:"last_error,omitempty"`
 	Headline    string          `json:"headline,omitempty"` // the part of the error that says what went wrong
 	Counters    *Counters       `json:"counters,omitempty"` // of its children, if it has or had any
+	Pages       *Pages          `json:"pages,omitempty"`    // if it is a paged job
 
 	After    []string `json:"after,omitempty"`    // the keys of its dependencies
 	Blocked  bool     `json:"blocked,omitempty"`  // it waits for its or an ancestor's dependencies, or did when it ended
@@ -99,7 +100,7 @@ func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
 		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError, Headline: c.Headline(),
-		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped, Optional: c.Optional,
+		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped, Optional: c.Optional, Pages: newPages(c.Paged, c.MorePages, c.Round, c.Counters),
 	}
 	if c.State.Live() {
 		out.Closing = c.Closing

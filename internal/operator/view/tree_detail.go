@@ -25,6 +25,8 @@ type TreeDetail struct {
 	Orphans []browse.Orphans     `json:"orphans,omitempty"` // dead letters below jobs that are gone
 	// Incomplete means that the tree has completed without some of its jobs, at any depth.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// MorePages means that a paged job will add to the tree, so that States has no total.
+	MorePages bool `json:"more_pages,omitempty"`
 	// MaxRunning is how many jobs of the tree may run at once, if it has a limit.
 	MaxRunning int `json:"max_running,omitempty"`
 	// BlockingPath leads from Job to a dead letter that blocks it. Only [TreeDetail.Summarize] sets it.
@@ -125,7 +127,7 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 		slices.SortStableFunc(next, func(a, b *Branch) int { return cmp.Compare(a.rank(), b.rank()) })
 		level = next
 	}
-	return t, nil
+	return t, t.addPages(ctx, st)
 }
 
 func asChild(j *store.JobRow) store.NotableChild {
@@ -134,7 +136,7 @@ func asChild(j *store.JobRow) store.NotableChild {
 		ChildRow: store.ChildRow{
 			Place: j.Place, ID: j.ID, Kind: j.Kind, State: j.State, Queue: j.Queue, ChildKey: j.ChildKey, Held: j.Held, Closing: j.Closing,
 			Round: j.Round, Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Reason: j.Reason, Counters: j.Counters, LastError: j.Error,
-			After: store.KeyList(after), Blocked: j.Blocked, Skipped: j.Skipped,
+			After: store.KeyList(after), Blocked: j.Blocked, Skipped: j.Skipped, Paged: j.Paged, MorePages: j.MorePages,
 		},
 		Stalled: j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "",
 	}

@@ -1,3 +1,3 @@
-// Package paging tests a mail service that pages through its own rows with engine.FanOutTx. The service runs in real processes,
-// which are killed again and again. The test plays the mail provider, so it has a ledger that does not depend on Coppice.
+// Package paging tests a service that walks many rows: in a paged job, and with marks of its own and engine.FanOutTx. The service runs in real
+// processes, which are killed again and again. For the marks, the test plays the mail provider, so it has a ledger that does not depend on Coppice.
 package paging

@@ -50,7 +50,7 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 	// The outage reaches each campaign in its fourth page, of which 40 mails die.
 	p := newProvider(t)
 	p.begin(func(row int) bool { return row <= 3_600 })
-	supervise(t, db.URL, p)
+	supervise(t, db.URL, p.url)
 	require.Eventually(t, func() bool { return count(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting'`) == 0 }, timeout, 50*time.Millisecond)
 	require.Equal(t, 400, count(`SELECT count(*) FROM coppice.dead_jobs`))
 

@@ -60,6 +60,7 @@ func runService(url string) error {
 	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[mail]) error {
 		return call(atMail, job.Args.Row, job.ID)
 	}))
+	registerInvoices(handlers)
 	svc, err := service.New(service.Config{URL: url, Handlers: handlers, Worker: engine.WorkerConfig{
 		Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: slots}},
 		Backoff: &tree.Backoff{Base: time.Millisecond, Cap: time.Millisecond},
@@ -70,7 +71,7 @@ func runService(url string) error {
 	return svc.Run(context.Background())
 }
 
-// nextPage is the handler of the guide to trees. The children have no keys, so only the transaction prevents a second job for a row.
+// nextPage marks a page of rows as queued. The children have no keys, so only the transaction prevents a second job for a row.
 func nextPage(ctx context.Context, job *engine.Job[campaign]) error {
 	reach := func(p point) error { return call(p, 0, job.ID) }
 	err := pgx.BeginFunc(ctx, job.Client().Store().Pool(), func(tx pgx.Tx) error {
@@ -102,7 +103,7 @@ func call(at point, row int, job tree.ID) error {
 }
 
 // supervise keeps two processes of the service running until the test ends.
-func supervise(t *testing.T, database string, p *provider) {
+func supervise(t *testing.T, database, provider string) {
 	t.Helper()
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -110,7 +111,7 @@ func supervise(t *testing.T, database string, p *provider) {
 		running.Go(func() {
 			for {
 				cmd := exec.CommandContext(t.Context(), os.Args[0])
-				cmd.Env = append(os.Environ(), databaseEnv+"="+database, providerEnv+"="+p.url)
+				cmd.Env = append(os.Environ(), databaseEnv+"="+database, providerEnv+"="+provider)
 				out, err := cmd.CombinedOutput()
 				assert.NotContains(t, string(out), "DATA RACE")
 				if t.Context().Err() != nil || !assert.EqualError(t, err, "signal: killed", "%s", out) {

@@ -14,7 +14,8 @@ const JobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, start
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, fanned_out_in_tx, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args`
+	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, fanned_out_in_tx, more_pages, page_ratio,
+	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args`
 
 // EndedColumns are the values of JobColumns that a job takes to the history.
 var EndedColumns = strings.NewReplacer(" meta,", "\n\t"+EndedMeta+",", " effect,", " "+NamedEffects+",").Replace(JobColumns)

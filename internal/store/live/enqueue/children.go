@@ -73,7 +73,7 @@ func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insert
 				c.in.existing = map[int]tree.ID{}
 			}
 			c.in.existing[c.index] = tree.ID(id)
-			if isDead {
+			if isDead && !c.in.omitsDead {
 				dead[c.in] = append(dead[c.in], c.index)
 			}
 		}))

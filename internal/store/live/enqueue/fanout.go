@@ -25,11 +25,12 @@ type FanOutRequest struct {
 	Plan  *tree.Plan   // its children
 	// Progress is recorded with the fan-out, which saves a transaction and a version of the parent's row. It may be nil.
 	Progress *Progress
+	Page     *Page // nil: the job is not paged
 }
 
 // Progress is the progress of a job that fans out.
 type Progress struct {
-	Fraction   float32 // 0 to 1
+	Fraction   float32 // 0 to 1; a page has none
 	Checkpoint []byte  // JSON, as it is stored; nil keeps the previous one
 }
 
@@ -43,7 +44,8 @@ func (r FanOutRequest) IsSmall() bool {
 
 // parent returns the request's job, for a new try.
 func (r FanOutRequest) parent() *parentJob {
-	return &parentJob{fence: r.Fence, progress: r.Progress, insertion: &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}}}
+	children := &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}, omitsDead: r.Page != nil}
+	return &parentJob{fence: r.Fence, progress: r.Progress, page: r.Page, insertion: children}
 }
 
 // FanOutResult is the result of [FanOut].
@@ -179,6 +181,9 @@ func writeFanOuts(
 		return none, nil
 	}
 	if err := suspendParents(ctx, db, tx, written); err != nil {
+		return none, err
+	}
+	if err := recordPages(ctx, db, tx, written); err != nil {
 		return none, err
 	}
 	early, err := finishChildren(ctx, db, tx, expecting, insertions(parents, (*parentJob).accepted)...)

@@ -16,6 +16,7 @@ import (
 type parentJob struct {
 	fence    jobsql.Fence
 	progress *Progress // nil: unchanged
+	page     *Page     // nil: the job is not paged
 	*insertion
 
 	inCallersTx bool
@@ -37,8 +38,11 @@ func (p *parentJob) accepted() bool { return p.locked && !p.stopped && !p.refuse
 func (p *parentJob) isFinalizer() bool { return p.link.round > 1 }
 
 // noProgress reports whether a finalizer would run again with nothing new. Children that are all duplicates are progress unless
-// the previous round had the same ones, because a job may page through work that is already done.
+// the previous round had the same ones, because a job may page through work that is already done. A page always has a new cursor.
 func (p *parentJob) noProgress() bool {
+	if p.page != nil {
+		return false
+	}
 	return p.made.Roots == 0 && p.isFinalizer() && p.plan.SealBy == 0 && (p.plan.Roots == 0 || p.skippedHash() == p.skippedBefore)
 }
 
@@ -57,7 +61,7 @@ func (p *parentJob) skippedHash() (sum int64) {
 }
 
 func (p *parentJob) newFraction() *float32 {
-	if p.progress == nil {
+	if p.progress == nil || p.page != nil {
 		return nil
 	}
 	return &p.progress.Fraction
@@ -119,7 +123,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 		&r.skippedBefore, &link.inherited, &link.treeLimit, &link.level, &link.requires.all, &link.requires.steps,
 	}, func() {
 		p, id := parents[n-1], ids[n-1]
-		r.inCallersTx = p.inCallersTx
+		r.inCallersTx, r.page = p.inCallersTx, p.page
 		r.fence, r.progress, r.insertion, r.locked, link.parent = p.fence, p.progress, p.insertion, !seen[id], id
 		*p, *p.link, seen[id] = r, link, true
 	}))

@@ -10,11 +10,12 @@ import (
 
 // insertion is a plan during one try of a transaction. A batch of them shares its statements.
 type insertion struct {
-	plan     *tree.Plan
-	link     *parentLink
-	existing map[int]tree.ID // children that omitExisting has removed from plan, by their former indexes
-	ids      []int64         // one for each spec of plan, once allocated
-	tx       pgdb.TxID       // the transaction that allocated them
+	plan      *tree.Plan
+	link      *parentLink
+	existing  map[int]tree.ID // children that omitExisting has removed from plan, by their former indexes
+	omitsDead bool            // omitExisting removes a child whose key a dead letter has, instead of refusing the plan
+	ids       []int64         // one for each spec of plan, once allocated
+	tx        pgdb.TxID       // the transaction that allocated them
 
 	out     []Inserted // one for each spec of plan
 	made    *tree.Plan // plan without the skipped specs

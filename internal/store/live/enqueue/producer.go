@@ -9,19 +9,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-const (
-	itemCount    = `greatest(` + jobsql.ChildCount + ` - 1, 1)`
-	nearestItems = `round($2::real::float8 * ` + itemCount + `)`
-	// toleratedItems is the most items whose share does not exceed $2, when it is rounded as in [jobsql.Tolerated].
-	toleratedItems = `(` + nearestItems + ` - ((` + nearestItems + ` / ` + itemCount + `)::real > $2::real)::integer)`
+// toleratedOf is the most of some children whose share does not exceed a ratio, when it is rounded as in [jobsql.Tolerated].
+func toleratedOf(children, ratio string) string {
+	nearest := `round(` + ratio + `::float8 * ` + children + `)`
+	return `(` + nearest + ` - ((` + nearest + ` / greatest(` + children + `, 1))::real > ` + ratio + `)::integer)`
+}
 
-	// excludeProducerSQL locks open job $1 (jobs_pkey). If no item is tolerated it stores the ratio of half a child, because a seal
-	// fails only a job that has a ratio.
-	excludeProducerSQL = `UPDATE {s}.jobs p SET tolerate_ratio = greatest(` + toleratedItems + `, 0.5) / (` + itemCount + ` + 1),
-		stalled_at = CASE WHEN p.on_dead = 'wait' AND p.dead > greatest(p.tolerate_count, ` + toleratedItems + `)
+const itemCount = `greatest(` + jobsql.ChildCount + ` - 1, 1)`
+
+// excludeProducerSQL locks open job $1 (jobs_pkey). If no item is tolerated it stores the ratio of half a child, because a seal
+// fails only a job that has a ratio.
+var excludeProducerSQL = `UPDATE {s}.jobs p SET tolerate_ratio = greatest(` + toleratedOf(itemCount, `$2::real`) + `, 0.5) / (` + itemCount + ` + 1),
+		stalled_at = CASE WHEN p.on_dead = 'wait' AND p.dead > greatest(p.tolerate_count, ` + toleratedOf(itemCount, `$2::real`) + `)
 			THEN coalesce(p.stalled_at, now()) END
 	WHERE p.id = $1::bigint AND (NOT p.sealed AND p.closing IS NULL) IS TRUE`
-)
 
 // ExcludeProducer makes an open job tolerate a ratio of its items, which are all its children but the one that added them. That child
 // calls it before the seal. It stores the ratio of all children that allows as many deaths, so that a settle needs no rule for

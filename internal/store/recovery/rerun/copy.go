@@ -120,6 +120,8 @@ var runSQL = sync.OnceValue(func() string {
 		"run_at": dueAt, "round": `n.round`, "sealed": `n.unsealed IS NULL`, "blocked_on": `n.blocked_on`,
 		"progress": `NULL`, "steps": `NULL`, "checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
 		"round_checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
+		"more_pages":       `CASE WHEN n.checkpoint THEN p.more_pages END`, "page_ratio": `CASE WHEN n.checkpoint THEN p.page_ratio END`,
+		"tolerate_ratio": `coalesce(CASE WHEN n.checkpoint IS NOT TRUE THEN p.page_ratio END, p.tolerate_ratio)`,
 	}) + `, CASE WHEN n.pending > 0 OR n.unsealed THEN 'waiting' WHEN ` + dueAt + ` > now() THEN 'scheduled' ELSE 'ready' END
 		` + sourceRows + ` RETURNING 1
 	) SELECT count(*) FROM copied`

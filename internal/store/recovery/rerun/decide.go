@@ -185,7 +185,7 @@ func (j *job) incomplete() error {
 // resume decides about a job that finalizes again, and its children. via is its child on the way to from, or nil.
 func (j *job) resume(via, from *job) error {
 	j.next.round, j.next.keepsCheckpoint = j.round, true
-	if via != nil {
+	if via != nil && !j.isPaged { // a page does not depend on the results of the one before
 		j.next.round = max(via.parentRound, 1)
 	}
 	rewinds := j.next.round < j.round

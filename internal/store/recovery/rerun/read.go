@@ -42,7 +42,7 @@ type job struct {
 	hasUndo, hasPassedOn, skippedByOperator         bool
 	needsSignal, stalled, terminating, optional     bool
 	inSchedule                                      bool // only of a root
-	isOnce, fannedOutInTx                           bool
+	isOnce, fannedOutInTx, isPaged                  bool
 
 	skippedWith *job    // the step that the option Skip names: the job itself or an ancestor; nil: none
 	latest      tree.ID // if it is reused, the job of another run that is copied in its place; 0: none
@@ -73,7 +73,8 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
 	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
 	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions + `,
-	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE, once_ms IS NOT NULL, fanned_out_in_tx IS TRUE`
+	parent_id IS NULL AND (` + jobsql.MayHaveSchedule + `) IS TRUE, once_ms IS NOT NULL, fanned_out_in_tx IS TRUE,
+	more_pages IS NOT NULL`
 
 // readShapes runs a query of shapeColumns, and sorts the jobs by id.
 func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (jobs []*job, err error) {
@@ -84,7 +85,7 @@ func readShapes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args 
 			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs,
 			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
 			&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
-			&j.conditions, &j.inSchedule, &j.isOnce, &j.fannedOutInTx)
+			&j.conditions, &j.inSchedule, &j.isOnce, &j.fannedOutInTx, &j.isPaged)
 	}))
 	slices.SortFunc(jobs, func(a, b *job) int { return cmp.Compare(a.ID, b.ID) })
 	return jobs, err

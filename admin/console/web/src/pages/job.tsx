@@ -18,6 +18,7 @@ import { Logs } from "./logs";
 import { RelatedTrees } from "./related-trees";
 import { signalKind, WaitingSteps } from "./signals";
 import { NeedNotices, NeedsCard } from "./step-needs";
+import { pagesText } from "./tree-node";
 
 type Job = Schema["Job"];
 
@@ -197,6 +198,7 @@ function Details({ job }: { job: Job }) {
             Snoozes: job.snoozes > 0 && count(job.snoozes),
             "Lost attempts": job.lost > 0 && count(job.lost),
             Progress: job.progress !== undefined && `${Math.round(100 * job.progress)}%`,
+            Pages: job.pages && pagesText(job.pages),
             Priority: String(job.priority),
             Timeout: job.timeout_seconds > 0 && duration(job.timeout_seconds),
             Worker: job.worker && `#${job.worker}`,
@@ -229,8 +231,8 @@ function Details({ job }: { job: Job }) {
         />
       </Card>
       {children.length > 0 && (
-        <Card title="Children">
-          <Bar large parts={children} />
+        <Card title={job.pages?.more ? "Children so far" : "Children"}>
+          {!job.pages?.more && <Bar large parts={children} />}
           <Legend parts={children} />
         </Card>
       )}
@@ -292,7 +294,7 @@ export function JobPage({ id }: { id: string }) {
                 <Card flush title={job.failures.length > 0 ? plural(job.failures.length, "failed attempt") : "Attempts"}>
                   <Attempts job={job} />
                 </Card>
-                <Data name="Checkpoint" value={job.checkpoint} />
+                {job.pages ? <Data name="Cursor" value={job.pages.cursor} /> : <Data name="Checkpoint" value={job.checkpoint} />}
                 <Data name="Completed steps" value={job.steps} />
                 <Data name="Metadata" value={job.meta} />
               </div>

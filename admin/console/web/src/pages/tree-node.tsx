@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Schema } from "../data/api";
-import { count, sum } from "../data/format";
+import { count, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import { Bar, JobState, stateParts, type Part } from "../ui/state";
 
@@ -18,7 +18,7 @@ export function total(parts: Part[]): number {
 }
 
 /** A bar, and how many of its jobs have completed. */
-export function NodeProgress({ parts, atLeast }: { parts: Part[]; atLeast?: boolean }) {
+function NodeProgress({ parts, atLeast }: { parts: Part[]; atLeast?: boolean }) {
   const completed = parts.find((part) => part.name === "completed")?.count ?? 0;
   return (
     parts.length > 0 && (
@@ -28,6 +28,11 @@ export function NodeProgress({ parts, atLeast }: { parts: Part[]; atLeast?: bool
       </>
     )
   );
+}
+
+/** Says how far a paged job has got. */
+export function pagesText({ read, items, more }: Schema["Pages"]): string {
+  return `${plural(read, "page")} with ${plural(items, "item")}${more ? " so far" : ""}`;
 }
 
 interface Props {
@@ -61,7 +66,11 @@ export function Node({ job, lead, blocking, current, descend, uncounted }: Props
       <code class="node-note" title={job.last_error}>
         {(job.state !== "completed" && job.last_error) || (job.after && `after ${job.after.join(", ")}`)}
       </code>
-      <NodeProgress parts={uncounted ? [] : parts} atLeast={subtree?.at_least} />
+      {job.pages?.more ? (
+        <span class="node-count">{pagesText(job.pages)}</span>
+      ) : (
+        <NodeProgress parts={uncounted ? [] : parts} atLeast={subtree?.at_least} />
+      )}
     </div>
   );
 }

@@ -2,6 +2,7 @@ import { CornerLeftUp, Crosshair, Grid3x3, RotateCcw } from "lucide";
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { capitalize, count, plural, sum } from "../data/format";
+import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href, hrefWith, useRoute } from "../data/route";
 import { argsOf, fullName, isLocal, jobName, pipelineOf } from "../data/runs";
@@ -25,6 +26,7 @@ import { RunNeedNotices } from "./step-needs";
 import { maxSteps, Steps, useGraph } from "./steps";
 import { RunTimeline, Timeline } from "./timeline";
 import { LimitTree } from "./tree-limit";
+import { pagesText } from "./tree-node";
 import { TreePicture } from "./tree-picture";
 
 type Job = Schema["Job"];
@@ -77,16 +79,36 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
   );
 }
 
+/** How far the topmost paged job has got. */
+function Paging({ top }: { top: Detail["job"] }) {
+  const paged = [top, ...top.children].find((job) => job.pages);
+  if (!paged?.pages) return null;
+  const { cursor } = paged.pages;
+  return (
+    <p>
+      {`${paged.key ?? paged.kind} has read ${pagesText(paged.pages)}.`}
+      {cursor !== undefined && (
+        <> Cursor: {encryptionKey(cursor) ? "encrypted" : <code>{pretty(cursor).replace(/\s+/g, " ").slice(0, 200)}</code>}</>
+      )}
+    </p>
+  );
+}
+
 function Summary({ job, detail }: { job: Job; detail: Detail }) {
   const parts = stateParts(detail.states);
   const total = sum(parts.map((part) => part.count));
+  const completed = detail.states.completed ?? 0;
+  const progress = detail.more_pages
+    ? `${plural(completed, "job", "jobs", detail.states_at_least)} completed so far`
+    : `${count(completed, detail.states_at_least)} of ${plural(total, "job", "jobs", detail.states_at_least)} completed`;
   return (
     <Card>
       <div class="row spread">
-        <strong>{`${count(detail.states.completed ?? 0, detail.states_at_least)} of ${plural(total, "job", "jobs", detail.states_at_least)} completed${job.parent ? " in the whole tree" : ""}`}</strong>
+        <strong>{`${progress}${job.parent ? " in the whole tree" : ""}`}</strong>
         <Legend parts={parts} atLeast={detail.states_at_least} />
       </div>
-      <Bar large parts={parts} />
+      {!detail.more_pages && <Bar large parts={parts} />}
+      <Paging top={detail.job} />
       {job.place === "live" && <WaitingSteps tree={job.tree} />}
       <Obstacles job={job} blocker={detail.job.stalled_by} />
       <RunNeedNotices steps={detail.needs} />

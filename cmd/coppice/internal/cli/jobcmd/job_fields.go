@@ -43,7 +43,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 		fields = append(fields, signalFields(a, j)...)
 	} else if j.Round > 0 {
 		fields = append(fields,
-			term.Field{"children", describeChildren(view.NewCounters(j.Counters))},
+			term.Field{"children", describeChildren(view.NewCounters(j.Counters), view.PagesOf(j))},
 			term.Field{"round", fmt.Sprint(j.Round)},
 			term.Field{"on dead", string(j.OnDead)},
 		)
@@ -55,7 +55,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 		term.Field{"closing", describeClosing(j)},
 		term.Field{"skipped", app.TextIf(j.Skipped, "completed without a result")},
 		term.Field{"progress", describeProgress(j)},
-		term.Field{"checkpoint", app.FormatJSON(j.Checkpoint)},
+		term.Field{"checkpoint", app.TextIf(!j.Paged, app.FormatJSON(j.Checkpoint))},
 		term.Field{"steps done", app.FormatJSON(j.Steps)},
 		term.Field{"current step", stepInFlight(a, j)},
 		term.Field{"deadline", human.Time(j.DeadlineAt)},
@@ -145,9 +145,13 @@ func describeAttempts(j *store.JobRow) string {
 }
 
 // describeChildren summarizes the children of a finalizer.
-func describeChildren(c view.Counters) string {
+func describeChildren(c view.Counters, pages *view.Pages) string {
 	settled := c.Completed + c.Cancelled + c.Dead + c.Removed
 	text := fmt.Sprintf("%s of %s settled", human.Count(settled), human.Count(settled+c.Pending))
+	if pages != nil {
+		text = fmt.Sprintf("%s with %s%s, %s settled", human.Plural(pages.Read, "page"), human.Plural(pages.Items, "item"),
+			app.TextIf(pages.More, " so far"), human.Count(settled))
+	}
 	for _, n := range []struct {
 		n    int
 		what string
@@ -155,6 +159,9 @@ func describeChildren(c view.Counters) string {
 		if n.n > 0 {
 			text += fmt.Sprintf(", %s %s", human.Count(n.n), n.what)
 		}
+	}
+	if pages != nil && pages.Cursor != nil {
+		text += ", cursor " + human.OneLine(app.FormatJSON(pages.Cursor), 200)
 	}
 	return text
 }

@@ -111,7 +111,7 @@ func sum(states map[tree.State]int64) (total int64) {
 // summarizeTree counts the jobs of the whole tree.
 func summarizeTree(t *view.TreeDetail) string {
 	return fmt.Sprintf("tree %d: %s%s: %s%s", t.Tree, app.TextIf(t.AtLeast, "at least "),
-		human.Plural(sum(t.States), "job"), countStates(t.States),
+		human.Plural(sum(t.States), "job")+app.TextIf(t.MorePages, " so far"), countStates(t.States),
 		app.TextIf(t.MaxRunning > 0, "; at most "+human.Count(t.MaxRunning)+" running")+app.TextIf(t.Incomplete, "; incomplete"))
 }
 
@@ -130,7 +130,7 @@ func (d TreeDrawer) describe(b view.Branch) string {
 	line += app.TextIf(b.Blocked && b.State.Live(), ", blocked")
 	line += app.TextIf(b.Optional, ", optional")
 	if b.Counters != nil {
-		line += ", " + describeChildren(*b.Counters)
+		line += ", " + describeChildren(*b.Counters, b.Pages)
 	}
 	if b.StalledBy != 0 && !b.Stalled { // otherwise its dead children come next
 		line += ", blocked by dead letter " + b.StalledBy.String()
