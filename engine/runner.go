@@ -63,6 +63,12 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 		f.release(claimed)
 		return false
 	}
+	if gate := h.options.Gate; gate != nil && gate.Once && claimed.Round == 0 && !claim.IsOnce(claimed) {
+		outcome := failure.OutcomeOf(claimed, settle.Released)
+		settle.MakeOnce(&outcome)
+		r.settler.Add(outcome)
+		return false
+	}
 	// The settings of the job take precedence over those of the registration, and those over the worker's.
 	timeout := cmp.Or(claimed.Timeout, h.options.timeout, r.config.Timeout)
 	policy := cmp.Or(claimed.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()

@@ -252,6 +252,9 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD more_pages boolean, ADD p
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD more_pages boolean, ADD page_ratio real;
 CREATE INDEX jobs_paging ON "${COPPICE_SCHEMA:-coppice}".jobs (root_id) WHERE more_pages;
 
+-- A row with several steps can fail when nothing else of it can run.
+CREATE INDEX jobs_failing ON "${COPPICE_SCHEMA:-coppice}".jobs (root_id) WHERE on_dead = 'fail_last' AND dead > 0 AND closing IS NULL;
+
 -- (end of: facts that statements record.)
 
 

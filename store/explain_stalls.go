@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -172,7 +173,7 @@ var causeSQL = sync.OnceValue(func() string {
 	SELECT c.* FROM below b CROSS JOIN LATERAL (
 		SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id BETWEEN b.id AND b.id
 		ORDER BY parent_id, id) c
-	WHERE b.on_dead = 'fail'
+	WHERE b.on_dead IN ('fail', '` + reserved.FailLast + `')
 )
 SELECT d.id, ` + whyDeadSQL + ` FROM (SELECT id FROM below WHERE reason <> 'fail_fast' LIMIT 1) cause
 CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = cause.id OFFSET 0) d`

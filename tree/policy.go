@@ -1,5 +1,9 @@
 package tree
 
+import (
+	"github.com/coppicehq/coppice/internal/reserved"
+)
+
 // DeadPolicy decides what a finalizer does when one of its children goes to the dead-letter queue.
 type DeadPolicy string
 
@@ -17,7 +21,9 @@ const (
 	Fail DeadPolicy = "fail"
 )
 
-func (p DeadPolicy) valid() bool { return p == Wait || p == Proceed || p == Fail }
+func (p DeadPolicy) valid() bool {
+	return p == Wait || p == Proceed || p == Fail || p == reserved.FailLast
+}
 
 // DuplicatePolicy decides what happens to a node whose dedup key is held by another job.
 type DuplicatePolicy string

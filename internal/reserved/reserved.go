@@ -35,6 +35,10 @@ const (
 	If = "coppice.if"
 	// Optional marks an optional step of a pipeline file.
 	Optional = "coppice.optional"
+	// Last has, in a row with several steps, the keys of those that make its result, as a JSON list.
+	Last = "coppice.last"
+	// OnceRows marks a step of a pipeline file whose rows have once-only steps. It is "true", or OnceRowsRead.
+	OnceRows = "coppice.once_rows"
 
 	// Signal is the name of the signal that a step waits for.
 	Signal = "coppice.signal"
@@ -88,6 +92,12 @@ const (
 	// TraceState is the vendors' part of that context.
 	TraceState = "tracestate"
 )
+
+// OnceRowsRead is the value of OnceRows if another step of the row gets the result of a once-only one.
+const OnceRowsRead = "read"
+
+// FailLast is the dead-child policy of a row whose step tolerates failed rows. It is tree.Fail, once nothing else of the row can run.
+const FailLast = "fail_last"
 
 // OnceEffect is the first of a job's effects in flight while a once-only job runs, and in a dead letter whose work may have happened.
 const OnceEffect = "coppice.once"

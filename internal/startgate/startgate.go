@@ -22,6 +22,9 @@ type Settings struct {
 
 	// Rows says what a step's own job does, apart from its rows, which have the same kind.
 	Rows Rows
+	// Once is set for a once-only step of a row. No definition lists such steps, so the worker makes a job once-only if it was inserted before
+	// the file said so.
+	Once bool
 
 	// The worker publishes these, so that one whose file lacks a param can leave a job to it.
 	Pipeline string

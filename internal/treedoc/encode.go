@@ -14,7 +14,7 @@ func (j *Job) Node() (*tree.Node, error) { return j.node(nil) }
 // OnceOnlySteps returns the keys of the children that are once-only, or whose rows are.
 func (j *Job) OnceOnlySteps() (keys []string) {
 	for _, child := range j.Children {
-		if child.Once && child.Key != nil {
+		if (child.Once || child.Meta[reserved.OnceRows] != "") && child.Key != nil {
 			keys = append(keys, *child.Key)
 		}
 	}

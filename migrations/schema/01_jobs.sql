@@ -74,7 +74,8 @@ CREATE TABLE coppice.jobs (
   queue text COLLATE "C" NOT NULL,
   -- The name of its handler.
   kind text COLLATE "C" NOT NULL,
-  -- What a dead child does to it: wait (it stalls), proceed (it runs without the child), or fail (its subtree dies).
+  -- What a dead child does to it: wait (it stalls), proceed (it runs without the child), fail (its subtree dies), or fail_last (the
+  -- same, once no child can run).
   on_dead text COLLATE "C" NOT NULL DEFAULT 'wait',
   -- What happens if its worker dies: retry, or dead_letter.
   on_lost text COLLATE "C" NOT NULL DEFAULT 'retry',
@@ -260,6 +261,10 @@ CREATE INDEX jobs_closing ON coppice.jobs (root_id, id)
 -- The trees whose size is not known yet.
 CREATE INDEX jobs_paging ON coppice.jobs (root_id)
   WHERE more_pages;
+
+-- The rows of pipeline files that fail when their other steps have ended.
+CREATE INDEX jobs_failing ON coppice.jobs (root_id)
+  WHERE on_dead = 'fail_last' AND dead > 0 AND closing IS NULL;
 
 -- The next deadline.
 CREATE INDEX jobs_deadline ON coppice.jobs (deadline_at)

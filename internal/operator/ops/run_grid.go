@@ -43,18 +43,25 @@ func (s *Session) LabelRuns(ctx context.Context, v view.Labeled, queues []string
 	})
 }
 
-// labelRow says which row of a step a job is, if it is one. A row has the kind of its step, and its number as its key.
+// labelRow says which row of a step a job is, if it is one or one of its steps. A row has the kind of its step, and its number as its key.
 func (s *Session) labelRow(ctx context.Context, job *view.Job) error {
-	number, _ := strconv.Atoi(job.Key)
-	if number < 1 || job.Run == "" || job.Parent == 0 || job.Parent == job.Tree {
+	if job.Key == "" || job.Run == "" || job.Parent == 0 || job.Parent == job.Tree {
 		return nil
 	}
+	row := view.StepRow{Job: job.ID}
+	key, kind, queue := job.Key, job.Kind, job.Queue
 	step, err := s.Store.Job(ctx, job.Parent)
+	if err == nil && job.Kind == step.Kind+"/"+job.Key { // it is an inner step, and that is its row
+		row = view.StepRow{Job: step.ID, Inner: job.Key}
+		key, kind, queue = step.ChildKey, step.Kind, step.Queue
+		step, err = s.Store.Job(ctx, step.ParentID)
+	}
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
-	if err == nil && step.ParentID == job.Tree && step.Kind == job.Kind && step.Queue == job.Queue {
-		job.Row = &view.StepRow{Step: step.ChildKey, Number: number}
+	if row.Number, _ = strconv.Atoi(key); err == nil && row.Number > 0 && step.ParentID == job.Tree && step.Kind == kind && step.Queue == queue {
+		row.Step, row.StepJob = step.ChildKey, step.ID
+		job.Row = &row
 	}
 	return err
 }

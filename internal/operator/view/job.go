@@ -90,8 +90,11 @@ type Job struct {
 
 // StepRow says which row of a step a job is.
 type StepRow struct {
-	Step   string `json:"step"`
-	Number int    `json:"number"` // from 1
+	Step    string  `json:"step"`
+	Number  int     `json:"number"` // from 1
+	Job     tree.ID `json:"job"`    // of the row
+	StepJob tree.ID `json:"step_job"`
+	Inner   string  `json:"inner,omitempty"` // the name of the row's step that this job is; "": it is the row
 }
 
 // Failure is one failed attempt of a job.

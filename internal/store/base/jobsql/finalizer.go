@@ -1,6 +1,9 @@
 package jobsql
 
-import "github.com/coppicehq/coppice/tree"
+import (
+	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/tree"
+)
 
 // Stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
 // terminating job (closing) does not count, because it needs no operator's decision.
@@ -24,7 +27,10 @@ const (
 			AND NOT ` + Tolerated + `)`
 	FailsOnSeal = `(p.on_dead = 'fail' AND p.tolerate_ratio > 0 AND NOT ` + Tolerated + `)`
 
-	StalledAfter = `CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ` + Tolerated + ` THEN coalesce(p.stalled_at, now())
+	// MayFailLast is true if finalizer p fails as soon as none of its children can run, as control/fail_last.go explains.
+	MayFailLast = `(p.on_dead = '` + reserved.FailLast + `' AND p.dead > 0 AND p.closing IS NULL)`
+
+	StalledAfter = `CASE WHEN m.dead > 0 AND p.on_dead = 'wait' AND NOT ` + Tolerated + ` THEN coalesce(p.stalled_at, now())
 			ELSE p.stalled_at END`
 )
 

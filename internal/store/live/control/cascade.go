@@ -72,6 +72,9 @@ func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (storetype.S
 func (t *terminator) endInTrees(ctx context.Context, roots []int64) error {
 	for {
 		before := t.ended()
+		if err := failLast(ctx, t.db, failedInTreesSQL, roots); err != nil {
+			return err
+		}
 		endable, err := t.list(ctx, endableInTreesSQL, roots, int32(cascadeChunk))
 		if err != nil {
 			return err
@@ -86,6 +89,9 @@ func (t *terminator) endInTrees(ctx context.Context, roots []int64) error {
 func (t *terminator) cascade(ctx context.Context, root tree.ID) error {
 	for {
 		before := t.ended()
+		if err := failLast(ctx, t.db, failedInTreesSQL, []int64{int64(root)}); err != nil {
+			return err
+		}
 		if err := t.cascadeDown(ctx, root); err != nil {
 			return err
 		}

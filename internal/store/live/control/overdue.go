@@ -23,6 +23,7 @@ const (
 
 // TerminateOverdue starts cancelling jobs that are past their deadline and dead-lettering jobs that were not sealed or
 // signalled in time, along with their descendants. It completes signal steps with [tree.SkipOnTimeout] as skipped instead.
+// It also fails the rows of pipeline files that a cascade has missed.
 // A failed run that must stay retryable loses its deadline, and is not cancelled.
 // It handles limit jobs per transaction, in at most 40 transactions of each kind.
 // It reports what ended immediately; to finish, call [Cascade] on the trees from [TerminatingTrees]. Jobs that
@@ -41,14 +42,16 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (storetype.Sw
 		outcome: string(tree.ReasonSignalTimeout), action: "signal_timeout", by: storetype.By{Reason: settle.SignalTimeoutError},
 	})
 	skipErr := t.terminateListed(ctx, skippableSQL, limit, &termination{action: "signal_skip", skipsSteps: true})
-	return t.total, t.finish(ctx, errors.Join(deadlineErr, liftErr, sealErr, signalErr, skipErr))
+	return t.total, t.finish(ctx, errors.Join(deadlineErr, liftErr, sealErr, signalErr, skipErr, failLast(ctx, db, failedSQL, int32(limit))))
 }
 
-// nothingToSweepSQL reads at most $1 rows with each search, using jobs_deadline, jobs_unsealed and jobs_closing, without locks.
+// nothingToSweepSQL reads at most $1 rows with each search, using jobs_deadline, jobs_unsealed, jobs_failing and jobs_closing,
+// without locks.
 const nothingToSweepSQL = `SELECT coalesce(
 	(SELECT id FROM {s}.jobs WHERE deadline_at <= now() AND closing IS NULL ORDER BY deadline_at LIMIT $1::integer),
 	(` + openTooLong + earliest + `),
 	(SELECT id FROM {s}.jobs WHERE ` + jobsql.AwaitsDecryption + ` ORDER BY seal_by LIMIT $1::integer),
+	(` + failedSQL + `),
 	(SELECT id FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > 0 ORDER BY root_id LIMIT $1::integer)) IS NULL`
 
 // NothingToSweep reports, with one query, that [TerminateOverdue], [EvaluateConditions] and [TerminatingTrees] would find no job.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -129,7 +130,7 @@ func AfterRetry(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, retried, ids []int
 // intolerantSQL lists the waiting parents that do not tolerate the deaths of the jobs $1, and job $2 if it does not tolerate its dead
 // children once it is sealed. For each it has the tree, and whether it fails instead of stalling, as it also does for an
 // undo job. Unless $3 is true, it looks only at trees with failure jobs. It uses jobs_pkey.
-var intolerantSQL = `SELECT p.id, p.root_id, p.on_dead = 'fail' OR (SELECT ` + jobsql.HasUndoJob + `
+var intolerantSQL = `SELECT p.id, p.root_id, p.on_dead IN ('fail', '` + reserved.FailLast + `') OR (SELECT ` + jobsql.HasUndoJob + `
 		AND ` + jobsql.FailsOnStall + ` FROM {s}.jobs WHERE id = p.root_id) IS TRUE
 	FROM (SELECT c.parent_id, count(*) AS dead, bool_or(` + jobsql.IsProducer + `) AS producer FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT parent_id, meta FROM {s}.jobs WHERE id = u.id AND closing IS NULL OFFSET 0) c GROUP BY c.parent_id

@@ -40,9 +40,10 @@ type Outcome struct {
 	Error    string
 	Stack    string // "": none
 
-	attached any
-	logged   bool
-	newKeys  *jobsql.Keys
+	attached  any
+	logged    bool
+	makesOnce bool // see MakeOnce
+	newKeys   *jobsql.Keys
 }
 
 // SetLogged records that the attempt has written a log. The log is saved apart from the outcome, and may never arrive.

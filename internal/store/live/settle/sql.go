@@ -39,7 +39,8 @@ changes AS (
 	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING ` + parentWakeColumns + `,
-		CASE WHEN p.closing IS NOT NULL AND p.pending = 0 OR p.closing IS NULL AND p.closing_why IS NOT NULL THEN p.root_id END AS closing
+		CASE WHEN p.closing IS NOT NULL AND p.pending = 0 OR p.closing IS NULL AND p.closing_why IS NOT NULL
+			OR ` + jobsql.MayFailLast + ` THEN p.root_id END AS closing
 ), dead_parents AS (
 	UPDATE {s}.dead_jobs p SET pending = p.pending - m.n, completed = p.completed + m.n
 	FROM ` + deadParentChanges + `
@@ -96,7 +97,7 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING ` + parentWakeColumns + `,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
-			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed
+			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed OR ` + jobsql.MayFailLast + `
 			OR m.may_cancel_dependents AND p.pending > 0` + orCascade + ` THEN p.root_id END AS closing
 ), dead_parents AS (
 	UPDATE {s}.dead_jobs p

@@ -56,6 +56,7 @@ type schedule struct {
 	optional map[string]bool // likewise
 	signals  map[string]bool // likewise
 
+	onceRows   map[string]string   // by step, its reserved.OnceRows
 	conditions map[string][]string // by step, those that it names in "if"
 
 	kind   string // of its root

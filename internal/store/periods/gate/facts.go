@@ -121,6 +121,7 @@ func (s schedule) withDefinition(document string) schedule {
 	s.once = map[string]bool{"": plan.Specs[0].Once}
 	s.optional = map[string]bool{}
 	s.signals = map[string]bool{}
+	s.onceRows = map[string]string{}
 	s.conditions = map[string][]string{}
 	for i := range plan.Specs {
 		if spec := &plan.Specs[i]; spec.Parent == 0 {
@@ -129,6 +130,7 @@ func (s schedule) withDefinition(document string) schedule {
 			_ = json.Unmarshal([]byte(spec.Meta[reserved.If]), &conditions) // most steps have none
 			s.conditions[spec.ChildKey] = conditions
 			s.optional[spec.ChildKey] = spec.Meta[reserved.Optional] != ""
+			s.onceRows[spec.ChildKey] = spec.Meta[reserved.OnceRows]
 			s.signals[spec.ChildKey] = spec.Kind == tree.SignalKind
 			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}

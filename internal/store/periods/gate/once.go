@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -19,7 +20,9 @@ import (
 // readOnce asks about the once-only steps that would run. It costs statements only for the intents that have some.
 func (r *reader) readOnce(ctx context.Context) error {
 	for _, c := range r.cases {
-		steps := c.runningThat(func(step string) bool { return c.isOnce(step) && !c.asksToRepeat(step) })
+		steps := c.runningThat(func(step string) bool {
+			return (c.isOnce(step) || c.schedule.onceRows[step] != "") && !c.asksToRepeat(step)
+		})
 		if len(steps) == 0 {
 			continue
 		}
@@ -28,6 +31,9 @@ func (r *reader) readOnce(ctx context.Context) error {
 			return err
 		}
 		for i, a := range answers {
+			if !c.isOnce(steps[i]) { // only some steps of its rows are, so it runs
+				a.Verdict = once.Run
+			}
 			if a.Verdict == once.Skip || (a.Verdict == once.Ask && !c.Path.isInPlace()) { // a retry restores only the jobs that it decides about
 				c.actions[steps[i]] = Reuse
 				if a.ResultLost {
@@ -111,7 +117,14 @@ func (c *runCase) rowsNotRun() (found []tree.Finding) {
 			found = append(found, c.finding(tree.FindingUndecided, c.selected(), steps, tree.Remedy{},
 				"a row of %s may have happened in job %d, so it will wait as a dead letter for your decision", c.name(a.step), a.Rows.Undecided))
 		}
-		if a.Rows.ResultsLost && a.Verdict == once.Run {
+		if a.Rows.Done != 0 && !c.isOnce(a.step) {
+			found = append(found, c.finding(tree.FindingOnceOnly, c.selected(), steps, tree.Remedy{},
+				"the rows of %s will not repeat the once-only steps that they have completed, such as job %d", c.name(a.step), a.Rows.Done))
+		}
+		if a.Rows.ResultsLost && c.schedule.onceRows[a.step] == reserved.OnceRowsRead {
+			found = append(found, c.judge(c.finding(tree.FindingAbsentInput, c.selected(), steps, tree.Remedy{},
+				"the rows of %s would go on without the results of their once-only steps, which are not repeated (expired)", c.name(a.step)), Facts{}))
+		} else if a.Rows.ResultsLost && a.Verdict == once.Run {
 			found = append(found, c.finding(tree.FindingAbsentInput, c.selected(), steps, tree.Remedy{},
 				"the result of %s would lack those of its rows that have completed, which are not repeated (expired)", c.name(a.step)))
 		}

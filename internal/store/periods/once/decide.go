@@ -160,7 +160,7 @@ func (e event) String() string {
 	case interrupted:
 		return fmt.Sprintf("job %d was interrupted in it", e.job)
 	case unchecked:
-		return fmt.Sprintf("job %d started it before the step was once-only, and did not complete", e.job)
+		return fmt.Sprintf("job %d started it before the step was once-only, and the step did not complete", e.job)
 	case doneElsewhere:
 		return fmt.Sprintf("job %d has done it in tree %d, in a run for the same period that may or may not be the same work", e.job, e.tree)
 	case stepCompleted:

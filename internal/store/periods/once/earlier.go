@@ -180,6 +180,7 @@ func (j *job) pastEvents(steps []pastStep) (found []event) {
 		case undone[s.ranIn]:
 			continue
 		case s.state != period.Completed:
+			j.unfinished = append(j.unfinished, s.Root)
 			if e.kind = unchecked; !j.mayHaveBegun(s) {
 				continue
 			}

@@ -52,7 +52,7 @@ func readLackingRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) 
 		e, known := lacking[comparison.work]
 		if !known {
 			var err error
-			if e, err = compareRows(ctx, db, tx, &comparison); err != nil {
+			if e, err = compareOnce(ctx, db, tx, &comparison, rowLacking, readRowsNotIn); err != nil {
 				return err
 			}
 			lacking[comparison.work] = e
@@ -64,20 +64,57 @@ func readLackingRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) 
 	return nil
 }
 
-// compareRows returns the latest row that the job's run lacks. It has no job if there is none. The job's work is the key of the comparison.
-func compareRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job) (latest event, err error) {
+// readUncheckedRows tells the rows without a record whether jobs of their kind have started in an unfinished run, before they were once-only.
+// The record of a run says that only of its steps, so this is for the rows of a step that is not once-only itself.
+func readUncheckedRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (err error) {
+	found := map[work]event{}
+	for _, j := range pgdb.Without(jobs, func(j *job) bool { return len(j.unfinished) == 0 || j.stepIsOnce || j.hasRecord }) {
+		comparison := *j
+		comparison.work.item = fmt.Sprint("unchecked jobs of kind ", j.kind, " for tree ", j.root)
+		if _, known := found[comparison.work]; !known {
+			if found[comparison.work], err = compareOnce(ctx, db, tx, &comparison, unchecked, readUnchecked); err != nil {
+				return err
+			}
+		}
+		if e := found[comparison.work]; e.job != 0 {
+			j.events = append(j.events, e)
+		}
+	}
+	return nil
+}
+
+// uncheckedSQL finds the last job of the kind $2 in the trees $1 that has started and is not once-only. It uses the indexes of trees, without locks.
+const uncheckedSQL = `SELECT j.id, j.started_at FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+		SELECT id, kind, once_ms, started_at FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL
+		UNION ALL SELECT id, kind, once_ms, started_at FROM {s}.dead_jobs WHERE root_id = u.root AND parent_id IS NOT NULL
+		UNION ALL SELECT id, kind, once_ms, coalesce(started_at, CASE WHEN state = 'completed' AND NOT skipped THEN finished_at END)
+		FROM {s}.history WHERE root_id = u.root AND parent_id IS NOT NULL) j
+	WHERE j.kind = $2::text AND j.once_ms IS NULL AND j.started_at IS NOT NULL ORDER BY j.started_at DESC LIMIT 1`
+
+func readUnchecked(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job) (map[string]event, error) {
+	found := map[string]event{}
+	e := event{kind: unchecked}
+	return found, pgdb.QueryTx(ctx, tx, db.SQL(uncheckedSQL), []any{pgdb.Bigints(j.unfinished), j.kind},
+		pgdb.ScanEach([]any{&e.job, &e.at}, func() { found[j.kind] = e }))
+}
+
+// compareOnce returns the latest of the events that compare finds, and stores it under the job's work, which is the key of the comparison. The
+// event has no job if there is none.
+func compareOnce(
+	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job, kind eventKind, compare func(context.Context, *pgdb.DB, pgdb.Tx, *job) (map[string]event, error),
+) (latest event, err error) {
 	w := j.work
-	latest = event{kind: rowLacking, at: time.Unix(0, 0)}
+	latest = event{kind: kind, at: time.Unix(0, 0)}
 	var isStored bool
 	read := pgdb.ScanEach([]any{&latest.job, &latest.at}, func() { isStored = true })
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(comparisonSQL), []any{w.name, w.Schedule, w.Period, w.item, w.Run}, read); err != nil || isStored {
 		return latest, err
 	}
-	lacking, err := readRowsNotIn(ctx, db, tx, j)
+	found, err := compare(ctx, db, tx, j)
 	if err != nil {
 		return latest, err
 	}
-	for _, e := range lacking {
+	for _, e := range found {
 		if e.at.After(latest.at) {
 			latest = e
 		}
@@ -111,13 +148,15 @@ func readRowsNotIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, j *job) (map[st
 // Rows is what a plan can know of the rows of a step, before they are listed.
 type Rows struct {
 	Undecided   tree.ID // a row that was interrupted, and will ask if it is listed again; 0: none
+	Done        tree.ID // one that has completed; 0: none
 	ResultsLost bool    // some have completed, and their jobs are no longer stored
 }
 
 // rowsOfStepsSQL reads the [Rows] of the steps $1 to $3 in the runs $4. It uses once_work_pkey and history_id, without locks.
-const rowsOfStepsSQL = `SELECT u.n, coalesce(w.undecided, 0), w.lost IS TRUE
+const rowsOfStepsSQL = `SELECT u.n, coalesce(w.undecided, 0), coalesce(w.done, 0), w.lost IS TRUE
 	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, run, n) CROSS JOIN LATERAL (
 		SELECT min(begun_by) FILTER (WHERE interrupted_at IS NOT NULL AND done_in IS NULL) AS undecided,
+			min(done_by) FILTER (WHERE done_in IS NOT NULL) AS done,
 			bool_or(CASE WHEN done_in IS NOT NULL THEN (SELECT true FROM {s}.history WHERE id = w.done_by LIMIT 1) IS NULL END) AS lost
 		FROM {s}.once_work w WHERE (w.name, w.schedule, w.period) = (u.name, u.schedule, u.period) AND item > '' AND run = u.run) w`
 
@@ -126,5 +165,5 @@ func readRowsOfSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []*job,
 	var n int
 	var rows Rows
 	return pgdb.QueryTx(ctx, tx, db.SQL(rowsOfStepsSQL), append(keys[:3:3], keys[4]),
-		pgdb.ScanEach([]any{&n, &rows.Undecided, &rows.ResultsLost}, func() { into[n-1].Rows = rows }))
+		pgdb.ScanEach([]any{&n, &rows.Undecided, &rows.Done, &rows.ResultsLost}, func() { into[n-1].Rows = rows }))
 }

@@ -43,6 +43,7 @@ type job struct {
 	step       string // the child of its root that is or contains it; "": there is none
 	isStep     bool   // it is the root, or that child and has a key
 	stepIsOnce bool
+	unfinished []tree.ID // the other runs of its work in which its step has not completed
 
 	work      work
 	hasRecord bool // its work has a row in once_work

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/reserved"
@@ -36,6 +37,7 @@ func (s Siblings) Next(kind string, args json.RawMessage) Fingerprint {
 
 // Child is a child that a step has had.
 type Child struct {
+	ID          tree.ID
 	Fingerprint Fingerprint
 	Kind        string
 	Args        json.RawMessage
@@ -81,16 +83,15 @@ func (w Work) visitChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, vi
 	seen := Siblings{}
 	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(childArgsSQL), []any{int64(root), int64(parent)}, pgdb.EachRow(func(row pgdb.RowScanner) (err error) {
 		var c Child
-		var id tree.ID
 		var state endstate.State
-		if err := row.Scan(&id, &c.Kind, (*[]byte)(&c.Args), &state); err != nil {
+		if err := row.Scan(&c.ID, &c.Kind, (*[]byte)(&c.Args), &state); err != nil {
 			return err
 		}
 		if c.Args, err = db.Cipher().Decrypt(payload.Args(c.Kind), c.Args); err != nil {
-			return fmt.Errorf("job %d: %w", id, err)
+			return fmt.Errorf("job %d: %w", c.ID, err)
 		}
 		if isReusable(state) {
-			c.Done = id
+			c.Done = c.ID
 		}
 		c.Fingerprint = seen.Next(c.Kind, c.Args)
 		visit(c)
@@ -104,6 +105,36 @@ func (w Work) visitChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, vi
 func (w Work) Outcomes(ctx context.Context, db *pgdb.DB) (map[Fingerprint]tree.ID, error) {
 	done := map[Fingerprint]tree.ID{}
 	return done, w.AllChildren(ctx, db, func(c Child) { done[c.Fingerprint] = cmp.Or(c.Done, done[c.Fingerprint]) })
+}
+
+// grandchildrenSQL lists the finished children of the jobs $2 in the trees $1. It uses history_tree, without locks.
+const grandchildrenSQL = `SELECT j.* FROM unnest($1::bigint[]) AS t(root), unnest($2::bigint[]) AS u(parent) CROSS JOIN LATERAL (
+	SELECT parent_id, id, kind, ` + endstate.OfHistoryRow + ` FROM {s}.history j WHERE root_id = t.root AND parent_id = u.parent OFFSET 0) j ORDER BY j.id`
+
+// PartialOutcomes maps each child that the step has left unfinished to its own completed children, by kind.
+func (w Work) PartialOutcomes(ctx context.Context, db *pgdb.DB) (map[Fingerprint]map[string]tree.ID, error) {
+	unfinished := map[int64]Fingerprint{}
+	err := w.AllChildren(ctx, db, func(c Child) {
+		if c.Done == 0 {
+			unfinished[int64(c.ID)] = c.Fingerprint
+		}
+	})
+	if err != nil || len(unfinished) == 0 {
+		return nil, err
+	}
+	done := map[Fingerprint]map[string]tree.ID{}
+	var parent int64
+	var c Child
+	var state endstate.State
+	args := []any{pgdb.Bigints(w.Trees), slices.Collect(maps.Keys(unfinished))}
+	return done, pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(grandchildrenSQL), args, pgdb.ScanEach([]any{&parent, &c.ID, &c.Kind, &state}, func() {
+		if child := unfinished[parent]; isReusable(state) {
+			if done[child] == nil {
+				done[child] = map[string]tree.ID{}
+			}
+			done[child][c.Kind] = c.ID
+		}
+	}))
 }
 
 // FanOut is a list of jobs that have yet to be written, such as an engine.Insertion.

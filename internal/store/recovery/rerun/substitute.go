@@ -33,13 +33,24 @@ func ReuseInFanOuts(db *pgdb.DB, copied func(parent tree.ID, jobs int)) {
 		if !reusesAny(children) {
 			return nil
 		}
-		n, err := substitute(ctx, db, tx, root, parent)
-		copied(parent, n)
+		var parents []tree.ID
+		var id tree.ID
+		err := pgdb.QueryTx(ctx, tx, db.SQL(markedParentsSQL), []any{int64(root), int64(parent)}, pgdb.ScanEach([]any{&id}, func() { parents = append(parents, id) }))
+		var total, n int
+		for i := 0; i < len(parents) && err == nil; i++ {
+			n, err = substitute(ctx, db, tx, root, parents[i])
+			total += n
+		}
+		copied(parent, total)
 		return err
 	})
 }
 
 const (
+	// markedParentsSQL lists job $2 of tree $1, and those of its children whose own children name a job to reuse. It uses jobs_tree.
+	markedParentsSQL = `SELECT $2::bigint UNION ALL SELECT c.id FROM {s}.jobs c WHERE c.root_id = $1::bigint AND c.parent_id = $2::bigint AND c.pending > 0
+		AND (SELECT true FROM {s}.jobs j WHERE root_id = $1::bigint AND parent_id = c.id AND ` + jobsql.ReusedFrom + ` IS NOT NULL LIMIT 1)`
+
 	// removeMarkedSQL deletes the children of job $2 in tree $1 that name a job to reuse. It uses jobs_tree, and locks only rows that the
 	// transaction has inserted.
 	removeMarkedSQL = `DELETE FROM {s}.jobs j WHERE root_id = $1::bigint AND parent_id = $2::bigint AND pending = 0

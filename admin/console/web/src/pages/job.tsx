@@ -76,15 +76,16 @@ export function JobError({ job: { error, headline, place } }: { job: Job }) {
 }
 
 /** The row for which a job of a pipeline's step runs. */
-export function StepRow({ job: { row, args, parent } }: { job: Job }) {
+export function StepRow({ job: { row, args } }: { job: Job }) {
   if (!row) return null;
   // A row that is not an object is stored under the name "line".
   const { line, ...others } = (args ?? {}) as Record<string, unknown>;
   const value = line !== undefined && Object.keys(others).length === 0 ? line : args;
   return (
     <p class="clamp">
-      {`Row ${row.number} of step `}
-      <a href={href(`/trees/${parent}`)}>{row.step}</a>
+      {row.inner ? [`Step ${row.inner} of `, <a href={href(`/trees/${row.job}`)}>{`row ${row.number}`}</a>] : `Row ${row.number}`}
+      {" of step "}
+      <a href={href(`/trees/${row.step_job}`)}>{row.step}</a>
       {!encryptionKey(args) && [": ", <code>{typeof value === "string" ? value : JSON.stringify(value)}</code>]}
     </p>
   );
@@ -92,9 +93,10 @@ export function StepRow({ job: { row, args, parent } }: { job: Job }) {
 
 /** The description of a step, which only its schedule stores. */
 export function StepDescription({ job }: { job: Job }) {
-  const name = String(job.parent) === String(job.tree) && scheduleOf(job);
+  const inner = job.row?.inner && `${job.row.step}/${job.row.inner}`;
+  const name = (inner !== undefined || String(job.parent) === String(job.tree)) && scheduleOf(job);
   const schedule = useQuery("/schedules/{name}", name ? { name, runs: 1 } : null, { every: "never" }).data?.schedule;
-  return <Description text={stepDescription(schedule, job.key ?? job.kind)} />;
+  return <Description text={stepDescription(schedule, inner ?? job.key ?? job.kind)} />;
 }
 
 function Attempts({ job }: { job: Job }) {

@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -24,28 +25,40 @@ func preview(a *app.App, r *localrun.Run) error {
 		text.WriteString(comment("#   ", app.TextIf(p.Description != "", p.Name+": "+p.Description)))
 	}
 	for _, s := range r.Ordered() {
-		fmt.Fprintf(&text, "# %s%s\n", s.Name, app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", "))+
-			app.TextIf(s.If != "", ", if "+s.If)+app.TextIf(s.Optional, ", optional"))
-		text.WriteString(comment("#   ", s.Description))
-		if len(s.Job.Needs) > 0 {
-			fmt.Fprintln(&text, "# on workers, needs", s.DescribeNeeds())
-		}
-		rows, known := r.Rows(s)
-		if script := s.Script(); script != "" {
-			fmt.Fprintln(&text, strings.TrimRight(script, "\n"))
-		} else if !known && s.Args != nil {
-			rows = make([]tabular.Row, 1) // the command without a row
-		}
-		for _, row := range rows {
-			args, err := s.Fill(workconfig.Values{Params: r.Values, Row: row.Args})
-			if err != nil {
+		for _, step := range append([]*workconfig.Step{s}, localrun.OrderedInner(s)...) {
+			if err := previewStep(&text, r, step); err != nil {
 				return err
 			}
-			fmt.Fprintln(&text, app.TextIf(s.Script() != "", "# row: ")+commandLine(s, args))
 		}
 	}
 	_, err := fmt.Fprint(a.Out, text.String())
 	return err
+}
+
+func previewStep(text *strings.Builder, r *localrun.Run, s *workconfig.Step) error {
+	fmt.Fprintf(text, "# %s%s\n", s.FullName(), app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", "))+
+		app.TextIf(s.If != "", ", if "+s.If)+app.TextIf(s.Optional, ", optional"))
+	text.WriteString(comment("#   ", s.Description))
+	if len(s.Job.Needs) > 0 {
+		fmt.Fprintln(text, "# on workers, needs", s.DescribeNeeds())
+	}
+	rows, known := r.Rows(cmp.Or(s.Outer, s))
+	if s.Steps != nil {
+		return nil
+	}
+	if script := s.Script(); script != "" {
+		fmt.Fprintln(text, strings.TrimRight(script, "\n"))
+	} else if !known && s.Args != nil {
+		rows = make([]tabular.Row, 1) // the command without a row
+	}
+	for _, row := range rows {
+		args, err := s.Fill(workconfig.Values{Params: r.Values, Row: row.Args})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(text, app.TextIf(s.Script() != "", "# row: ")+commandLine(s, args))
+	}
+	return nil
 }
 
 // comment puts a prefix before each line of a description, so that a shell would run none of them.

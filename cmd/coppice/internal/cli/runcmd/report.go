@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -97,6 +99,9 @@ func (s *session) datesHint() string {
 // printDead prints the first dead letters of a tree, with the ends of their logs.
 func (s *session) printDead(ctx context.Context, root tree.ID) error {
 	letters, filter := dlq.New(s.store), dlq.Filter{RootID: root}
+	if len(s.run.WithInner()) > len(s.run.Steps) { // a failed row takes its other steps with it
+		filter.Where = []string{"reason!=" + string(tree.ReasonFailFast)}
+	}
 	entries, _, err := letters.List(ctx, filter, dlq.Page{Limit: maxFailures})
 	if err != nil {
 		return err
@@ -122,10 +127,18 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	name := s.nameOf(job.Kind)
 	if job.ParentID == s.run.ID {
 		name = job.ChildKey
-	} else if step := s.run.StepOf(job.Kind); step != nil {
+	} else if step := cmp.Or(s.run.StepOf(job.Kind), s.run.InnerOf(job.Kind)); step != nil {
+		number := job.ChildKey
+		if step.Outer != nil {
+			parent, err := s.store.Job(ctx, job.ParentID)
+			if err != nil && !errors.Is(err, store.ErrNotFound) {
+				return err
+			}
+			number = cmp.Or(parent, &store.JobRow{ChildKey: "?"}).ChildKey
+		}
 		row, _ := db.Cipher().Decrypt(payload.Args(job.Kind), job.Args) // without it, the step's name will do
 		if args, err := step.Fill(workconfig.Values{Params: s.run.Values, Row: row}); err == nil && row != nil {
-			name += ", row " + job.ChildKey + ": " + human.OneLine(s.run.Masker().Mask(commandLine(step, args)), 300)
+			name += ", row " + number + ": " + human.OneLine(s.run.Masker().Mask(commandLine(step, args)), 300)
 		}
 	}
 	logs, err := joblog.Read(ctx, db, id, joblog.Query{NoWait: true})
@@ -150,8 +163,8 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 
 // nameOf returns what the user calls the jobs of a kind.
 func (s *session) nameOf(kind string) string {
-	if step := s.run.StepOf(kind); step != nil {
-		return step.Name
+	if step := cmp.Or(s.run.StepOf(kind), s.run.InnerOf(kind)); step != nil {
+		return step.FullName()
 	}
 	if step := s.run.OnFailure; step != nil && step.Kind.Name == kind {
 		return step.Name

@@ -130,7 +130,9 @@ func confirm(a *app.App, cmd *cobra.Command, r *localrun.Run, runsNothing bool) 
 	}
 	for _, s := range r.Steps {
 		if rows, _ := r.Rows(s); len(rows) > 0 {
-			r.NoteRow(s, rows[0].Args, r.Values)
+			for _, step := range s.RowSteps() {
+				r.NoteRow(step, rows[0].Args, r.Values)
+			}
 		}
 	}
 	if r.DateNote != "" {
@@ -195,11 +197,11 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 		}
 	}
 	for _, name := range f.repeat {
-		if s := r.Step(name); s == nil || !s.Job.Once {
-			return nil, fmt.Errorf("--repeat: there is no once-only step %q", name)
+		if s := r.Step(name); s == nil || !s.HasOnce() {
+			return nil, fmt.Errorf("--repeat: there is no once-only step %q; for an inner step, name its outer step", name)
 		}
 	}
-	for _, s := range r.Steps {
+	for _, s := range r.WithInner() {
 		s.AllowOptions = s.AllowOptions || f.allowOptions
 	}
 	if cmd.Flags().Changed("timeout") {

@@ -47,7 +47,7 @@ type session struct {
 func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bool, report func(context.Context) error) error {
 	config := s.run.Config
 	config.Kinds = append(slices.Clone(config.Kinds), &workconfig.Kind{Command: &program.Command{Env: s.run.Env}})
-	for _, step := range s.run.Steps { // so that no variable that a step is passed is reported as withheld
+	for _, step := range s.run.WithInner() { // so that no variable that a step is passed is reported as withheld
 		config.Kinds = append(config.Kinds, &step.Kind)
 	}
 	db, err := workcmd.Connect(ctx, s.App)

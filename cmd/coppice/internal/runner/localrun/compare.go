@@ -109,11 +109,14 @@ func (r *Run) remaining(ctx context.Context) rerun.Remaining {
 				r.rows[s] = rows
 			}
 		}
-		left.Steps[s.Name], left.Rows[s.Kind.Name] = true, nil
-		if rows, known := r.rows[s]; known {
-			left.Rows[s.Kind.Name] = map[rerun.Fingerprint]bool{}
-			for _, row := range fingerprintsOf(s, rows) {
-				left.Rows[s.Kind.Name][row] = true
+		left.Steps[s.Name] = true
+		for _, step := range append([]*workconfig.Step{s}, s.Steps...) {
+			left.Rows[step.Kind.Name] = nil
+			if rows, known := r.rows[s]; known {
+				left.Rows[step.Kind.Name] = map[rerun.Fingerprint]bool{}
+				for _, row := range fingerprintsOf(step, rows) {
+					left.Rows[step.Kind.Name][row] = true
+				}
 			}
 		}
 	}
@@ -123,7 +126,7 @@ func (r *Run) remaining(ctx context.Context) rerun.Remaining {
 // shape returns a digest of what the tree stores of the pipeline.
 func (r *Run) shape() string {
 	shape := map[string]any{}
-	for _, s := range r.Steps {
+	for _, s := range r.WithInner() {
 		shape[s.Kind.Name] = []any{s.Job, s.Each != nil}
 		if s.MaxRunning > 0 {
 			shape[s.Kind.Name] = []any{s.Job, s.Each != nil, s.MaxRunning}

@@ -23,7 +23,7 @@ import (
 func (r *Run) translate() {
 	r.secrets.Add(r.SecretVariables(r.Env)...)
 	wrap := func(h runner.Handler) runner.Handler { return runner.Masked(r.wrap(h), &r.secrets) }
-	local := &pipelinefile.Local{Params: r.Values, Rows: r.rows, Wrap: wrap, Note: r.Note}
+	local := &pipelinefile.Local{Params: r.Values, Rows: r.rows, Wrap: wrap, Note: r.Note, Reuse: r.reuseRows}
 	r.file = &pipelinefile.File{Pipeline: r.Pipeline, Env: r.Env, ReadFile: r.ReadFile, Local: local}
 }
 
@@ -45,7 +45,11 @@ func (r *Run) markCompleted(ctx context.Context, in *engine.Insertion) (context.
 	if !in.FanOut || in.From.ParentID != r.ID || in.From.Round > 0 {
 		return ctx, nil
 	}
-	step := r.record.Steps[r.StepOf(in.From.Kind).Name]
+	s := r.StepOf(in.From.Kind)
+	if s.Steps != nil { // see reuseRows
+		return ctx, nil
+	}
+	step := r.record.Steps[s.Name]
 	return ctx, pipelinefile.RetryInOutage(ctx, func() error { return step.MarkCompleted(ctx, r.db, in) })
 }
 

@@ -22,7 +22,7 @@ import (
 // worker's run of that period: one of the two could be a test, so neither is skipped for the other. Without such a param, only a run that
 // starts over in the place of an unfinished one may be the same work as another.
 func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity, error) {
-	if !slices.ContainsFunc(r.Steps, func(s *workconfig.Step) bool { return s.Job.Once }) {
+	if !slices.ContainsFunc(r.Steps, (*workconfig.Step).HasOnce) {
 		return nil, nil
 	}
 	if p, ok := params.Period(r.Params); ok {
@@ -54,8 +54,8 @@ func (r *Run) onceWork(ctx context.Context, earlier *record) (*standing.Identity
 func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, p once.Prospect) error {
 	var steps []string
 	for _, s := range r.Steps {
-		mayBeSkipped := s.Job.Once && !r.isDone(s) && !slices.Contains(r.RepeatOnce, s.Name)
-		if mayBeSkipped && !s.Optional && r.nextAfter(s.Name) != "" {
+		mayBeSkipped := s.HasOnce() && !r.isDone(s) && !slices.Contains(r.RepeatOnce, s.Name)
+		if mayBeSkipped && (s.ReadsOnce() || !s.Optional && r.nextAfter(s.Name) != "") {
 			steps = append(steps, s.Name)
 		}
 	}
@@ -68,7 +68,12 @@ func (r *Run) checkOnceResults(ctx context.Context, tx pgdb.Tx, p once.Prospect)
 		return err
 	}
 	for i, a := range answers {
-		if a.ResultLost || (a.Verdict == once.Run && a.Rows.ResultsLost) {
+		if r.Step(steps[i]).Steps != nil {
+			if a.Rows.ResultsLost {
+				return fmt.Errorf("the rows of %s would go on without the results of their once-only steps (expired); "+
+					"add --allow absent_input if later steps can do without them", steps[i])
+			}
+		} else if a.ResultLost || (a.Verdict == once.Run && a.Rows.ResultsLost) {
 			return fmt.Errorf("%s would run without the result of the once-only step %s (expired); add --allow absent_input if it can do without it",
 				r.nextAfter(steps[i]), steps[i])
 		}

@@ -80,6 +80,11 @@ func (r *Run) Check(ctx context.Context) error {
 		if s.Each == nil {
 			continue
 		}
+		for _, inner := range s.Steps {
+			if err := inner.CheckPlaces(); err != nil {
+				return fmt.Errorf("%s: %w", inner.Position, err)
+			}
+		}
 		err := s.CheckPlaces()
 		if err == nil && s.Each.Step == "" && (s.Each.File == "" || (len(s.Job.After) == 0 && !s.Optional)) {
 			r.rows[s], err = r.readRows(ctx, s)
@@ -92,7 +97,7 @@ func (r *Run) Check(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if rows := r.rows[s]; len(rows) > 0 && s.IgnoresRow(rows[0].Args) {
+		if rows := r.rows[s]; len(rows) > 0 && s.Steps == nil && s.IgnoresRow(rows[0].Args) {
 			r.Note("note: the command of %s has no {}, so it gets each row only as JSON on standard input", s.Name)
 		}
 	}
@@ -100,19 +105,24 @@ func (r *Run) Check(ctx context.Context) error {
 }
 
 // Ordered returns the steps, each after its dependencies.
-func (r *Run) Ordered() (steps []*workconfig.Step) {
+func (r *Run) Ordered() []*workconfig.Step { return ordered(r.Steps, r.Step) }
+
+// OrderedInner does the same for the inner steps of a step.
+func OrderedInner(s *workconfig.Step) []*workconfig.Step { return ordered(s.Steps, s.Inner) }
+
+func ordered(all []*workconfig.Step, byName func(string) *workconfig.Step) (steps []*workconfig.Step) {
 	seen := map[*workconfig.Step]bool{}
 	var add func(*workconfig.Step)
 	add = func(s *workconfig.Step) {
 		if !seen[s] {
 			seen[s] = true
 			for _, name := range s.Job.After {
-				add(r.Step(name))
+				add(byName(name))
 			}
 			steps = append(steps, s)
 		}
 	}
-	for _, s := range r.Steps {
+	for _, s := range all {
 		add(s)
 	}
 	return steps

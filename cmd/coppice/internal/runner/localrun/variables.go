@@ -89,7 +89,7 @@ func (r *Run) compareEnv(rec *record) (difference, error) {
 // hashesInFile returns the hashes of the values that steps and kinds give a variable.
 func (r *Run) hashesInFile(name string) (hashes []string, err error) {
 	kinds := slices.Clone(r.Kinds)
-	for _, s := range r.Steps {
+	for _, s := range r.WithInner() {
 		kinds = append(kinds, &s.Kind)
 	}
 	for _, kind := range slices.DeleteFunc(kinds, func(k *workconfig.Kind) bool { return k.Command == nil }) {

@@ -27,7 +27,7 @@ func checkResult(s *workconfig.Step, job *runner.Job, result json.RawMessage) er
 	switch {
 	case isTooLarge(result): // the worker's own limit is higher, for the array of all rows
 		return runner.BadResult(fmt.Errorf("it is larger than %s; write the data to a file, and print its name", human.Bytes(tree.MaxResultBytes)))
-	case isRow(job):
+	case isRow(job) && s.Outer == nil:
 		return nil
 	case s.IsCondition && mayMeanFalse(result):
 		problem = fmt.Sprintf(`the result may mean false, so it cannot decide the steps with "if: %s"; `+

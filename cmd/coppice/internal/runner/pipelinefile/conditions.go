@@ -25,7 +25,8 @@ func (f *File) Hooks() engine.Hooks {
 // evaluateConditions follows the end of a step, whose dependents may now wait for a result that the database cannot read.
 func (f *File) evaluateConditions(o engine.Outcome) {
 	db := pgdb.Of(o.Job.Client().Store())
-	if !db.Cipher().Encrypts() || o.Job.ParentID != o.Job.RootID || f.StepOf(o.Job.Kind) == nil {
+	s := f.stepOf(o.Job.Kind)
+	if !db.Cipher().Encrypts() || s == nil || s.Outer == nil && o.Job.ParentID != o.Job.RootID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), evaluationTimeout)

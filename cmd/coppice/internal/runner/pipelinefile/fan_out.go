@@ -70,6 +70,8 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 	s := f.StepOf(from.Kind)
 	switch {
 	case s != nil:
+	case f.InnerOf(from.Kind) != nil:
+		s = limitsOf(f.InnerOf(from.Kind))
 	case f.OnFailure != nil && from.Kind == f.OnFailure.Kind.Name:
 		s = f.OnFailure
 	case !f.hasKind(from.Kind):
@@ -85,6 +87,9 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 		}
 	}
 	addsRows := s != nil && s.Each != nil && from.ParentID == from.RootID && from.Round == 0
+	if addsRows && s.Steps != nil { // see addInnerSteps
+		return ctx, nil
+	}
 	for i, job := range in.Jobs() {
 		if !addsRows && !f.RunsKind(job.Kind) {
 			return ctx, fmt.Errorf(`nothing would run the child of kind %q; add it to the pipeline's "kinds"`, job.Kind)

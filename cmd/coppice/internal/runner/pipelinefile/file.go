@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"slices"
 	"sync"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
@@ -42,6 +41,9 @@ type Local struct {
 	Rows   map[*workconfig.Step][]tabular.Row  // that have been read before the run
 	Wrap   func(runner.Handler) runner.Handler // applies to every handler; may be nil
 	Note   func(format string, args ...any)    // tells the user, who does not see the worker's warnings
+
+	// Reuse marks the rows of a step with inner steps, or those steps, that an earlier tree has completed. It may be nil.
+	Reuse func(ctx context.Context, s *workconfig.Step, rows []*treedoc.Job) error
 }
 
 // RootKind returns the kind of a run's root.
@@ -94,12 +96,12 @@ func (f *File) queue(named *string) *string {
 	return cmp.Or(named, new(f.Name))
 }
 
-// allSteps returns the steps and on_failure.
+// allSteps returns the steps, the inner steps and on_failure.
 func (f *File) allSteps() []*workconfig.Step {
 	if f.OnFailure == nil {
-		return f.Steps
+		return f.WithInner()
 	}
-	return append(slices.Clip(f.Steps), f.OnFailure)
+	return append(f.WithInner(), f.OnFailure)
 }
 
 // encode returns the JSON of a value that always has one.

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/webhook"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/runner/workconfig"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -57,6 +58,8 @@ func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
 		kind.Timeout = cmp.Or(kind.Timeout, f.Timeout, tree.NoTimeout)
 		gate.Root = f.Local == nil && kind.Name == f.RootKind()
 		gate.Rows = rows
+		inner := f.InnerOf(kind.Name)
+		gate.Once = inner != nil && inner.Job.Once
 		handlers = append(handlers, Handler{kind, h, gate})
 	}
 	if f.Name != "" {
@@ -84,6 +87,9 @@ func rowsOfStep(s *workconfig.Step) startgate.Rows {
 // stepHandler runs a step's own job, and those of its rows.
 func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) runner.Handler {
 	return func(ctx context.Context, job *runner.Job, kids *engine.Children) (json.RawMessage, error) {
+		if kids != nil && job.Meta()[reserved.Last] != "" {
+			return collectRow(ctx, job, kids)
+		}
 		values, err := f.valuesOf(ctx, s, job)
 		if err == nil {
 			err = f.checkSignals(ctx, s, job)
@@ -103,6 +109,8 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) runner.
 			return nil, err
 		case s.Job.WaitFor != nil:
 			return nil, f.changed(s, "had a command, and now waits for a signal")
+		case s.Steps != nil && !hasRows:
+			return nil, f.changed(s, `had a command, and now has "steps"`)
 		case hasRows && kids == nil:
 			return nil, blameRows(f.addRows(ctx, job, s, values))
 		case hasRows && !s.HasFinalizer:
@@ -121,6 +129,9 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) runner.
 		if err != nil {
 			return nil, engine.Fatal(confidential(job, err))
 		}
+		if s.Outer != nil {
+			ctx = withRowInputs(ctx, s, values.Inputs)
+		}
 		result, err := programs.Handler(f.withFlags(*command))(withInputs(ctx, values.Inputs), job, kids)
 		if err == nil {
 			err = checkResult(s, job, result)
@@ -136,7 +147,7 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) runner.
 // command would repeat the work of the rows.
 func (f *File) checkDroppedEach(ctx context.Context, s *workconfig.Step, job *runner.Job) error {
 	switch {
-	case s.Each != nil:
+	case s.Each != nil, s.Outer != nil:
 		return nil
 	case isRow(job):
 	case job.Round == 0, s.HasFinalizer:
@@ -211,7 +222,7 @@ func (f *File) withFlags(c program.Command) *program.Command {
 
 // inOwnPath returns the program of the same name in the PATH of --env, if there is one, and otherwise p.
 func (f *File) inOwnPath(p *program.Program, dir string) *program.Program {
-	if p != nil && filepath.Base(p.Args[0]) == p.Args[0] {
+	if p != nil && len(p.Args) > 0 && filepath.Base(p.Args[0]) == p.Args[0] {
 		if found, err := program.Find(p.Args, dir, f.Env); err == nil {
 			return found
 		}

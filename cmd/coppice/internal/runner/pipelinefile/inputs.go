@@ -18,16 +18,20 @@ import (
 // addInputs sets what a step's own job, or a row, needs of the results of the step's dependencies.
 func (f *File) addInputs(ctx context.Context, s *workconfig.Step, job *runner.Job, values *workconfig.Values) (err error) {
 	switch {
+	case s.Outer != nil:
+		values.Inputs, err = readRowInputs(ctx, job)
 	case isRow(job) && s.NeedsInputs():
 		values.Results, err = f.resultsOfRow(ctx, s, job)
 		return err
 	case isRow(job), len(s.Job.After) == 0, f.Local != nil && s.Each == nil && !s.NeedsInputs():
 		return nil
-	}
-	if values.Inputs = runner.KnownFrom(ctx).Inputs; values.Inputs == nil {
-		if values.Inputs, err = f.readInputs(ctx, s, job, job.ID); err != nil {
-			return err
+	default:
+		if values.Inputs = runner.KnownFrom(ctx).Inputs; values.Inputs == nil {
+			values.Inputs, err = f.readInputs(ctx, s, job, job.ID)
 		}
+	}
+	if err != nil {
+		return err
 	}
 	values.Results = s.Results(values.Inputs)
 	for _, note := range values.Results.Omitted {
@@ -136,13 +140,21 @@ func (f *File) readInputs(ctx context.Context, s *workconfig.Step, job *runner.J
 			return nil, f.changed(s, "now takes its rows from "+s.Each.Step+", on which it did not depend")
 		}
 	}
-	results := map[string]json.RawMessage{}
-	for _, in := range found[0] {
+	isForeign := func(in attempt.Input) bool {
+		return in.Outcome == string(tree.Completed) && in.Kind != tree.SignalKind && in.Kind != f.Name+":"+in.Key
+	}
+	if f.Local == nil && slices.ContainsFunc(found[0], isForeign) {
+		return nil, f.outsideRun()
+	}
+	return decodeInputs(job, found[0])
+}
+
+func decodeInputs(job *runner.Job, inputs []attempt.Input) (results map[string]json.RawMessage, err error) {
+	results = map[string]json.RawMessage{}
+	for _, in := range inputs {
 		switch {
 		case in.Outcome != string(tree.Completed):
 			results[in.Key] = nil // a script tells a skipped dependency from one that this run does not have
-		case f.Local == nil && in.Kind != tree.SignalKind && in.Kind != f.Name+":"+in.Key:
-			return nil, f.outsideRun()
 		case in.Value == nil:
 			results[in.Key] = json.RawMessage("null")
 		default:

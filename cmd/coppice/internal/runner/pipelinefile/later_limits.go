@@ -32,7 +32,9 @@ func (f *File) checkLimits(ctx context.Context, s *workconfig.Step, job *runner.
 // checkLocalLimits is checkLimits for a local run, which otherwise has no need to find a job's step.
 func (f *File) checkLocalLimits(ctx context.Context, job *runner.Job) error {
 	s := f.StepOf(job.Kind)
-	if s == nil && isRow(job) && slices.ContainsFunc(f.Steps, isLimited) { // a program has fanned out to it
+	if inner := f.InnerOf(job.Kind); inner != nil {
+		s = limitsOf(inner)
+	} else if s == nil && isRow(job) && slices.ContainsFunc(f.Steps, isLimited) { // a program has fanned out to it
 		at, err := browse.LineageOf(ctx, dbOf(job), job.ID)
 		if err != nil {
 			return err

@@ -71,7 +71,7 @@ func (f *File) checkDeclared(ctx context.Context, job *runner.Job, stored map[st
 
 // readerOf returns the name of some code of a kind that reads a variable, or "" if there is none.
 func (f *File) readerOf(kind, variable string) string {
-	if s := f.StepOf(kind); s != nil {
+	if s := f.stepOf(kind); s != nil {
 		return s.ReaderOf(variable)
 	}
 	if f.OnFailure != nil && f.OnFailure.Kind.Name == kind {

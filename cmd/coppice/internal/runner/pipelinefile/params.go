@@ -61,6 +61,12 @@ func (f *File) paramsOf(ctx context.Context, job *runner.Job) (map[string]string
 	if at.RootKind != f.RootKind() || step == nil || followsFanOut && !at.BranchFannedOut {
 		return nil, f.outsideRun()
 	}
+	if inner := f.InnerOf(job.Kind); inner != nil {
+		if inner.Outer != step || !isRow(job) {
+			return nil, f.outsideRun()
+		}
+		step = limitsOf(inner)
+	}
 	if err := f.checkLimits(ctx, step, job); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package pipelinefile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -40,16 +41,18 @@ func (f *File) Rows(ctx context.Context, s *workconfig.Step, values workconfig.V
 	if err != nil {
 		return nil, secrets.MaskError(err)
 	}
-	if err := checkSecrets(rows, secrets); err != nil {
+	if err := cmp.Or(checkRowCount(s, rows), checkSecrets(rows, secrets)); err != nil {
 		return nil, err
 	}
 	for _, row := range rows {
 		values.Row = row.Args
-		if _, err := s.Fill(values); err != nil {
-			return nil, fmt.Errorf("line %d of the rows: %w", row.Line, err)
+		for _, step := range s.RowSteps() {
+			if _, err := step.Fill(values); err != nil {
+				return nil, fmt.Errorf("line %d of the rows: %w", row.Line, err)
+			}
 		}
 	}
-	if s.Job.Once {
+	if s.HasOnce() {
 		return rows, checkDistinct(rows)
 	}
 	return rows, nil
@@ -111,10 +114,21 @@ func (f *File) addRows(ctx context.Context, parent *runner.Job, s *workconfig.St
 	if err != nil {
 		return &RowsError{confidential(parent, err)}
 	}
-	children := make([]*tree.Node, len(rows))
+	jobs := make([]*treedoc.Job, len(rows))
 	for i, row := range rows {
-		args := runner.Redact(ctx, row.Args)
-		if children[i], err = (&treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: args, Once: s.Job.Once}).Node(); err != nil {
+		jobs[i] = &treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: runner.Redact(ctx, row.Args), Once: s.Job.Once}
+		if s.Steps != nil {
+			f.addInnerSteps(jobs[i], s, parent)
+		}
+	}
+	if s.Steps != nil && f.Local != nil && f.Local.Reuse != nil {
+		if err := RetryInOutage(ctx, func() error { return f.Local.Reuse(ctx, s, jobs) }); err != nil {
+			return err
+		}
+	}
+	children := make([]*tree.Node, len(jobs))
+	for i, job := range jobs {
+		if children[i], err = job.Node(); err != nil {
 			return confidential(parent, err)
 		}
 	}

@@ -54,7 +54,7 @@ func (f *File) Definition() schedule.Definition {
 	def.StepDescriptions = map[string]string{}
 	for _, s := range f.allSteps() {
 		if s.Description != "" {
-			def.StepDescriptions[s.Name] = s.Description
+			def.StepDescriptions[s.FullName()] = s.Description
 		}
 	}
 	return def

@@ -15,6 +15,7 @@ import (
 type commandValues struct {
 	command, script, finalizer, dir, env, passEnv, secrets, fatalCodes *value
 
+	steps *value // of a step, in place of a command
 	first *value // the first of them in the file
 
 	defaultEnv, defaultPassEnv, defaultSecrets *value // the variables that a step gets from "defaults"

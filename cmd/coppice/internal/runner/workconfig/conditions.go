@@ -107,5 +107,5 @@ func (l *pipelineLoader) conditionsOf(s *Step, done map[*Step]bool) []string {
 
 // HasConditions reports whether any step has "if".
 func (p *Pipeline) HasConditions() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.If != "" })
+	return slices.ContainsFunc(p.WithInner(), func(s *Step) bool { return s.If != "" })
 }

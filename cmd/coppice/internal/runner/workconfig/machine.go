@@ -49,8 +49,8 @@ func (m Machine) Load(path string) (*Config, *Pipeline, error) {
 // warnOfLaterFiles looks for the programs and directories that a start does not require, because an earlier step may create them.
 // More often, they are misspelled.
 func (l *pipelineLoader) warnOfLaterFiles() {
-	for _, s := range l.Steps {
-		if s.Command == nil || len(s.Job.After) == 0 {
+	for _, s := range l.WithInner() {
+		if s.Command == nil || !s.followsOthers() {
 			continue
 		}
 		if _, err := s.Command(); err != nil {

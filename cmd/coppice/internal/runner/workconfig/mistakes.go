@@ -39,6 +39,7 @@ type review struct {
 	owner    value // the step or kind
 	after    []string
 	hasRows  bool
+	outside  map[string]*Step // for an inner step, the steps of the file
 }
 
 func (r review) check(values *commandValues) {
@@ -51,7 +52,7 @@ func (r review) check(values *commandValues) {
 	}
 	if values.script != nil {
 		r.scriptField(value{values.script.node, r.owner.path})
-	} else {
+	} else if values.command != nil {
 		r.arguments(value{values.command.node, r.owner.path}, r.template.args, sample)
 	}
 	for _, env := range present(values.defaultEnv, values.env) {
@@ -371,6 +372,8 @@ func (r review) howToRead(step string) string {
 	switch {
 	case !strings.HasPrefix(r.owner.path, "steps."):
 		return "only a step gets the results of other steps"
+	case !slices.Contains(r.after, step) && r.outside[step] != nil:
+		return notForInner(step)
 	case !slices.Contains(r.after, step):
 		return `for the result of ` + step + `, add that step to "after"`
 	case !isVariableName(name):

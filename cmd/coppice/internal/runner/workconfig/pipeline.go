@@ -44,6 +44,7 @@ type Pipeline struct {
 	DateNote    string // see [Pipeline.NoteDates]
 
 	byName map[string]*Step // the steps that were read from the file
+	inner  map[string]*Step // the inner steps, by kind
 }
 
 // Step returns the step with a name, or nil.
@@ -83,6 +84,10 @@ type pipelineLoader struct {
 
 	defaults     *value // may be nil
 	defaultsSize int    // how many values they add to each step
+
+	// These are set while inner steps are read. Steps and byName then have only those.
+	outer   *Step
+	outside map[string]*Step // the steps of the file, by name
 }
 
 func newPipelineLoader(path string, getenv func(name string) string) *pipelineLoader {
@@ -295,7 +300,7 @@ func (l *pipelineLoader) readSteps(v value) error {
 }
 
 // clearStep empties a step that has an error, so that the check can continue with the steps that refer to it.
-func (l *pipelineLoader) clearStep(s *Step) { *s = *newStep(l.kindPrefix(), s.Name) }
+func (l *pipelineLoader) clearStep(s *Step) { *s = *newStep(l.prefix(), s.Name) }
 
 func (l *pipelineLoader) readFailureStep(v value) error {
 	l.OnFailure = newStep(l.kindPrefix(), failureStep)

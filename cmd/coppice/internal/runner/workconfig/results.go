@@ -61,6 +61,9 @@ func (l *pipelineLoader) findResults(s *Step) error {
 		if _, ok := s.results[name]; ok {
 			l.noteSetting(name, setting{at: s.at})
 		} else if !words.bare[name] && len(l.byVariable[name]) > 0 && !t.isTaken(name) {
+			if step := l.byVariable[name][0]; l.outside[step] != nil && len(l.byVariable[name]) == 1 {
+				return fmt.Errorf("$%s would be empty; %s", name, notForInner(step))
+			}
 			return fmt.Errorf(`$%s would be empty, because the step %q is not in this step's "after"`, name, l.byVariable[name][0])
 		}
 	}

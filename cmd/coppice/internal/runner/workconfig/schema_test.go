@@ -44,8 +44,9 @@ func TestTheSchemaAndTheManualHaveTheFieldsOfTheParser(t *testing.T) {
 		"": "OBJECT", "param": "params: {p: OBJECT}", "schedule": "schedule: OBJECT", "step": "steps: {s: OBJECT}",
 		"each": "steps: {s: {each: OBJECT}}", "wait_for": "steps: {s: {wait_for: OBJECT}}", "backoff": "steps: {s: {backoff: OBJECT}}",
 		"on_failure": "on_failure: OBJECT", "kind": "kinds: {k: OBJECT}\nparams: {p: x}", "circuit": "kinds: {k: {circuit: OBJECT}}",
-		"need":    "steps: {s: {needs: {step: a, <<: OBJECT}}}",
-		"webhook": "kinds: {k: {webhook: OBJECT}}", "source": "kinds: {k: {webhook: {url: OBJECT}}}", "defaults": "defaults: OBJECT",
+		"inner_step": "steps: {s: {each: [a], steps: {i: OBJECT}}}",
+		"need":       "steps: {s: {needs: {step: a, <<: OBJECT}}}",
+		"webhook":    "kinds: {k: {webhook: OBJECT}}", "source": "kinds: {k: {webhook: {url: OBJECT}}}", "defaults": "defaults: OBJECT",
 	} {
 		err := newPipelineLoader("", os.Getenv).parse(strings.Replace(text, "OBJECT", "{zzzzzzzz: 1}", 1), false)
 		require.Error(t, err)

@@ -26,6 +26,10 @@ type Step struct {
 	Kind     Kind        // its Command may be incomplete
 	Each     *Each       // nil: the command runs once
 
+	Steps       []*Step // the inner steps, which run for each row in place of a command; nil: none
+	Outer       *Step   // of an inner step
+	RowPriority int     // of the job that collects the result of a row with inner steps
+
 	Description string // may be empty
 
 	If         string   // the step whose result decides whether it runs; "": none
@@ -36,7 +40,7 @@ type Step struct {
 
 	MaxRunning int // how many of its rows or children may run at once; 0: no limit
 
-	Args         []string // of the command, with placeholders; nil for a signal step
+	Args         []string // of the command, with placeholders; nil for a signal step, and with Steps
 	HasFinalizer bool
 	AllowOptions bool       // a placeholder may begin an argument with a dash
 	Definition   [][]string // what determines its result, apart from its dependencies and rows
@@ -86,7 +90,8 @@ func newStep(kindPrefix, name string) *Step {
 }
 
 func (l *pipelineLoader) addStep(name, v value) error {
-	s := newStep(l.kindPrefix(), name.node.Value)
+	s := newStep(l.prefix(), name.node.Value)
+	s.Outer = l.outer
 	if s.Name == failureStep {
 		return name.errorf(`belongs beside "steps", not in it`)
 	}
@@ -115,6 +120,7 @@ func (l *pipelineLoader) stepFields(s *Step, command *commandValues) fields {
 		known["after"] = func(v value) (err error) { s.Job.After, err = v.texts(); return err }
 		known["needs"] = func(v value) error { return l.readNeeds(s, v) }
 		known["each"] = func(v value) error { return l.each(s, v) }
+		known["steps"] = kept(&command.steps)
 		known["max_running"] = integer(&s.MaxRunning, 1, tree.MaxRunningLimit)
 		known["tolerate"] = s.readTolerate
 		known["tolerate_ratio"] = parsed(&s.Job.TolerateRatio, input.Share)
@@ -131,6 +137,11 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	}
 	var command commandValues
 	known := l.stepFields(s, &command)
+	if l.outer != nil {
+		if err := cmp.Or(checkInnerFields(v, known), l.checkInnerAfter(v)); err != nil {
+			return err
+		}
+	}
 	if err := cmp.Or(v.object(known), v.entries(refuseEmptyEach)); err != nil {
 		return err
 	}
@@ -147,20 +158,28 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	forWorkers := s.MaxRunning > 0 || s.Kind.Timeout != 0 || s.Job.Queue != nil || s.Job.Limit != nil || s.Job.Priority != 0
 	forWorkers = forWorkers || s.Job.Once
 	switch {
-	case s.Job.WaitFor != nil && (command.first != nil || s.Each != nil || forChildren || forWorkers):
+	case s.Job.WaitFor != nil && (command.first != nil || command.steps != nil || s.Each != nil || forChildren || forWorkers):
 		return v.errorf(`a step with "wait_for" runs nothing, and takes only "after", "needs", "if" and "description"`)
 	case s.Job.WaitFor != nil:
 		s.Job.Kind, s.Job.MaxAttempts = tree.SignalKind, nil
 		return nil
+	case command.steps != nil:
+		if err := checkOuter(s, v, &command); err != nil {
+			return err
+		}
+	case command.work() == nil && s.Outer != nil:
+		return v.errorf(`needs "command" or "script"`)
+	case command.work() == nil && s.Each != nil:
+		return v.errorf(`needs "command", "script" or "steps"`)
 	case command.work() == nil:
 		return v.errorf(`needs "command", "script" or "wait_for"`)
 	case forChildren && s.Each == nil && len(l.Kinds) == 0:
 		return v.errorf(`"tolerate" applies to the rows or children of a step, and this step has no "each"`)
 	}
-	if err := l.readTemplate(&s.Kind.template, &command, s.Each != nil); err != nil {
+	if err := l.readTemplate(&s.Kind.template, &command, s.getsRow()); err != nil {
 		return err
 	}
-	s.at = position{l.path, command.work().node.Line, v.path}
+	s.at = position{l.path, cmp.Or(command.work(), &v).node.Line, v.path}
 	s.Position = s.at.String()
 	if err := l.stepCommand(s, &command); err != nil {
 		return err
@@ -171,11 +190,14 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	if s.Job.Once {
 		l.checkOnce(s, v)
 	}
-	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
+	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.getsRow(), outside: l.outside}
 	r.check(&command)
 	if s.Each != nil {
 		at, _ := v.field("each")
 		r.filledText(at, s.Each.name+strings.Join(s.Each.List, " "), slices.ContainsFunc(s.Each.List, hasSpace)) // a row may be a line of code
+	}
+	if command.steps != nil {
+		return l.readInnerSteps(s, v, *command.steps, &command)
 	}
 	return command.work().wrap(l.findResults(s))
 }
@@ -200,7 +222,7 @@ func (l *pipelineLoader) stepCommand(s *Step, values *commandValues) error {
 				return err
 			}
 			isPath := v.node.Kind == yaml.SequenceNode && len(words) > 0 && filepath.Base(words[0]) != words[0]
-			if len(s.Job.After) > 0 && (isPath || field == &early.dir) {
+			if s.followsOthers() && (isPath || field == &early.dir) {
 				*field = nil
 			}
 		}
@@ -213,6 +235,11 @@ func (l *pipelineLoader) stepCommand(s *Step, values *commandValues) error {
 	var err error
 	s.Kind.Command, err = l.command(&early)
 	return err
+}
+
+// followsOthers reports whether a step runs after another, which may create its program.
+func (s *Step) followsOthers() bool {
+	return len(s.Job.After) > 0 || s.Outer != nil && s.Outer.followsOthers()
 }
 
 // refuseEmptyEach checks a field of a step. Other fields without a value count as absent, but a command that was written for rows

@@ -52,7 +52,10 @@ func (l *loader) readTemplate(t *template, values *commandValues, hasRows bool) 
 	if err != nil {
 		return err
 	}
-	t.params, t.args, t.env = l.params, written.Work.Args, written.Env
+	t.params, t.env = l.params, written.Env
+	if written.Work != nil { // a step may have inner steps instead
+		t.args = written.Work.Args
+	}
 	t.folder = l.folder
 	t.dir = written.Dir
 	if written.Finalize != nil {
@@ -71,7 +74,8 @@ func (l *loader) readTemplate(t *template, values *commandValues, hasRows bool) 
 	switch {
 	case placeholder.FillText(written.Dir, l.sampleParams) != written.Dir:
 		return values.dir.errorf(`cannot have a placeholder; use "cd" in a script`)
-	case t.script != "":
+	case t.script != "", values.work() == nil:
+		return nil
 	case hasRows:
 		err = sample.CheckPlaces(t.args)
 	default:
@@ -134,7 +138,7 @@ func (t *template) fill(c program.Command, v Values) (*program.Command, error) {
 		}
 		c.Finalize = nil // it belongs to the step
 	}
-	c.Work = new(*c.Work)
+	c.Work = new(*cmp.Or(c.Work, &program.Program{}))
 	switch {
 	case t.script != "" && v.Row != nil:
 		c.Work.Args, err = t.withRow(c.Work.Args, with.Row, v.Row)
@@ -193,7 +197,7 @@ func (k *Kind) CommandFor(v Values) (*program.Command, error) {
 // template returns the step's template with the fields that a caller may have set.
 func (s *Step) template() *template {
 	t := s.Kind.template
-	t.args, t.allowOptions, t.hasRows = s.Args, s.AllowOptions, s.Each != nil
+	t.args, t.allowOptions, t.hasRows = s.Args, s.AllowOptions, s.getsRow()
 	return &t
 }
 
@@ -233,7 +237,9 @@ func (s *Step) EachFor(given map[string]string) (*Each, error) {
 		return s.Each, nil
 	}
 	e := *s.Each
-	e.command = s.Args
+	for _, step := range s.RowSteps() {
+		e.command = append(e.command, step.Args...)
+	}
 	if e.folder.isGone() {
 		e.folder = *e.folder.current()
 		e.File = e.folder.resolve(e.name)
@@ -258,7 +264,7 @@ func (s *Step) EachFor(given map[string]string) (*Each, error) {
 
 // CheckPlaces refuses a placeholder of a row whose value would be run, whatever the rows are.
 func (s *Step) CheckPlaces() error {
-	if s.Each == nil || s.Kind.template.script != "" {
+	if !s.getsRow() || s.Kind.template.script != "" {
 		return nil
 	}
 	return placeholder.Values{Row: placeholder.Row{}}.CheckPlaces(s.Args)
@@ -279,8 +285,8 @@ func (p *Pipeline) CheckValues(given map[string]string) error {
 	if len(p.Params) == 0 {
 		return nil
 	}
-	for _, s := range append(slices.Clip(p.Steps), p.OnFailure) {
-		if s == nil || s.Args == nil {
+	for _, s := range append(p.WithInner(), p.OnFailure) {
+		if s == nil || s.Args == nil && s.Steps == nil {
 			continue
 		}
 		_, ofCommand := s.Fill(Values{Params: given})

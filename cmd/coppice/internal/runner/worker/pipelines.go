@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,7 +215,7 @@ func (r *workRun) addConditionHook(config *setup) {
 	r.hasConditionHook = true
 	r.service.Client().AddHooks(engine.Hooks{OnOutcome: func(o engine.Outcome) {
 		for _, file := range r.config.Load().pipelines {
-			if file.StepOf(o.Job.Kind) != nil && file.HasConditions() {
+			if cmp.Or(file.StepOf(o.Job.Kind), file.InnerOf(o.Job.Kind)) != nil && file.HasConditions() {
 				file.Hooks().OnOutcome(o)
 			}
 		}

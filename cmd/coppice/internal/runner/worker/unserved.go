@@ -73,7 +73,7 @@ func firstEntries(folder string) (paths []string) {
 func (l *Loading) warnOfRootQueues() {
 	for _, file := range l.pipelines {
 		var isServed, usesOwnQueue bool
-		for _, s := range file.Steps {
+		for _, s := range file.WithInner() {
 			switch {
 			case s.Job.WaitFor != nil:
 			case s.Job.Queue == nil, *s.Job.Queue == file.Name:
