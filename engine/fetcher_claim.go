@@ -201,6 +201,9 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result, readAt ti
 	c.window = c.window.After(request, got, set.held.GroupedIn(c.queue), c.slotCount())
 	again := c.search.cursor.Claimed(got)
 	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again
+	if c.prefetch.burst += len(got.Jobs); c.drained {
+		c.prefetch.burst = 0
+	}
 }
 
 // linger returns how long the next claim waits. A fetcher that keeps up with a fast stream of inserts would otherwise

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	// prefetchClaims is how much work a fetcher prefetches of longer jobs, as a multiple of the duration of a claim. Half of
 	// it is left when the next claim starts, and keeps the slots busy until that claim returns.
 	prefetchClaims = 4
+	// burstClaim is the size of the first claims after a queue was empty. For pages of 1,000 jobs, 170 and 510 were slower.
+	burstClaim = 350
 	// defaultPrefetchTimeout is how long prefetched jobs may wait while no slot starts a job.
 	defaultPrefetchTimeout = time.Second
 )
@@ -39,6 +42,7 @@ type prefetchState struct {
 
 	// Only the claimer uses the following fields.
 	backlogAt     time.Duration // the end of the first claim since the queue was last drained; 0: none
+	burst         int           // the jobs claimed since then
 	seenStarted   int64         // the value of [fetcher.started] at seenStartedAt
 	seenStartedAt time.Duration // when the claimer last saw that a job had started, or that none was waiting for a slot
 }
@@ -76,6 +80,15 @@ func (f *fetcher) lowWater(prefetchLimit int) int {
 		return f.ownSlots() + prefetchLimit - prefetchLimit/8 - 1
 	}
 	return f.ownSlots() + (prefetchLimit+1)/2 - 1
+}
+
+// burstLimit bounds the first claims of a burst. If one claim took a whole page of short jobs, their outcomes could be written only after
+// it. With several, the database writes the first outcomes while it serves the next claim.
+func (c *claimer) burstLimit() int {
+	if c.prefetch.burst >= maxPrefetch {
+		return math.MaxInt
+	}
+	return max(c.ownSlots(), burstClaim)
 }
 
 // timeClaim records how long a successful claim took, which decides how many longer jobs are prefetched. A quicker claim counts at

@@ -110,7 +110,7 @@ func (c *claimer) chooseState(now time.Duration, reserved, paused bool) (state f
 	}
 	// Slots change these at any time. Read them once, or a fetcher that is not full might ask for no jobs.
 	held, prefetch := int(c.held.Load()), c.prefetchLimit()
-	want = c.ownSlots() + prefetch - held
+	want = min(c.ownSlots()+prefetch-held, c.burstLimit())
 	switch {
 	case reserved:
 		return fetcherReserved, 0
