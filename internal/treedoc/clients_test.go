@@ -174,6 +174,7 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "Failure", name: "FailedAttempt", doc: "One failed attempt of a job."},
 		{schema: "Dismissal", doc: "When, by whom and why a dead letter was dismissed."},
 		{schema: "StepRow", doc: "Which row of a step a job is."},
+		{schema: "Pages", doc: "How far a paged job has got."},
 		{schema: "StepRef", doc: "A step, or a whole run, in one period of a schedule."},
 		{schema: "Waived", doc: "When, by whom and why a need was waived."},
 		{schema: "NeededStep", doc: "What a step needs in one period."},

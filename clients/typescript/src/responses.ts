@@ -35,9 +35,26 @@ export interface Dismissal {
 
 /** Which row of a step a job is. */
 export interface StepRow {
+  /** of the row */
+  job: number;
   /** from 1 */
   number: number;
   step: string;
+  step_job: number;
+  /** the name of the row's step that this job is; "": it is the row */
+  inner?: string;
+}
+
+/** How far a paged job has got. */
+export interface Pages {
+  /** the children of these pages */
+  items: number;
+  /** another page follows, so the total is not known */
+  more: boolean;
+  /** including those without items */
+  read: number;
+  /** of the next page; lists of jobs leave it out */
+  cursor?: unknown;
 }
 
 /** A step, or a whole run, in one period of a schedule. */
@@ -252,6 +269,8 @@ export interface JobInfo {
   origin?: string;
   /** set by NewDeadLetter, like PurgeAt */
   orphan?: boolean;
+  /** if it is a paged job */
+  pages?: Pages;
   parent?: number;
   progress?: number;
   /** when the retention of a dead letter ends */

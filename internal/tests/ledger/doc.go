@@ -49,6 +49,7 @@
 //	drop PIPELINE:STEP                      removes a step from its file, until the next judgement
 //	rename PIPELINE:STEP                    does that too, and adds a copy whose name ends in 2
 //	latest PIPELINE:STEP                    before the first night, gives its needs the option latest
+//	chain PIPELINE:STEP                     before the first night, gives it rows of three steps; once then applies to the middle one
 //	once PIPELINE:STEP                      makes a step once-only, or ordinary again
 //	cron PIPELINE                           moves the ticks, or moves them back
 //	param PIPELINE, shops PIPELINE          changes the params or the rows, or changes them back

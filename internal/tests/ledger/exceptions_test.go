@@ -250,3 +250,10 @@ func (s *scenario) decisionAfterAnUndo(j *job) commandLine {
 func (s *scenario) isUndoneAndReplaced(j *job) bool {
 	return s.pipeline(j.Queue).undoes && !s.isLatest(j)
 }
+
+// countsAsCurrent reports whether a step has skipped the once-only work of one of its rows with several steps. once.md: "A repeat of the outer
+// step counts as current although it skips them".
+func (s *scenario) countsAsCurrent(row *execution, step *job) bool {
+	st := s.step(step.unit.kind())
+	return st.chain && st.lastOnceAt > 0 && row.job != step
+}

@@ -29,7 +29,7 @@ type generator struct {
 // repertoire names all actions, and all features of pipelines.
 func repertoire() []string {
 	names := []string{"days", "hours", "ticks", "after", "needs", "whole run", "previous", "if", "optional", "rows", "twice", "undo", "advice"}
-	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest", "stop", "--allow")
+	names = append(names, "once with rows", "once with needs", "once with if", "once with undo", "latest", "chain", "stop", "--allow")
 	for _, a := range slices.Concat(new(generator).actions(), new(generator).onceActions()) {
 		names = append(names, a.name)
 	}
@@ -45,6 +45,7 @@ func generate(s *scenario, seed uint64) []string {
 	actions := g.outline()
 	nights := oneOf(g, 1, 2)
 	g.markLatest(seed)
+	g.markChains(seed)
 	hasOnce := g.markOnce(seed)
 	for range nights {
 		g.do("night")
@@ -185,6 +186,20 @@ func (g *generator) stepOptions(p *pipeline) string {
 		}
 	}
 	return strings.Join(words, " ")
+}
+
+// firstChainSeed is the first seed whose rows can have several steps.
+const firstChainSeed = 7000
+
+// markChains gives such rows to some steps, like markLatest.
+func (g *generator) markChains(seed uint64) {
+	g.random = rand.New(rand.NewPCG(seed, onceStream-2))
+	for _, kind := range g.programKinds() {
+		if seed >= firstChainSeed && !g.pipelineOf(kind).undoes && g.chance(0.25) {
+			g.line("chain", kind)
+			g.use("chain")
+		}
+	}
 }
 
 // firstLatestSeed is the first seed whose needs can have the option latest.

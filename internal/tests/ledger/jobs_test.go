@@ -84,6 +84,14 @@ func (j *job) content() string {
 	return ""
 }
 
+// stepOf returns the job of the step that a job is, or is below.
+func (s *scenario) stepOf(j *job) *job {
+	for j.isRow() {
+		j = s.jobs[j.Parent]
+	}
+	return j
+}
+
 func (s *scenario) storedJobs() []columns {
 	rows, _ := s.db.Pool.Query(s.t.Context(), jobsSQL)
 	stored, err := pgx.CollectRows(rows, pgx.RowToStructByPos[columns])

@@ -17,12 +17,11 @@ type deed struct {
 
 // isGuarded reports whether a job was made or retried since its file began to say "once".
 func (s *scenario) isGuarded(j *job) bool {
-	since := s.step(j.unit.kind()).onceAt
-	made := j.seenAt
-	if j.isRow() {
-		made = s.jobs[j.Parent].seenAt
+	st := s.step(j.unit.kind())
+	if st.chain && !j.isRow() { // only the step of its rows is once-only
+		return false
 	}
-	return since > 0 && max(made, j.retriedAt) > since
+	return st.onceAt > 0 && max(s.stepOf(j).seenAt, j.retriedAt) > st.onceAt
 }
 
 // deedsLike returns the deeds that are the same work as a job's, and that were not undone.

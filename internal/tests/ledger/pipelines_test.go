@@ -42,6 +42,7 @@ type step struct {
 	after, needs                  []string
 	needsOfTicks                  []string // those of pipelines without dates
 	optional, rows, signal, twice bool
+	chain                         bool // its rows have several steps, of which the middle one is the program
 	dropped                       bool
 	latest                        bool // its needs of other pipelines have that option
 	addedAt                       moment
@@ -342,6 +343,15 @@ func (p *pipeline) fields(st *step) object {
 	set(st.rows, "finalizer", stepCommand())
 	set(st.twice, "max_attempts", 2)
 	set(st.twice, "backoff", object{"base": "1ms"})
+	if st.chain {
+		fields["steps"] = object{
+			"open":  object{"command": []string{"true"}},
+			"work":  object{"after": "open", "command": fields["command"], "once": st.onceAt > 0},
+			"close": object{"after": "work", "script": `echo "$work"`},
+		}
+		delete(fields, "command")
+		delete(fields, "once")
+	}
 	return fields
 }
 

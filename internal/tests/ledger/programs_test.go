@@ -78,9 +78,8 @@ func (s *scenario) begin(j *job, p *program) {
 	if p.Period != root.Period || p.Mode != root.Mode || p.Label != root.Label {
 		s.fail(seesItsParams, "%v got period=%s mode=%s label=%s", j.unit, p.Period, p.Mode, p.Label)
 	}
-	owner := j
+	owner := s.stepOf(j)
 	if j.isRow() {
-		owner = s.jobs[j.Parent]
 		p.Inputs = s.storedResults(j.Root)
 	}
 	e := s.newExecution(owner, s.next(), p.Inputs)
@@ -108,7 +107,7 @@ func (s *scenario) begin(j *job, p *program) {
 func (s *scenario) addUpRows(sum *execution, j *job) {
 	oldest := sum
 	for _, result := range s.storedResults(j.ID) {
-		if row := s.produced(j.unit, result); row != nil && row.version < oldest.version {
+		if row := s.produced(j.unit, result); row != nil && row.version < oldest.version && !s.countsAsCurrent(row, j) {
 			oldest = row
 		}
 	}
@@ -167,5 +166,7 @@ func (s *scenario) end(j *job) {
 
 // isLaterRow spares all but the first row of a broken step, which is then partly done.
 func (s *scenario) isLaterRow(j *job) bool {
-	return j.isRow() && s.anyJob(func(other *job) bool { return other.Parent == j.Parent && other.ID < j.ID })
+	return j.isRow() && s.anyJob(func(other *job) bool {
+		return other.isRow() && other.Kind == j.Kind && s.stepOf(other) == s.stepOf(j) && other.ID < j.ID
+	})
 }

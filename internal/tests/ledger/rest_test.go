@@ -44,7 +44,7 @@ const activitySQL = `SELECT
 	EXISTS (SELECT FROM coppice.jobs j WHERE closing IS NOT NULL OR CASE state::text
 			WHEN 'running' THEN id <> ALL (coalesce($1::bigint[], '{}'))
 			WHEN 'waiting' THEN false
-			ELSE NOT ` + awaitsTwin + ` AND NOT held AND kind <> ALL (coalesce($2::text[], '{}'))
+			ELSE NOT ` + awaitsTwin + ` AND NOT held AND split_part(kind, '/', 1) <> ALL (coalesce($2::text[], '{}'))
 				AND queue NOT IN (SELECT name FROM coppice.queues WHERE paused_at IS NOT NULL) END)
 		OR EXISTS (SELECT FROM coppice.need_checks WHERE due_at < now() + interval '10 seconds')
 		OR EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_xid IS NOT NULL

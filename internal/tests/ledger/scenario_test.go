@@ -246,6 +246,10 @@ func (s *scenario) edit(words []string) bool {
 		if st := s.step(words[1]); st != nil && s.worker == nil {
 			st.latest = true
 		}
+	case "chain":
+		if st := s.step(words[1]); st != nil && s.worker == nil && !st.signal {
+			st.rows, st.chain = true, true
+		}
 	case "once":
 		s.switchOnce(words[1])
 	case "cron", "param", "shops":

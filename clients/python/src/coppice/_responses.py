@@ -42,11 +42,29 @@ class Dismissal(TypedDict):
     reason: str
 
 
-class StepRow(TypedDict):
-    """Which row of a step a job is."""
-
+class _StepRow(TypedDict):
+    job: int
     number: int
     step: str
+    step_job: int
+
+
+class StepRow(_StepRow, total=False):
+    """Which row of a step a job is."""
+
+    inner: str
+
+
+class _Pages(TypedDict):
+    items: int
+    more: bool
+    read: int
+
+
+class Pages(_Pages, total=False):
+    """How far a paged job has got."""
+
+    cursor: Any
 
 
 class _StepRef(TypedDict):
@@ -219,6 +237,7 @@ class JobInfo(_JobInfo, total=False):
     needs: StepNeeds
     origin: str
     orphan: bool
+    pages: Pages
     parent: int
     progress: float
     purge_at: str

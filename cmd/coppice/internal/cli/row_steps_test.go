@@ -171,6 +171,19 @@ func TestOnceOnlyInnerStepIsKnownByItsNameAndRow(t *testing.T) {
 	assert.Len(t, d.undecided(), 2, "it may be the same work under another name")
 }
 
+func TestRenamedOuterStepAsksAboutItsOnceOnlySteps(t *testing.T) {
+	t.Parallel()
+	d := newCourses(t, "notify: {", onceNotify)
+	d.runAndServe(triggerPayday)
+	d.ran("export-a export-b notify-a notify-b sum")
+	d.edit("  courses:", "  classes:")
+	d.edit("after: courses", "after: classes")
+	d.serveFile()
+	d.runAndServe(backfillPayday)
+	d.ran("export-a export-b")
+	assert.Len(t, d.undecided(), 2)
+}
+
 func TestExpiredResultOfAOnceOnlyInnerStepStopsABackfill(t *testing.T) {
 	t.Parallel()
 	d := newCourses(t, "export: {", "export: {once: true, ")

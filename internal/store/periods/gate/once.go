@@ -109,6 +109,9 @@ func (c *runCase) onceOnly() []tree.Finding {
 	return slices.Concat(c.stepsNotRun(), c.rowsNotRun())
 }
 
+// findingOnceRows is the code of a step that runs again without the once-only steps of its rows.
+const findingOnceRows tree.FindingCode = "once_only_rows"
+
 // rowsNotRun says which steps have a row that will ask, or rows that will be skipped without their results.
 func (c *runCase) rowsNotRun() (found []tree.Finding) {
 	for _, a := range c.onceRows {
@@ -118,7 +121,7 @@ func (c *runCase) rowsNotRun() (found []tree.Finding) {
 				"a row of %s may have happened in job %d, so it will wait as a dead letter for your decision", c.name(a.step), a.Rows.Undecided))
 		}
 		if a.Rows.Done != 0 && !c.isOnce(a.step) {
-			found = append(found, c.finding(tree.FindingOnceOnly, c.selected(), steps, tree.Remedy{},
+			found = append(found, c.finding(findingOnceRows, c.selected(), steps, tree.Remedy{},
 				"the rows of %s will not repeat the once-only steps that they have completed, such as job %d", c.name(a.step), a.Rows.Done))
 		}
 		if a.Rows.ResultsLost && c.schedule.onceRows[a.step] == reserved.OnceRowsRead {

@@ -15,7 +15,7 @@ import (
 // otherNamesSQL finds the last job that has done or begun work which the step $1 of the schedule $2 may be under another name. The period is $3,
 // and its runs start at $4 or name the value $5. The step is in the tree $6, or else in the definition. The candidates are:
 //
-//  1. A once-only step that this run lacks, in a run of the period that lacks this step.
+//  1. A step that is once-only or has rows, and that this run lacks, in a run of the period that lacks this step.
 //  2. This step, in a tick of the period whose params gave it another value, as before a date param became a time, or a required one was added.
 //  3. This step and period in another schedule, which was last declared before this one was created, or at least a minute ago.
 //
@@ -24,7 +24,7 @@ const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
 		SELECT root_id, value FROM {s}.period_runs WHERE schedule = $2::text AND starts_at = $4::timestamptz
 		UNION SELECT root_id, NULL FROM {s}.period_runs WHERE schedule = $2::text AND starts_at IS NULL AND named_value = $5::text
 	), gone AS (
-		SELECT DISTINCT s.name FROM runs r CROSS JOIN LATERAL (SELECT name FROM {s}.period_steps WHERE root_id = r.root_id AND once OFFSET 0) s
+		SELECT DISTINCT s.name FROM runs r CROSS JOIN LATERAL (SELECT name FROM {s}.period_steps WHERE root_id = r.root_id AND (once OR children > 0) OFFSET 0) s
 		WHERE r.root_id <> $6::bigint AND NOT EXISTS (SELECT FROM {s}.period_steps WHERE root_id = r.root_id AND name = $1::text)
 			AND s.name NOT IN (SELECT name FROM {s}.period_steps WHERE root_id = $6::bigint
 				UNION ALL SELECT coalesce(step ->> 'key', step ->> 'kind') FROM {s}.schedules, json_array_elements(job -> 'children') AS step

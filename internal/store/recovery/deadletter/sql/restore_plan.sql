@@ -50,12 +50,12 @@ UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (SELECT json_build_obje
 		'rerun_from', CASE WHEN count(*) OVER (PARTITION BY c.root_id) > 1 THEN c.root_id WHEN f.has_checkpoint THEN c.parent_id ELSE c.id END)::text
 	FROM (SELECT root_id, parent_id, min(id) AS id, min(greatest(parent_round, 1)) AS round FROM planned WHERE parent_id IS NOT NULL GROUP BY 1, 2) c
 	CROSS JOIN LATERAL (
-		SELECT round, round_checkpoint IS NOT NULL AS has_checkpoint FROM "coppice".jobs WHERE id = c.parent_id
-		UNION ALL SELECT round, round_checkpoint IS NOT NULL FROM "coppice".dead_jobs WHERE id = c.parent_id
-		UNION ALL SELECT round, round_checkpoint IS NOT NULL FROM "coppice".history
+		SELECT round, round_checkpoint IS NOT NULL AS has_checkpoint, more_pages FROM "coppice".jobs WHERE id = c.parent_id
+		UNION ALL SELECT round, round_checkpoint IS NOT NULL, more_pages FROM "coppice".dead_jobs WHERE id = c.parent_id
+		UNION ALL SELECT round, round_checkpoint IS NOT NULL, more_pages FROM "coppice".history
 			WHERE id = c.parent_id AND c.parent_id IN (SELECT unnest($13::bigint[]))
 		LIMIT 1) f
-	WHERE f.round > c.round) r
+	WHERE f.round > c.round AND f.more_pages IS NULL) r
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
