@@ -27,7 +27,7 @@ func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	command := commandUnderTest(t)
-	seeds := []uint64{11, 22, 25, 31, 41, 47, 54, 58, 69, 106, 147, 1002, 1005, 1014, 1019, 1026, 2000, 2002, 2003, 2010}
+	seeds := []uint64{11, 22, 25, 31, 41, 47, 54, 58, 69, 106, 147, 1002, 1005, 1014, 1019, 1026, 2000, 2002, 2003, 2010, 7014}
 	used := make([][]string, len(seeds))
 	for i, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
