@@ -170,6 +170,15 @@ func TestOutageStallsAPagedJobAtOnePage(t *testing.T) {
 	k.requireEachRowRanOnce(35)
 }
 
+func TestArgsOfAPagedJobStayWhileItHasACursor(t *testing.T) {
+	k := newPagedFixture(t, enginetest.Config{})
+	k.fails = func(n int) bool { return n > 14 }
+	id := k.start(35, tree.OnDead(tree.Fail))
+	err := k.letters.Edit(t.Context(), dlq.By{Actor: "test"}, id, dlq.Edit{Patch: json.RawMessage(`{"other": 1}`)})
+	require.ErrorContains(t, err, "insert a new job instead")
+	require.NoError(t, k.letters.Edit(t.Context(), dlq.By{Actor: "test"}, id, dlq.Edit{MaxAttempts: new(3)}))
+}
+
 func TestRatioOfAPagedJobAppliesToEachPage(t *testing.T) {
 	k := newPagedFixture(t, enginetest.Config{})
 	isBad := func(n int) bool { return n%10 < 3 && n <= 20 } // three rows of each of the first two pages

@@ -5,6 +5,7 @@
 -- the reason in its metadata, which survives the dead-letter queue. The statements use the primary keys and history_tree.
 --
 -- A step of a pipeline file would run without the dead rows that it tolerates. If these leave, they only use up its tolerance.
+-- Likewise, such a row that is restored without one of its steps dies again.
 CREATE FUNCTION coppice.cancel_without_child() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ DECLARE
   gone text := 'SELECT $1, $2, $3'; -- a query for the parent, whether the child is a signal step, and what became of it
@@ -105,14 +106,14 @@ BEGIN
     ), dead AS (
       UPDATE %1$I.dead_jobs p SET meta = d.meta FROM decided d WHERE d.why IS NOT NULL AND p.id = ANY (ARRAY[d.id])
     ), live AS (
-      UPDATE %1$I.jobs p SET meta = d.meta, closing = coalesce(p.closing, 'cancelled'),
+      UPDATE %1$I.jobs p SET meta = d.meta, closing = coalesce(p.closing, CASE WHEN $5 AND p.on_dead = 'fail_last' THEN 'fail_fast' ELSE 'cancelled' END),
         closing_why = CASE WHEN p.closing IS NULL THEN d.why ELSE p.closing_why END,
         state = CASE WHEN p.state = 'running' THEN p.state ELSE 'waiting' END, parked = false
       FROM decided d WHERE d.why IS NOT NULL AND p.id = ANY (ARRAY[d.id]) RETURNING p.root_id, p.id, p.queue, p.closing, d.why
     )
     INSERT INTO %1$I.audit (root_id, job_id, action, queue, actor, reason)
     SELECT root_id, id, 'cancel', queue, 'coppice', why FROM live WHERE closing = 'cancelled'$q$, TG_TABLE_SCHEMA, gone)
-  USING parent, step, child, restored IS FALSE;
+  USING parent, step, child, restored IS FALSE, restored IS TRUE;
   RETURN NULL;
 END $$;
 

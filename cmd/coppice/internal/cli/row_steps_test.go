@@ -107,6 +107,87 @@ func TestToleratedRowFailsOnlyAfterItsOtherBranch(t *testing.T) {
 	assert.JSONEq(t, `{"courses": [{"notify": "export-a sent", "side": "side-a"}, {"notify": "export-b sent", "side": "side-b"}]}`, d.read("inputs"))
 }
 
+// newFailedCourses returns a run that has stalled on two dead rows, of which it tolerates one.
+func newFailedCourses(t *testing.T) *pipelineDir {
+	t.Helper()
+	d := newCourses(t, outerOptions, outerOptions+"    tolerate: 1\n")
+	d.write("broken", "export-a\nexport-b")
+	d.runAndServe(triggerPayday)
+	d.ran("export-a export-b")
+	d.write("broken", "")
+	return d
+}
+
+func TestDeadRowReturnsAsAWhole(t *testing.T) {
+	t.Parallel()
+	d := newFailedCourses(t)
+	d.runAndServe("dlq retry --yes --only --kind p:courses/export")
+	d.ran("export-a export-b notify-a notify-b sum")
+
+	d = newFailedCourses(t)
+	d.runAndServe("dlq retry --yes --only " + d.rowJob("a", "p:courses/export"))
+	d.ran("export-a notify-a sum")
+}
+
+func TestDeadRowWithoutOneOfItsStepsDiesAgain(t *testing.T) {
+	t.Parallel()
+	d := newFailedCourses(t)
+	d.runAndServe("dlq dismiss --yes --why test " + d.rowJob("a", "p:courses/export"))
+	d.run("dlq", "retry", "--yes", "--all").fails(exitFailed, "the retry is incomplete")
+	d.serveFile()
+	d.ran("export-b notify-b sum")
+	assert.JSONEq(t, `{"courses": [null, "export-b sent"]}`, d.read("inputs"))
+}
+
+func TestRowWithStepsCannotBeEdited(t *testing.T) {
+	t.Parallel()
+	d := newFailedCourses(t)
+	for _, kind := range []string{"p:courses", "p:courses/export"} {
+		assert.Contains(t, d.run("dlq", "edit", d.rowJob("a", kind), "--set", "line=c", "--retry").err, "correct the row in its list")
+	}
+}
+
+const onceCourses = `  courses: {each: [a, b], once: true, script: 'sh do "notify-$1"'}
+`
+
+func TestOnceOnlyCommandThatBecomesAnInnerStepAsks(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, yearlyPeriodsHeader+onceCourses)
+	d.write("courses", "a\nb\n")
+	d.write("broken", "notify-b")
+	d.runAndServe(triggerPayday)
+	d.ran("notify-a notify-b")
+	d.write("broken", "")
+	d.edit(`once: true, script: 'sh do "notify-$1"'}`, `steps: {notify: {once: true, script: 'sh do "notify-$1"'}}}`)
+	d.serveFile()
+	d.runAndServe("tree rerun --yes --replace " + d.currentRun())
+	d.ran("")
+	assert.Len(t, d.undecided(), 2)
+}
+
+func TestLocalRunAsksAboutOnceOnlyWorkInAnotherShape(t *testing.T) {
+	t.Parallel()
+	for name, edit := range map[string][2]string{
+		"inner step": {`once: true, script: 'sh do "notify-$1"'}`, `steps: {notify: {once: true, script: 'sh do "notify-$1"'}}}`},
+		"renamed":    {"courses:", "classes:"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newServedDir(t, "params: {day: {date: 0d}}\nsteps:\n"+onceCourses)
+			d.start().ok()
+			d.ran("notify-a notify-b")
+			d.edit("steps:\n", "steps:\n  pay: {once: true, command: [sh, do, pay]}\n")
+			d.start().ok()
+			d.ran("pay")
+			d.edit("  pay: {once: true, command: [sh, do, pay]}\n", "")
+			d.start().ok()
+			d.edit(edit[0], edit[1])
+			d.start().fails(exitFailed, "may have happened")
+			d.ran("")
+		})
+	}
+}
+
 func TestOptionalStepDiesOfAFailedRow(t *testing.T) {
 	t.Parallel()
 	d := newCourses(t, outerOptions, outerOptions+"    optional: true\n")

@@ -15,10 +15,12 @@ type PagePosition struct {
 	Last   bool            `json:"last,omitempty"`
 }
 
-// HasMorePages is true if a tree will grow, because its root or a live job has yet to read its last page. It uses jobs_paging and dead_jobs_pkey.
+// HasMorePages is true if a tree has no total, because its root or a live job has not read its last page. It uses jobs_paging, dead_jobs_pkey
+// and history_id.
 func HasMorePages(root string) string {
 	return `(EXISTS (SELECT FROM {s}.jobs WHERE root_id = ` + root + ` AND more_pages)
-		OR (SELECT more_pages FROM {s}.dead_jobs WHERE id = ` + root + `) IS TRUE)`
+		OR (SELECT more_pages FROM {s}.dead_jobs WHERE id = ` + root + `
+			UNION ALL SELECT more_pages FROM {s}.history WHERE id = ` + root + ` LIMIT 1) IS TRUE)`
 }
 
 // ReadMorePages evaluates [HasMorePages] for a tree.

@@ -3,6 +3,7 @@ package once
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -46,21 +47,43 @@ const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
 		ORDER BY 2 DESC LIMIT 1) w
 	ORDER BY w.at DESC LIMIT 1`
 
-// readOtherNames tells the steps and rows of scheduled runs about such work. The rows of a step share one statement.
+// localNamesSQL is the first of those cases for the local run $4, which has no record of its period. It uses once_work_local and the indexes of
+// trees, without locks.
+var localNamesSQL = `WITH RECURSIVE names (name) AS (
+		SELECT min(name) FROM {s}.once_work WHERE ` + ofLocalPeriod + `
+		UNION ALL SELECT (SELECT min(name) FROM {s}.once_work WHERE ` + ofLocalPeriod + ` AND name > n.name) FROM names n WHERE n.name IS NOT NULL
+	) SELECT n.name, $2::text, $3::text, w.job, w.at FROM (SELECT name FROM names WHERE name IS NOT NULL AND NOT ` + hasStep("$4::bigint", "name") + ` OFFSET 0) n
+	CROSS JOIN LATERAL (SELECT coalesce(begun_by, done_by) AS job, greatest(interrupted_at, begun_at, done_at) AS at, done_in FROM {s}.once_work
+		WHERE ` + ofLocalPeriod + ` AND name = n.name AND num_nonnulls(done_in, begun_by) > 0 ORDER BY 2 DESC LIMIT 1) w
+	WHERE NOT ` + hasStep("w.done_in", "$1::text") + ` ORDER BY w.at DESC LIMIT 1`
+
+const ofLocalPeriod = `(schedule, period) = ($2::text, $3::text) AND starts_with(run, '` + standing.LocalRun + `')`
+
+// hasStep is true if a stored tree has a step.
+func hasStep(root, name string) string {
+	where := ` WHERE root_id = ` + root + ` AND parent_id = ` + root + ` AND child_key = ` + name
+	return `(SELECT true FROM {s}.jobs` + where + ` UNION ALL SELECT true FROM {s}.dead_jobs` + where + `
+		UNION ALL SELECT true FROM {s}.history` + where + ` LIMIT 1) IS TRUE`
+}
+
+// readOtherNames tells the steps and rows of runs with a period about such work. The rows of a step share one statement.
 func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
 	type stepOfRun struct {
 		run  *run
 		name string
 	}
 	read := map[stepOfRun][]event{}
-	for _, j := range pgdb.Without(jobs, func(j *job) bool { return j.run == nil || j.run.Schedule == "" }) {
+	for _, j := range pgdb.Without(jobs, func(j *job) bool { return j.run == nil || j.run.Schedule == "" && !j.run.isLocalPeriod() }) {
 		r, key := j.run, stepOfRun{j.run, j.step}
 		if _, known := read[key]; !known {
 			read[key] = nil
 			var other work
 			e := event{kind: renamed}
-			args := []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree)}
-			err := pgdb.QueryTx(ctx, tx, db.SQL(otherNamesSQL), args,
+			query, args := otherNamesSQL, []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree)}
+			if r.isLocalPeriod() {
+				query, args = localNamesSQL, []any{j.step, r.identity.Schedule, r.identity.Period, int64(r.tree)}
+			}
+			err := pgdb.QueryTx(ctx, tx, db.SQL(query), args,
 				pgdb.ScanEach([]any{&other.name, &other.Schedule, &other.Period, (*int64)(&e.job), &e.at}, func() {
 					e.name = other.String()
 					read[key] = []event{e}
@@ -74,8 +97,16 @@ func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) e
 	return nil
 }
 
-// String names the work of a scheduled step.
+// isLocalPeriod reports whether it is a local run with a date or time param.
+func (r *run) isLocalPeriod() bool {
+	return r.identity.Schedule != "" && strings.HasPrefix(r.identity.Run, standing.LocalRun)
+}
+
+// String names the work of a step.
 func (w work) String() string {
+	if strings.HasPrefix(w.Schedule, standing.LocalRun) { // the file has no name
+		return fmt.Sprintf("%s for %s", w.name, w.Period)
+	}
 	if w.name == "" {
 		return fmt.Sprintf("%s for %s", w.Schedule, w.Period)
 	}

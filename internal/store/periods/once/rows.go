@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/tree"
@@ -35,9 +36,11 @@ const (
 	begunRowsSQL = `SELECT item, run, coalesce(begun_by, done_by), greatest(interrupted_at, begun_at, done_at) FROM {s}.once_work
 		WHERE (name, schedule, period) = ($1::text, $2::text, $3::text) AND item > '' AND num_nonnulls(done_in, begun_by) > 0`
 
-	treeRowsSQL = `SELECT kind, args FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
-		UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
-		UNION ALL SELECT kind, args FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL`
+	// treeRowsSQL leaves out a row with several steps. It has the kind and args that the row had as one command, but does none of its work.
+	treeRowsSQL = `SELECT kind, args FROM (SELECT kind, args, meta FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+		UNION ALL SELECT kind, args, meta FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+		UNION ALL SELECT kind, args, meta FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j
+		WHERE (strpos(meta::text, '"` + reserved.Last + `":') > 0) IS NOT TRUE`
 
 	storeComparisonSQL = insertWorkSQL + `done_by, done_at) SELECT ` + workValues + `, nullif($11::bigint, 0), $12::timestamptz` + fromWorkSQL + `
 		ON CONFLICT ON CONSTRAINT once_work_pkey DO NOTHING`

@@ -128,8 +128,15 @@ func (c argsChange) check() error {
 	switch {
 	case c.run == nil && c.parent == 0 && c.kind == c.queue+":on_failure" && !local:
 		return refuseEdit("the on_failure of a pipeline file does not read its args; it gets the params of the run that failed")
+	case c.hasMorePages:
+		return refuseEdit("its pages so far, and its cursor, were made with the old args; insert a new job instead")
 	case c.run == nil:
 		return c.checkStage()
+	case c.sharesRow && local:
+		return refuseEdit(`each step of a row has its own copy of it; correct the row in its list, and use "coppice run" again`)
+	case c.sharesRow:
+		return refuseEdit("each step of a row has its own copy of it; correct the row in its list, and list the rows again: "+
+			"coppice tree rerun %d --replace --from STEP", c.root)
 	case c.parent == 0 && c.run.begun:
 		return fmt.Errorf("%w: they are the params of a run, and a step is running or has made progress with the old ones; %s",
 			ErrBadPatch, c.remedy())

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/clip"
 	runparams "github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -106,6 +107,8 @@ type editedJob struct {
 	hasDedupKey           bool
 	droppedKey            string // of a dead letter
 	scheduledRoot         bool
+	hasMorePages          bool // it is a paged job with a cursor
+	sharesRow             bool // in a pipeline file, it is a row with several steps, or one of those
 }
 
 // readEditedJobs reads jobs in array order, using the table's primary key.
@@ -118,13 +121,15 @@ func readEditedJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock st
 	text := `SELECT p.id, p.queue, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
 			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `,
 			coalesce(p.parent_id, 0), p.state, p.root_id, p.attempt, p.dedup_key IS NOT NULL, ` + droppedKey + `,
-			(p.parent_id IS NULL AND ` + jobsql.MayHaveSchedule + `) IS TRUE
+			(p.parent_id IS NULL AND ` + jobsql.MayHaveSchedule + `) IS TRUE, p.more_pages IS TRUE,
+			(p.parent_id <> p.root_id AND (strpos(p.meta::text, '"` + reserved.Last + `":') > 0
+				OR right(p.kind, length(p.child_key) + 1) = '/' || p.child_key)) IS TRUE
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editedJob
 		var tags []byte
 		err := row.Scan(&j.id, &j.queue, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun,
-			&j.parent, &j.state, &j.root, &j.attempts, &j.hasDedupKey, &j.droppedKey, &j.scheduledRoot)
+			&j.parent, &j.state, &j.root, &j.attempts, &j.hasDedupKey, &j.droppedKey, &j.scheduledRoot, &j.hasMorePages, &j.sharesRow)
 		if err != nil {
 			return err
 		}

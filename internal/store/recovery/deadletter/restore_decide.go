@@ -190,7 +190,9 @@ func (rs *readSet) include(id, top int64, taken map[int64]bool) {
 		if id = rs.parentOf(id); id == 0 {
 			return
 		}
-		if rs.only != nil {
+		if rs.only != nil && rs.dead[id].isRow {
+			rs.only.whole[id] = true
+		} else if rs.only != nil {
 			rs.only.regained[id] = 0
 		}
 		if _, dead := rs.dead[id]; dead {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
@@ -50,6 +51,7 @@ type readSet struct {
 type deadNode struct {
 	parent, root int64
 	optional     bool // it is an optional step, whose retry reopens a completed root
+	isRow        bool // it is a row that has taken its waiting steps with it, and so returns only as a whole
 }
 
 // liveParent is a live job that may regain children, as read under its lock.
@@ -81,12 +83,12 @@ type endedJob struct {
 const (
 	// chainSQL climbs from dead letters through their dead ancestors, by dead_jobs_pkey.
 	chainSQL = `WITH RECURSIVE ancestors AS (
-			SELECT d.id, d.parent_id, d.root_id, ` + jobsql.IsOptional + ` AS optional FROM unnest($1::bigint[]) AS u(id)
+			SELECT d.id, d.parent_id, d.root_id, d.on_dead, ` + jobsql.IsOptional + ` AS optional FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
-			SELECT d.id, d.parent_id, d.root_id, ` + jobsql.IsOptional + ` FROM ancestors
+			SELECT d.id, d.parent_id, d.root_id, d.on_dead, ` + jobsql.IsOptional + ` FROM ancestors
 				CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = ancestors.parent_id OFFSET 0) d
-		) SELECT id, coalesce(parent_id, 0), root_id, optional FROM ancestors`
+		) SELECT id, coalesce(parent_id, 0), root_id, optional, on_dead = '` + reserved.FailLast + `' FROM ancestors`
 	// reopenableSQL lists jobs and their ancestors, climbing through dead letters and completed jobs. It uses
 	// dead_jobs_pkey and history_id.
 	reopenableSQL = `WITH RECURSIVE ancestors AS (
@@ -224,6 +226,7 @@ func findReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 		entries = append(entries, pgdb.SortedKeys(superseded)...)
 	}
 	if o.Only {
+		entries = append(entries, pgdb.Without(pgdb.SortedKeys(rs.dead), func(id int64) bool { return !rs.dead[id].isRow })...)
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(subtreeParentsSQL), []any{entries}, scanIDs(&lock)); err != nil {
 			return nil, err
 		}
@@ -317,7 +320,8 @@ func (rs *readSet) orphans() []int64 {
 func readChain(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, from []int64, into map[int64]deadNode) error {
 	var id int64
 	var d deadNode
-	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, pgdb.ScanEach([]any{&id, &d.parent, &d.root, &d.optional}, func() { into[id] = d }))
+	targets := []any{&id, &d.parent, &d.root, &d.optional, &d.isRow}
+	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, pgdb.ScanEach(targets, func() { into[id] = d }))
 }
 
 // lockHistory locks the ended ancestors that are in the history.

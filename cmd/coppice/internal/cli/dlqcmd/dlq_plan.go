@@ -251,7 +251,7 @@ func describeEndedParent(because deadletter.RefusedBecause) string {
 	case deadletter.RefusedOperatorResult:
 		return "was completed by an operator"
 	case deadletter.RefusedResultUsed:
-		return "has a later round or a signal that relies on the old result"
+		return "has a later round, step or signal that relies on the old result"
 	}
 	return "completed in a step that must not run twice"
 }

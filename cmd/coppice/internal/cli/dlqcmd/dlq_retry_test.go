@@ -45,7 +45,7 @@ func TestThePlanExplainsEachRefusal(t *testing.T) {
 		deadletter.RefusedOrphan: {orphan + "(use --reopen or --detach)", "  parent 30 has completed: 1 orphan"},
 		deadletter.RefusedGone:   {orphan + "(use --detach)", "  parent 30 no longer exists (--detach only): 1 orphan"},
 		deadletter.RefusedResultUsed: {
-			orphan + "(use --detach)", "  parent 30 has a later round or a signal that relies on the old result (--detach only): 1 orphan",
+			orphan + "(use --detach)", "  parent 30 has a later round, step or signal that relies on the old result (--detach only): 1 orphan",
 		},
 		deadletter.RefusedNotDead: {
 			"1 refused: not in the dead-letter queue", "  job 31 is not in the dead-letter queue, and neither live nor in the history",
