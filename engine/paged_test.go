@@ -249,6 +249,7 @@ func TestDismissedAndCancelledPagedJobs(t *testing.T) {
 	_, err = k.Client().Cancel(t.Context(), id, engine.ScopeTree, engine.By{Actor: "test"})
 	require.NoError(t, err)
 	assert.Equal(t, tree.Cancelled, k.Tree(t, id).State)
+	assert.True(t, k.show(id).MorePages, "it never had a total")
 	assert.Equal(t, 1, k.finalized)
 }
 

@@ -82,6 +82,7 @@ func TestConsole(t *testing.T) {
 		{"a page survives an outage of the server", testServerOutage},
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},
+		{"a paged job claims no total", testPagedJob},
 		{"the graph follows its steps, and previews count dependents", testGraph},
 		{"a step of the graph is approved, and shows its result", testGraphSignal},
 		{"keys in a graph stay text", testGraphKeys},
