@@ -18,6 +18,8 @@ const (
 	HasPassedOn = `(strpos(meta::text, '"` + reserved.PassedOn + `":') > 0) IS TRUE`
 	// IsOptional is true of a step whose run goes on if it dies.
 	IsOptional = `((strpos(meta::text, '"` + reserved.Optional + `":') > 0) IS TRUE)`
+	// IsRowOfSteps is true of a row of a pipeline file that has inner steps.
+	IsRowOfSteps = `((strpos(meta::text, '"` + reserved.Last + `":') > 0) IS TRUE)`
 	// hasConditions is true of a step that a result may skip.
 	hasConditions = `strpos(meta::text, '"` + reserved.If + `":') > 0`
 	// HasNeeds is true of a step that declares needs.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/tree"
@@ -40,7 +40,7 @@ const (
 	treeRowsSQL = `SELECT kind, args FROM (SELECT kind, args, meta FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
 		UNION ALL SELECT kind, args, meta FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
 		UNION ALL SELECT kind, args, meta FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j
-		WHERE (strpos(meta::text, '"` + reserved.Last + `":') > 0) IS NOT TRUE`
+		WHERE NOT ` + jobsql.IsRowOfSteps
 
 	storeComparisonSQL = insertWorkSQL + `done_by, done_at) SELECT ` + workValues + `, nullif($11::bigint, 0), $12::timestamptz` + fromWorkSQL + `
 		ON CONFLICT ON CONSTRAINT once_work_pkey DO NOTHING`

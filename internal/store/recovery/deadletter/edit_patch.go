@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/clip"
 	runparams "github.com/coppicehq/coppice/internal/params"
-	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -122,8 +121,7 @@ func readEditedJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock st
 			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `,
 			coalesce(p.parent_id, 0), p.state, p.root_id, p.attempt, p.dedup_key IS NOT NULL, ` + droppedKey + `,
 			(p.parent_id IS NULL AND ` + jobsql.MayHaveSchedule + `) IS TRUE, p.more_pages IS TRUE,
-			(p.parent_id <> p.root_id AND (strpos(p.meta::text, '"` + reserved.Last + `":') > 0
-				OR right(p.kind, length(p.child_key) + 1) = '/' || p.child_key)) IS TRUE
+			(p.parent_id <> p.root_id AND (` + jobsql.IsRowOfSteps + ` OR right(p.kind, length(p.child_key) + 1) = '/' || p.child_key)) IS TRUE
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editedJob
