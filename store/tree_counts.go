@@ -36,9 +36,9 @@ type stateCount struct {
 // dead_jobs_tree and history_tree detects a second level.
 func treeRootSQL(id string) string {
 	return strings.ReplaceAll(`root AS (
-	SELECT state, pending, completed, dead, cancelled, true AS counts FROM {s}.jobs WHERE id = $1
-	UNION ALL SELECT state, pending, completed, dead, cancelled, true FROM {s}.dead_jobs WHERE id = $1
-	UNION ALL SELECT state, pending, completed, dead, cancelled, false FROM {s}.history WHERE id = $1
+	SELECT state, pending, completed, dead, cancelled, more_pages, true AS counts FROM {s}.jobs WHERE id = $1
+	UNION ALL SELECT state, pending, completed, dead, cancelled, more_pages, true FROM {s}.dead_jobs WHERE id = $1
+	UNION ALL SELECT state, pending, completed, dead, cancelled, more_pages, false FROM {s}.history WHERE id = $1
 ), flat AS MATERIALIZED (
 	SELECT pending, completed, dead, cancelled FROM root
 	WHERE counts
@@ -131,7 +131,7 @@ var totalsSQL = sync.OnceValue(func() string {
 		sum(n) FILTER (WHERE state = 'completed')::bigint, sum(n) FILTER (WHERE state = 'cancelled')::bigint,
 		sum(n) FILTER (WHERE state = 'dead')::bigint,
 		greatest(max(n) FILTER (WHERE place <> ''), sum(n) FILTER (WHERE place = 'history')) >= $2::bigint
-			OR ` + jobsql.HasMorePages("u.root") + `
+			OR EXISTS (SELECT FROM root WHERE more_pages) OR ` + jobsql.HasLivePages("u.root") + `
 	FROM counted
 ) t`
 })

@@ -258,14 +258,6 @@ CREATE INDEX jobs_stalled ON coppice.jobs (root_id, stalled_at)
 CREATE INDEX jobs_closing ON coppice.jobs (root_id, id)
   WHERE closing IS NOT NULL;
 
--- The trees whose size is not known yet.
-CREATE INDEX jobs_paging ON coppice.jobs (root_id)
-  WHERE more_pages;
-
--- The rows of pipeline files that fail when their other steps have ended.
-CREATE INDEX jobs_failing ON coppice.jobs (root_id)
-  WHERE on_dead = 'fail_last' AND dead > 0 AND closing IS NULL;
-
 -- The next deadline.
 CREATE INDEX jobs_deadline ON coppice.jobs (deadline_at)
   WHERE deadline_at IS NOT NULL AND closing IS NULL;
@@ -306,6 +298,14 @@ CREATE INDEX jobs_blocked ON coppice.jobs
 -- The blocked leaves of a group, which keep their place in it.
 CREATE INDEX jobs_group_blocked ON coppice.jobs (group_key, root_id, id)
   WHERE group_key IS NOT NULL AND blocked_on IS NOT NULL AND strpos(meta::text, '"coppice.open_ms"') = 0;
+
+-- The trees whose size is not known yet.
+CREATE INDEX jobs_paging ON coppice.jobs (root_id)
+  WHERE more_pages;
+
+-- The rows of pipeline files that fail when their other steps have ended.
+CREATE INDEX jobs_failing ON coppice.jobs (root_id)
+  WHERE on_dead = 'fail_last' AND dead > 0 AND closing IS NULL;
 
 -- Results of children, kept for their parent's roll-up and removed when it completes.
 CREATE TABLE coppice.results (

@@ -29,12 +29,12 @@ CREATE INDEX once_work_begun ON coppice.once_work (begun_by) WHERE begun_by IS N
 
 CREATE INDEX once_work_tree ON coppice.once_work (done_in) WHERE done_in IS NOT NULL;
 
--- The steps of the periods of local runs, which have no other record.
-CREATE INDEX once_work_local ON coppice.once_work (schedule, period, name) WHERE starts_with(run, 'local ');
-
 CREATE INDEX once_work_due ON coppice.once_work (due_at);
 
 CREATE INDEX once_work_skipped ON coppice.once_work (skipped_in) WHERE skipped_in IS NOT NULL;
+
+-- The steps of the periods of local runs, which have no other record.
+CREATE INDEX once_work_local ON coppice.once_work (schedule, period, name) WHERE starts_with(run, 'local ');
 
 -- Records how a job that has left the live table has ended its work. A worker removes the marker from effect if the job reports that
 -- the work did not happen. A job that still has it can only complete or become a dead letter. An unanswered question is kept for at

@@ -15,17 +15,17 @@ type PagePosition struct {
 	Last   bool            `json:"last,omitempty"`
 }
 
-// HasMorePages is true if a tree has no total, because its root or a live job has not read its last page. It uses jobs_paging, dead_jobs_pkey
-// and history_id.
-func HasMorePages(root string) string {
-	return `(EXISTS (SELECT FROM {s}.jobs WHERE root_id = ` + root + ` AND more_pages)
-		OR (SELECT more_pages FROM {s}.dead_jobs WHERE id = ` + root + `
-			UNION ALL SELECT more_pages FROM {s}.history WHERE id = ` + root + ` LIMIT 1) IS TRUE)`
+// HasLivePages is true if a live job of a tree has yet to read its last page. It uses jobs_paging.
+func HasLivePages(root string) string {
+	return `EXISTS (SELECT FROM {s}.jobs WHERE root_id = ` + root + ` AND more_pages)`
 }
 
-// ReadMorePages evaluates [HasMorePages] for a tree.
+// ReadMorePages reports whether a tree has no total, because its root or a live job has not read its last page. It also uses dead_jobs_pkey
+// and history_id.
 func ReadMorePages(ctx context.Context, db *pgdb.DB, root tree.ID) (more bool, err error) {
-	read := pgdb.Step{SQL: db.SQL(`SELECT ` + HasMorePages(`$1::bigint`)), Args: []any{int64(root)}, Rows: pgdb.ScanRow(&more)}
+	query := `SELECT ` + HasLivePages(`$1::bigint`) + ` OR (SELECT more_pages FROM {s}.dead_jobs WHERE id = $1::bigint
+		UNION ALL SELECT more_pages FROM {s}.history WHERE id = $1::bigint LIMIT 1) IS TRUE`
+	read := pgdb.Step{SQL: db.SQL(query), Args: []any{int64(root)}, Rows: pgdb.ScanRow(&more)}
 	if err := db.Batch(ctx, pgdb.TxOptions{}, read); err != nil {
 		return false, fmt.Errorf("look for the paged jobs of tree %d: %w", root, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/reserved"
@@ -60,9 +61,11 @@ func (r *reader) query(ctx context.Context, text string, args, targets []any, ea
 func orZero(at string) string { return `coalesce(` + at + `, '0001-01-01 00:00Z')` }
 
 // locateSQL uses period_runs_pkey.
-var locateSQL = `SELECT u.i - 1, r.schedule, coalesce(r.kind, ''), ` + orZero("r.starts_at") + `, coalesce(r.position, 0),
+var locateSQL = sync.OnceValue(func() string {
+	return `SELECT u.i - 1, r.schedule, coalesce(r.kind, ''), ` + orZero("r.starts_at") + `, coalesce(r.position, 0),
 		coalesce(r.value, r.named_value, ''), r.tick
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, i) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r`
+})
 
 func (r *reader) locate(ctx context.Context, intents []Intent) (err error) {
 	if slices.ContainsFunc(intents, func(in Intent) bool { return in.Schedule == "" }) {
@@ -70,7 +73,7 @@ func (r *reader) locate(ctx context.Context, intents []Intent) (err error) {
 		var name string
 		var p period.Period
 		roots := pgdb.Column(intents, func(in Intent) int64 { return int64(in.Tree) })
-		err = r.query(ctx, locateSQL, []any{roots}, []any{&i, &name, &p.Kind, &p.Start, &p.Position, &p.Value, &p.Tick}, func() {
+		err = r.query(ctx, locateSQL(), []any{roots}, []any{&i, &name, &p.Kind, &p.Start, &p.Position, &p.Value, &p.Tick}, func() {
 			if intents[i].Schedule == "" {
 				p.Start = p.Start.UTC()
 				intents[i].Schedule = name
@@ -171,14 +174,16 @@ func ofCase(table string) string {
 }
 
 // recordsSQL uses periods_pkey.
-var recordsSQL = `SELECT u.i - 1, p.state, coalesce(p.root_id, 0), ` + orZero("p.given_up_at") + `, coalesce(p.given_up_by, ''),
+var recordsSQL = sync.OnceValue(func() string {
+	return `SELECT u.i - 1, p.state, coalesce(p.root_id, 0), ` + orZero("p.given_up_at") + `, coalesce(p.given_up_by, ''),
 		coalesce(p.given_up_why, '')
 	FROM ` + eachCase + ` CROSS JOIN LATERAL (` + ofCase("periods") + ` ORDER BY given_up_at, position DESC LIMIT 1) p`
+})
 
 func (r *reader) readRecords(ctx context.Context) error {
 	var i int
 	var p period.Record
-	return r.query(ctx, recordsSQL, r.caseArgs(), []any{&i, &p.State, &p.Root, &p.GivenUpAt, &p.GivenUpBy, &p.GivenUpWhy}, func() {
+	return r.query(ctx, recordsSQL(), r.caseArgs(), []any{&i, &p.State, &p.Root, &p.GivenUpAt, &p.GivenUpBy, &p.GivenUpWhy}, func() {
 		r.cases[i].record = p
 	})
 }
@@ -196,7 +201,8 @@ func (r *reader) readRequests(ctx context.Context) error {
 
 // runsSQL lists the runs of each case's period, its selected tree with that tree's reruns, and the trees $8 for the cases $7. It uses
 // period_runs_period, reruns_original and the primary keys.
-var runsSQL = `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
+var runsSQL = sync.OnceValue(func() string {
+	return `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
 		` + period.MaybeSame + `, r.kind IS NOT NULL AND ` + period.MaybeSame + `,
 		` + period.IsRegular + `, r.cause = '` + standing.Inserted + `' AND r.rerun_of IS NULL,
 		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
@@ -206,6 +212,7 @@ var runsSQL = `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.
 		UNION SELECT * FROM unnest($7::bigint[], $8::bigint[])) AS found(i, root)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = found.root OFFSET 0) r
 	ORDER BY 1, 2`
+})
 
 // maybeSame returns the runs that only may be the work of the cases' periods, each with the index of its case.
 func (r *reader) maybeSame(ctx context.Context) (indexes, roots []int64, err error) {
@@ -235,7 +242,7 @@ func (r *reader) readRuns(ctx context.Context) error {
 	var row run
 	var stopped bool
 	targets := []any{&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.regular, &row.inserted, &row.state, &row.startedAt, &row.endedAt, &stopped}
-	return r.query(ctx, runsSQL, append(r.caseArgs(), indexes, roots), targets, func() {
+	return r.query(ctx, runsSQL(), append(r.caseArgs(), indexes, roots), targets, func() {
 		if r.runs[row.root] == nil {
 			r.runs[row.root] = new(row)
 			if stopped {
@@ -259,8 +266,10 @@ func (r *reader) readSteps(ctx context.Context) error {
 	return err
 }
 
-var interruptedSQL = `SELECT i.root, i.id, i.kind, ` + standing.StepOfJob("i.root", "i.id") + `, coalesce(i.started_at, now())
+var interruptedSQL = sync.OnceValue(func() string {
+	return `SELECT i.root, i.id, i.kind, ` + standing.StepOfJob("i.root", "i.id") + `, coalesce(i.started_at, now())
 	FROM (` + endstate.InterruptedJobs() + `) i ORDER BY i.id`
+})
 
 // readStops reads the decisions and the interrupted jobs.
 func (r *reader) readStops(ctx context.Context) error {
@@ -273,7 +282,7 @@ func (r *reader) readStops(ctx context.Context) error {
 	}
 	var root tree.ID
 	var i interruption
-	return r.query(ctx, interruptedSQL, []any{pgdb.Bigints(r.stopped)}, []any{&root, &i.job, &i.kind, &i.step, &i.at}, func() {
+	return r.query(ctx, interruptedSQL(), []any{pgdb.Bigints(r.stopped)}, []any{&root, &i.job, &i.kind, &i.step, &i.at}, func() {
 		r.runs[root].interrupted = append(r.runs[root].interrupted, i)
 	})
 }

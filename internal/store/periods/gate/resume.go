@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
@@ -111,8 +112,10 @@ func (r *reader) addOutdated(ctx context.Context, o *Outlook, completed []stepKe
 }
 
 // stepsOfJobsSQL names the steps in which the jobs $2 of the trees $1 lie. It uses the primary keys, without locks.
-var stepsOfJobsSQL = `SELECT DISTINCT u.root, ` + standing.StepOfJob("u.root", "u.job") + ` FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)
+var stepsOfJobsSQL = sync.OnceValue(func() string {
+	return `SELECT DISTINCT u.root, ` + standing.StepOfJob("u.root", "u.job") + ` FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)
 	WHERE (SELECT true FROM {s}.period_runs WHERE root_id = u.root) ORDER BY 1, 2`
+})
 
 func (r *reader) stepsOfJobs(ctx context.Context, jobs []Job) (steps []stepKey, err error) {
 	trees := map[tree.ID]tree.ID{} // by job. A parent stands for its rows, which may be thousands
@@ -126,7 +129,7 @@ func (r *reader) stepsOfJobs(ctx context.Context, jobs []Job) (steps []stepKey, 
 	ids := slices.Sorted(maps.Keys(trees))
 	roots := pgdb.Column(ids, func(id tree.ID) int64 { return int64(trees[id]) })
 	var s stepKey
-	err = r.query(ctx, stepsOfJobsSQL, []any{roots, pgdb.Bigints(ids)}, []any{&s.tree, &s.name}, func() {
+	err = r.query(ctx, stepsOfJobsSQL(), []any{roots, pgdb.Bigints(ids)}, []any{&s.tree, &s.name}, func() {
 		if last := len(steps) - 1; last >= 0 && steps[last] == (stepKey{tree: s.tree}) {
 			steps = steps[:last] // a root that returns with its steps only waits for them
 		}

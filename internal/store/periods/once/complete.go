@@ -3,6 +3,7 @@ package once
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -10,8 +11,10 @@ import (
 )
 
 // deadJobsSQL reads the once-only jobs among the dead letters $1, using dead_jobs_pkey, without locks.
-var deadJobsSQL = `SELECT ` + jobColumns + ` FROM unnest($1::bigint[]) AS b(id)
+var deadJobsSQL = sync.OnceValue(func() string {
+	return `SELECT ` + jobColumns + ` FROM unnest($1::bigint[]) AS b(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id AND once_ms IS NOT NULL OFFSET 0) j ` + withAncestors
+})
 
 // completeSQL records the jobs of [insertArgs] as the completions of their work, which answers the question about an interrupted job.
 // It locks the rows in the order of their keys.
@@ -68,7 +71,7 @@ func Answered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (map[tr
 
 // readDead returns the once-only jobs among some dead letters, with their work as from [identify].
 func readDead(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (jobs []*job, unreadable map[*job]bool, err error) {
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(deadJobsSQL), []any{ids}, scanJobs(&jobs)); err != nil || len(jobs) == 0 {
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(deadJobsSQL()), []any{ids}, scanJobs(&jobs)); err != nil || len(jobs) == 0 {
 		return nil, nil, err
 	}
 	unreadable, err = identify(ctx, db, tx, jobs)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -49,13 +50,15 @@ const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
 
 // localNamesSQL is the first of those cases for the local run $4, which has no record of its period. It uses once_work_local and the indexes of
 // trees, without locks.
-var localNamesSQL = `WITH RECURSIVE names (name) AS (
+var localNamesSQL = sync.OnceValue(func() string {
+	return `WITH RECURSIVE names (name) AS (
 		SELECT min(name) FROM {s}.once_work WHERE ` + ofLocalPeriod + `
 		UNION ALL SELECT (SELECT min(name) FROM {s}.once_work WHERE ` + ofLocalPeriod + ` AND name > n.name) FROM names n WHERE n.name IS NOT NULL
 	) SELECT n.name, $2::text, $3::text, w.job, w.at FROM (SELECT name FROM names WHERE name IS NOT NULL AND NOT ` + hasStep("$4::bigint", "name") + ` OFFSET 0) n
 	CROSS JOIN LATERAL (SELECT coalesce(begun_by, done_by) AS job, greatest(interrupted_at, begun_at, done_at) AS at, done_in FROM {s}.once_work
 		WHERE ` + ofLocalPeriod + ` AND name = n.name AND num_nonnulls(done_in, begun_by) > 0 ORDER BY 2 DESC LIMIT 1) w
 	WHERE NOT ` + hasStep("w.done_in", "$1::text") + ` ORDER BY w.at DESC LIMIT 1`
+})
 
 const ofLocalPeriod = `(schedule, period) = ($2::text, $3::text) AND starts_with(run, '` + standing.LocalRun + `')`
 
@@ -81,7 +84,7 @@ func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) e
 			e := event{kind: renamed}
 			query, args := otherNamesSQL, []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree)}
 			if r.isLocalPeriod() {
-				query, args = localNamesSQL, []any{j.step, r.identity.Schedule, r.identity.Period, int64(r.tree)}
+				query, args = localNamesSQL(), []any{j.step, r.identity.Schedule, r.identity.Period, int64(r.tree)}
 			}
 			err := pgdb.QueryTx(ctx, tx, db.SQL(query), args,
 				pgdb.ScanEach([]any{&other.name, &other.Schedule, &other.Period, (*int64)(&e.job), &e.at}, func() {
