@@ -118,7 +118,9 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 	}
 	call.end(receipts(plan, rows), Streamed{}, nil)
 	if rows[0].Duplicate {
-		return Streamed{}, &DuplicateError{Path: plan.Path(0), Key: plan.Specs[0].DedupKey, ID: rows[0].ID, Completed: rows[0].Completed}
+		return Streamed{}, &DuplicateError{
+			Path: plan.Path(0), Key: plan.Specs[0].DedupKey, ID: rows[0].ID, Completed: rows[0].Completed, Stalled: rows[0].Stalled,
+		}
 	}
 	c.Wake(plan.Queues()...)
 	out, err := c.stream(ctx, rows[0].ID, plan.Specs[0].SealBy, children)

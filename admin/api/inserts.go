@@ -175,7 +175,11 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(v
 		out, err = onNode()
 	}
 	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
-		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key")
+		text := view.KeyHolder(held.ID, held.Completed) + " holds the key"
+		if held.Stalled {
+			text += "; its tree is stalled"
+		}
+		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", text)
 	}
 	if err == nil && !in.dryRun {
 		c.ops.Wake(ctx, queues, nil)

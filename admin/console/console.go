@@ -3,7 +3,7 @@
 //
 // The console expects the API at "api/v1/" below its own address, and works under any prefix:
 //
-//	mux.Handle("/jobs/api/v1/", apiHandler)
+//	mux.Handle("/jobs/api/v1/", http.StripPrefix("/jobs", apiHandler))
 //	mux.Handle("/jobs/", console.Handler())
 //
 // The files contain no data, so they need no authentication.

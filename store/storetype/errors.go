@@ -91,6 +91,8 @@ type DuplicateError struct {
 	Behind bool
 	// Completed is set if the holder has completed, and keeps the key for a period (tree.DedupFor).
 	Completed bool
+	// Stalled is set if the holder waits in a stalled tree, and so keeps the key until an operator acts.
+	Stalled bool
 }
 
 func (e *DuplicateError) Error() string {
@@ -103,6 +105,8 @@ func (e *DuplicateError) Error() string {
 		return fmt.Sprintf(children, held, e.ID, "is behind their parent in its group")
 	case e.Completed:
 		return fmt.Sprintf("coppice: the tree was not inserted: %s completed job %d until its period ends; use another key, or tree.Skip", held, e.ID)
+	case e.Stalled:
+		return fmt.Sprintf("coppice: the tree was not inserted: %s job %d, whose tree is stalled; retry its dead letters, or cancel it", held, e.ID)
 	}
 	return fmt.Sprintf("coppice: the tree was not inserted: %s live job %d; wait for that job, or give the node another key", held, e.ID)
 }

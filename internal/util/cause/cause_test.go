@@ -68,6 +68,7 @@ func TestStatusNeedsItsContext(t *testing.T) {
 	for text, want := range map[string]string{
 		"HTTP 503: try later": "503", "HTTP/1.1 429 Too Many Requests": "429", `{"status": 404}`: "404", "got 502 Bad Gateway": "502",
 		"unexpected status code 500.": "500", "smtp: 550 no such user": "550", "duplicate key (SQLSTATE 23505)": "23505",
+		"provider answered 503": "503", "the API replied with 400: no such field": "400", "upload failed with 413": "413",
 		"user 503 not found": "", "HTTP 5031": "", "status 200": "", "error: 450ms elapsed": "", "error 404.5 units": "",
 	} {
 		require.Equal(t, want, cause.Status(text), text)

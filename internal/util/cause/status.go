@@ -9,7 +9,8 @@ import (
 
 // The patterns in this file mean the same to PostgreSQL in any locale, and to Go when it prefers the longest match.
 const (
-	beforeStatus = `(?:HTTP|[Hh]ttp|HTTP/[0-9#](?:[.][0-9])?|SMTP|smtp|[Ss]tatus|[Cc]ode|[Ee]rror|[Rr]esponse|returned|responded with)` +
+	beforeStatus = `(?:HTTP|[Hh]ttp|HTTP/[0-9#](?:[.][0-9])?|SMTP|smtp|[Ss]tatus|[Cc]ode|[Ee]rror|[Rr]esponse|returned|` +
+		`answered|replied|responded|(?:answered|replied|responded|failed|rejected) with)` +
 		`[ :="(]{1,3}`
 	afterStatus = ` (?:Bad |Unauthorized|Payment Required|Forbidden|Not |Method Not|Request |Conflict|Gone|Unprocessable|Too Many|` +
 		`Internal Server|Service Unavailable|Gateway Time)`

@@ -170,6 +170,11 @@ func TestInsertStoresJobsAndReportsDuplicates(t *testing.T) {
 		fails(exitFailed, "standard input:4: children[0].dedup_key: live job "+id+" holds the key")
 	require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 
+	const keyed = "kind: a\ndedup_key: e\nchildren:\n- kind: b"
+	f.cli(keyed).run("tree", "insert", "-").ok()
+	f.cli("").run("job", "dead-letter", f.QueryText(`SELECT id::text FROM coppice.jobs WHERE kind = 'b'`), "--yes", "--why", "test").ok()
+	f.cli(keyed).run("tree", "insert", "-").fails(exitFailed, "its tree is stalled")
+
 	list := f.cli("- {kind: sned, queue: mail}\n- {kind: send, queue: mail, children: [{kind: send, queue: mial}]}").
 		run("tree", "insert", "-", "--json")
 	require.Equal(t, 3, readJSON[view.Inserts](list).Inserted)

@@ -37,6 +37,14 @@ func TestWorkerReloadReportsEachOutcome(t *testing.T) {
 		assert.Equal(t, "worker "+id+" reloaded\n", w.run("worker", "reload", id).ok())
 		assert.Equal(t, "{a}", w.column(`SELECT pipelines FROM {s}.workers`))
 	}
+
+	// A worker in another container has the same host name and pid, and an earlier id.
+	w.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, files_read_at) OVERRIDING SYSTEM VALUE
+		SELECT 0, now() + interval '1 hour', pid, name, host, queues, kinds, files_read_at FROM {s}.workers`)
+	assert.Equal(t, "worker "+id+" reloaded\n", w.run("worker", "reload").ok())
+	w.exec(`UPDATE {s}.workers SET id = 99 WHERE id = 0`)
+	w.run("worker", "reload", "99").fails(exitFailed, "run the command in its container")
+	w.exec(`DELETE FROM {s}.workers WHERE id = 99`)
 }
 
 func TestWorkerReloadSignalsNoOtherProgram(t *testing.T) {

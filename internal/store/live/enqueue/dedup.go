@@ -235,7 +235,7 @@ func (in *insertion) yield(held map[string]holder) {
 			}
 			in.keyless[in.ids[i]] = true
 		case isHeld:
-			in.refusal = &storetype.DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
+			in.refusal = &storetype.DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed, Stalled: h.stalled}
 			return
 		case s.DedupKey != "" && !isRepeated && len(in.plan.Specs) > 1:
 			own[s.DedupKey] = holder{id: tree.ID(in.ids[i]), once: s.OnceFor > 0}

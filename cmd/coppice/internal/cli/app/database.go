@@ -106,9 +106,9 @@ func (d *Database) suggestSchema(ctx context.Context, err error) error {
 }
 
 // IsReadOnly reports whether the server or the role is read-only.
-func (d *Database) IsReadOnly(ctx context.Context) bool {
+func IsReadOnly(ctx context.Context, pool *pgxpool.Pool) bool {
 	var readOnly bool
-	return d.Pool.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::boolean`).Scan(&readOnly) == nil && readOnly
+	return pool.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::boolean`).Scan(&readOnly) == nil && readOnly
 }
 
 // Migrate applies the pending migrations.

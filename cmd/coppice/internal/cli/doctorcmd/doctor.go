@@ -212,7 +212,7 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 	if err != nil {
 		return err
 	}
-	if db.IsReadOnly(ctx) {
+	if app.IsReadOnly(ctx, db.Pool) {
 		c.notes = slices.Insert(c.notes, 0, "the database is read-only: "+app.ReadOnlyCauses)
 	}
 	c.notes = slices.Concat(c.notes, snapshots, passes)

@@ -65,6 +65,9 @@ fails on the rest, such as backlogs, blocked steps and slow steps, and ignores o
 				check := retryChecker(cmd.Context(), status.Checker, status.Status)
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, check, queues, status.MissingNodes...))
 				if !summary.AllClear(status.Status) {
+					if app.IsReadOnly(cmd.Context(), s.Store.Pool()) {
+						fmt.Fprintln(a.Out, "note: the database is read-only, so no worker or repair can run on this connection: "+app.ReadOnlyCauses)
+					}
 					noteForgottenTransactions(cmd.Context(), a, pgdb.Of(s.Store))
 				}
 			}

@@ -99,7 +99,8 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		return writeInserts(a, view.Inserts{Jobs: []view.Insert{{ID: earlier, IDs: []tree.ID{earlier}, Duplicate: true}}}, false)
 	}
 	if held, ok := errors.AsType[*storetype.DuplicateError](err); ok {
-		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted")
+		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted"+
+			app.TextIf(held.Stalled, stalledHolder(held.ID)))
 	} else if err != nil {
 		if mayHaveCommitted(ctx, err) {
 			a.Hint("warning: the database did not answer, so the insert may or may not have been committed; "+
@@ -163,6 +164,10 @@ func writeInserts(a *app.App, inserts view.Inserts, isList bool) error {
 	return a.WriteLines(view.List(inserts.Jobs, func(in view.Insert) string { return in.ID.String() }))
 }
 
+func stalledHolder(id tree.ID) string {
+	return fmt.Sprintf("; its tree is stalled: see coppice job explain %d", id)
+}
+
 // maxInsertNotes limits the lines about duplicates, and those about workers.
 const maxInsertNotes = 10
 
@@ -183,7 +188,7 @@ func describeInserts(a *app.App, inserts view.Inserts) {
 		case in.Closing:
 			text += "; it is ending, and then frees the key"
 		case in.Stalled:
-			text += fmt.Sprintf("; its tree is stalled: see coppice job explain %d", in.ID)
+			text += stalledHolder(in.ID)
 		}
 		a.Hint("%s", text)
 	}

@@ -70,21 +70,31 @@ func reloadWorkers(ctx context.Context, a *app.App, db *pgdb.DB, ids []tree.Work
 	if len(workers) == 0 {
 		return errors.New("no worker runs on this machine with --reload")
 	}
+	signalled := map[int]bool{}
 	for _, w := range workers {
-		if len(ids) > 0 && !slices.Contains(ids, w.ID) {
+		if signalled[w.PID] || len(ids) > 0 && !slices.Contains(ids, w.ID) {
 			continue
 		}
-		refusal, err := worker.SignalReload(ctx, db, w.PID)
+		signalled[w.PID] = true
+		got, err := worker.SignalReload(ctx, db, w.PID)
 		if err != nil {
 			return fmt.Errorf("worker %d (pid %d): %w", w.ID, w.PID, err)
 		}
-		for _, line := range refusal {
+		for _, line := range got.Errors {
 			a.Hint("%s", human.Sanitize(line))
 		}
-		if len(refusal) > 0 {
-			return fmt.Errorf("worker %d refused the files, and keeps its old ones", w.ID)
+		if len(got.Errors) > 0 {
+			return fmt.Errorf("worker %d refused the files, and keeps its old ones", got.ID)
 		}
-		fmt.Fprintf(a.Out, "worker %d reloaded\n", w.ID)
+		fmt.Fprintf(a.Out, "worker %d reloaded\n", got.ID)
+		if !slices.ContainsFunc(workers, func(known lease.FileWorker) bool { return known.ID == got.ID }) { // it has a new lease
+			continue
+		}
+		for _, twin := range workers {
+			if twin.PID == w.PID && twin.ID != got.ID && slices.Contains(ids, twin.ID) {
+				return fmt.Errorf("worker %d has the same host name and pid, and was not reloaded; run the command in its container", twin.ID)
+			}
+		}
 	}
 	return nil
 }

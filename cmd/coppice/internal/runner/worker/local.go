@@ -57,35 +57,36 @@ func TakesHangups(w lease.FileWorker) bool {
 // outcomeTimeout is how long "worker reload" waits for one worker. It allows for a try that runs into [reloadTimeout].
 const outcomeTimeout = 2 * reloadTimeout
 
-// SignalReload signals a worker, and returns the errors for which it has refused its files. The outcome of an earlier reload may
-// still be on its way, so only a reading that began after the signal counts. Both times are from this machine's clock.
-func SignalReload(ctx context.Context, db *pgdb.DB, pid int) (refusal []string, _ error) {
+// SignalReload signals a process, and returns its worker, with the errors for which that has refused its files. The outcome of an earlier reload
+// may still be on its way, so only a reading that began after the signal counts. Both times are from this machine's clock. That also tells
+// the worker from one in another container with the same host name and process id.
+func SignalReload(ctx context.Context, db *pgdb.DB, pid int) (none lease.FileWorker, _ error) {
 	sentAt := time.Now().Truncate(time.Microsecond) // the database's precision
 	process, err := os.FindProcess(pid)
 	if err == nil {
 		err = process.Signal(syscall.SIGHUP)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("send SIGHUP: %w; run the command as the worker's user, or with sudo", err)
+		return none, fmt.Errorf("send SIGHUP: %w; run the command as the worker's user, or with sudo", err)
 	}
 	for deadline := time.Now().Add(outcomeTimeout); time.Now().Before(deadline); {
 		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return nil, err
+			return none, err
 		}
 		workers, err := Local(ctx, db)
 		if isTemporary(err) { // the worker waits for the database too
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("it has got the signal, but the outcome is unknown: %w", err)
+			return none, fmt.Errorf("it has got the signal, but the outcome is unknown: %w", err)
 		}
-		i := slices.IndexFunc(workers, func(w lease.FileWorker) bool { return w.PID == pid }) // its id changes if it loses its lease
-		if i < 0 {
-			return nil, errors.New("it stopped, or lost its lease, before it reported an outcome")
+		workers = slices.DeleteFunc(workers, func(w lease.FileWorker) bool { return w.PID != pid }) // its id changes if it loses its lease
+		if len(workers) == 0 {
+			return none, errors.New("it stopped, or lost its lease, before it reported an outcome")
 		}
-		if at := workers[i].ReadAt; at != nil && !at.Before(sentAt) {
-			return workers[i].Errors, nil
+		if i := slices.IndexFunc(workers, func(w lease.FileWorker) bool { return w.ReadAt != nil && !w.ReadAt.Before(sentAt) }); i >= 0 {
+			return workers[i], nil
 		}
 	}
-	return nil, fmt.Errorf("it has reported no outcome after %s; see its log", human.Duration(outcomeTimeout))
+	return none, fmt.Errorf("it has reported no outcome after %s; see its log", human.Duration(outcomeTimeout))
 }
