@@ -258,6 +258,13 @@ CREATE INDEX jobs_failing ON "${COPPICE_SCHEMA:-coppice}".jobs (root_id) WHERE o
 -- A local run can find the once-only work of a step that was renamed.
 CREATE INDEX once_work_local ON "${COPPICE_SCHEMA:-coppice}".once_work (schedule, period, name) WHERE starts_with(run, 'local ');
 
+-- A service can declare limits.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".declared_limits (
+  key      text COLLATE "C" NOT NULL,
+  declared jsonb NOT NULL,
+  CONSTRAINT declared_limits_pkey PRIMARY KEY (key)
+);
+
 -- (end of: facts that statements record.)
 
 

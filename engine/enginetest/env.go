@@ -16,7 +16,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/settings"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -40,6 +42,9 @@ type Config struct {
 	// SchedulesFrom is the time at which the clocks of Schedules start, so that their ticks do not depend on when the test
 	// runs. Zero means now.
 	SchedulesFrom time.Time
+	// Retention and Limits are declared as by a service.
+	Retention map[string]service.Retention
+	Limits    map[string]store.Limit
 	// DatabaseURL names a database in which the role may create schemas. Empty means the one that [URLEnv] names, or
 	// else a new one on the private server.
 	DatabaseURL string
@@ -58,6 +63,11 @@ type Config struct {
 	// SQLTx is like Tx, for database/sql. Assertions, [Env.Insert], [Env.Reset] and the client's InSQLTx work with any PostgreSQL
 	// driver. The rest, such as running jobs, needs that of pgx.
 	SQLTx *sql.Tx
+}
+
+// ConfigOf returns the settings of a service for a test: its client, worker, reaper, schedules, retention and limits. Its database is left out.
+func ConfigOf(c service.Config) Config {
+	return Config{Client: c.Client, Worker: c.Worker, Reaper: c.Reaper, Schedules: c.Schedule.Schedules, Retention: c.Retention, Limits: c.Limits}
 }
 
 // Env is a test's schema, with a client and a worker that runs only on request. Subtests may share one if they do not
@@ -108,8 +118,19 @@ func New(t testing.TB, reg *engine.Registry, config Config) *Env {
 	e.reaper, err = reaper.New(e.client.Store(), config.Reaper)
 	check(t, err, "create the reaper")
 	t.Cleanup(func() { e.close(t) })
-	check(t, e.declareSchedules(), "declare the schedules")
+	e.declare(t)
 	return e
+}
+
+// declare stores what the configuration declares.
+func (e *Env) declare(t testing.TB) {
+	t.Helper()
+	ctx, cancel := operation()
+	defer cancel()
+	declared := settings.New(e.config.Retention, e.config.Limits)
+	check(t, declared.Check(), "check the retention and limits")
+	check(t, declared.Store(ctx, e.db, e.config.Client.Logger), "declare the retention and limits")
+	check(t, e.declareSchedules(), "declare the schedules")
 }
 
 // Client returns the client of the test's schema. Give it to the code under test.

@@ -19,7 +19,8 @@ import (
 )
 
 // Reset deletes all that Coppice has stored in the schema, such as jobs, dead letters, history, keys, limits and the settings of
-// queues. The Env forgets its attempts, faults and skipped time, and declares [Config.Schedules] again. Ids are not reused.
+// queues. The Env forgets its attempts, faults and skipped time, and declares the schedules, retention and limits of its
+// [Config] again. Ids are not reused.
 //
 // Clients and services can stay in use. Running workers keep their leases, and the schedules that their programs declare start
 // over. The handlers of deleted jobs are cancelled, but Reset does not wait for them.
@@ -42,7 +43,7 @@ func (e *Env) Reset(t testing.TB) {
 	e.attempts = nil
 	e.injections = nil
 	e.mu.Unlock()
-	check(t, e.declareSchedules(), "declare the schedules")
+	e.declare(t)
 }
 
 // lockWait is how long a reset waits for rows that a transaction has locked.

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
 )
 
 // defaultStartTimeout is the default of [Config.StartTimeout].
@@ -47,6 +48,9 @@ type Config struct {
 	// Retention declares how long queues keep their dead letters and finished jobs, by the name of the queue. It is stored before the
 	// worker and the reaper start, also with NoReaper, and all reapers apply it. A restart keeps an operator's change.
 	Retention map[string]Retention
+	// Limits declares the limits of the jobs with [tree.Limit], by their key. They are stored before the worker starts, with the rules of
+	// [Retention] for each field: where those keep the longer period, the lower limit applies. A restart keeps an operator's change.
+	Limits map[string]store.Limit
 	// Reaper sets the schedules of maintenance, and the retention of records that belong to no queue.
 	Reaper reaper.Config
 	// NoReaper leaves maintenance to another process, for a role that does not own the tables. Without any reaper, the

@@ -48,7 +48,7 @@ func TestRestartKeepsTheRetentionThatAnOperatorExtended(t *testing.T) {
 	require.Equal(t, 1, left())
 
 	require.Contains(t, restartWith(t, k, service.Retention{Dead: 2 * oneWeek}), `to_restore="coppice queue retention default --dead 70d`)
-	require.Contains(t, restartWith(t, k, service.Retention{Dead: oneWeek}), "a later version declared a longer period")
+	require.Contains(t, restartWith(t, k, service.Retention{Dead: oneWeek}), "a later version declared a safer value")
 	require.Equal(t, 1, left())
 
 	restartWith(t, k, service.Retention{Dead: time.Hour})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/settings"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/reload"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -34,7 +34,7 @@ type Service struct {
 	client    *engine.Client
 	worker    *engine.Worker
 	scheduler *schedule.Scheduler
-	retention *map[string]Retention // a pointer keeps the type comparable
+	settings  *settings.Settings
 
 	reaping sync.Mutex     // protects reaper once the service has started
 	reaper  *reaper.Reaper // nil: none
@@ -63,7 +63,7 @@ func New(config Config) (*Service, error) {
 		startTimeout: cmp.Or(config.StartTimeout, defaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
 	}
 	s.reloadHandle = reload.NewHandle(s.reload)
-	s.retention = new(maps.Clone(config.Retention))
+	s.settings = settings.New(config.Retention, config.Limits)
 	s.rescue = config.Reaper.Rescue
 	var poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr error
 	s.pool, poolErr = config.openPool()
@@ -89,7 +89,7 @@ func New(config Config) (*Service, error) {
 	if config.Migrate && poolErr == nil {
 		s.migrator, migratorErr = migrations.ForPool(s.pool, s.client.Store().Schema())
 	}
-	if err := errors.Join(poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr, checkRetention(config.Retention)); err != nil {
+	if err := errors.Join(poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr, s.settings.Check()); err != nil {
 		s.closePool()
 		return nil, err
 	}

@@ -72,8 +72,8 @@ func (s *Service) tryStart(ctx context.Context) error {
 			s.logger.Info("coppice: migrated the schema", "schema", s.migrator.Schema(), "migrations", applied)
 		}
 	}
-	if err := s.declareRetention(ctx); err != nil {
-		return fmt.Errorf("coppice: store the declared retention: %w", err)
+	if err := s.settings.Store(ctx, pgdb.Of(s.client.Store()), s.logger); err != nil {
+		return fmt.Errorf("coppice: store the declared retention and limits: %w", err)
 	}
 	if err := s.declareSchedules(ctx); err != nil {
 		return err

@@ -38,6 +38,14 @@ CREATE TABLE coppice.limits (
 CREATE INDEX limits_retry ON coppice.limits (retry_queue, retry_at)
   WHERE retry_at IS NOT NULL;
 
+-- What services have declared for the limit of a key, by column of limits. It outlasts that row, so that a restart does not bring back a
+-- limit that an operator has deleted.
+CREATE TABLE coppice.declared_limits (
+  key      text COLLATE "C" NOT NULL,
+  declared jsonb NOT NULL,
+  CONSTRAINT declared_limits_pkey PRIMARY KEY (key)
+);
+
 -- Requests to unpark jobs, because their group, limit or tree may have capacity now. The transaction that frees the capacity writes one
 -- row for each queue, and the next keyed claim of that queue takes it (docs/internals/claim.md).
 CREATE TABLE coppice.marks (

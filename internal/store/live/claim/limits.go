@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,34 @@ func (l Limit) WithDefaults() Limit {
 	return l
 }
 
+// capacity returns how many jobs could start at once.
+func (l Limit) capacity() int {
+	capacity := cmp.Or(l.MaxRunning, MaxLimitRunning)
+	if l.Rate > 0 {
+		return min(capacity, int(l.Burst))
+	}
+	return capacity
+}
+
+// columns returns the arguments of setLimitSQL after the key.
+func (l Limit) columns() []any {
+	return []any{pgdb.OrNull(int32(l.MaxRunning)), pgdb.OrNull(l.Rate), l.Burst}
+}
+
+// These statements use limits_pkey.
+const (
+	limitSQL = `SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`
+
+	setLimitSQL = `INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens, rate_lowered_at)
+	VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision, clock_timestamp())
+	ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
+		tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, ` + jobsql.BucketTokens + `) END,
+		rate_lowered_at = CASE WHEN l.rate <= $3::double precision AND l.burst <= $4::double precision
+			THEN l.rate_lowered_at ELSE clock_timestamp() END,
+		refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
+	WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`
+)
+
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
 // starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks by ascending id,
 // the key's parked jobs, which become claimable again.
@@ -66,23 +95,7 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by stor
 		return err
 	}
 	limit = limit.WithDefaults()
-	capacity := MaxLimitRunning // how many jobs could start
-	if limit.MaxRunning > 0 {
-		capacity = limit.MaxRunning
-	}
-	if limit.Rate > 0 {
-		capacity = min(capacity, int(limit.Burst))
-	}
-	changed, err := changeLimit(ctx, db, key, capacity, by, "limit_set", `
-		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens, rate_lowered_at)
-		VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision, clock_timestamp())
-		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
-			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+jobsql.BucketTokens+`) END,
-			rate_lowered_at = CASE WHEN l.rate <= $3::double precision AND l.burst <= $4::double precision
-				THEN l.rate_lowered_at ELSE clock_timestamp() END,
-			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
-		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
-		pgdb.OrNull(int32(limit.MaxRunning)), pgdb.OrNull(limit.Rate), limit.Burst)
+	changed, err := changeLimit(ctx, db, key, limit.capacity(), by, "limit_set", setLimitSQL, limit.columns()...)
 	if changed && err == nil {
 		outwaitAdmissions(ctx, db, keyExceededSQL, key, int32(limit.MaxRunning), limit.Rate > 0)
 	}
@@ -92,7 +105,7 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by stor
 // LimitOf returns a key's limit, or the zero value if it has none. It uses limits_pkey and takes no locks.
 func LimitOf(ctx context.Context, db *pgdb.DB, key string) (l Limit, err error) {
 	err = db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
-		SQL: db.SQL(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), Args: []any{key},
+		SQL: db.SQL(limitSQL), Args: []any{key},
 		Rows: pgdb.ScanRow(&l.MaxRunning, &l.Rate, &l.Burst),
 	})
 	if err != nil {
@@ -116,36 +129,47 @@ func changeLimit(
 	if err := by.Check(); err != nil {
 		return false, err
 	}
-	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
-		before, err := limitJSON(ctx, db, tx, key)
-		if err != nil {
-			return err
-		}
-		tag, err := tx.Exec(ctx, db.SQL(change), append([]any{key}, args...)...)
-		if changed = err == nil && tag.RowsAffected() > 0; !changed {
-			return err
-		}
-		after, err := limitJSON(ctx, db, tx, key)
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, db.SQL(`
-			INSERT INTO {s}.audit (action, actor, reason, detail)
-			VALUES ($1::text, $2::text, $3::text, json_build_object('key', $4::text, 'before', $5::text::json, 'after', $6::text::json))`),
-			action, by.Actor, pgdb.OrNull(by.Reason), key, before, after)
+	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
+		changed, err = changeLimitTx(ctx, db, tx, key, by, action, change, args...)
 		return err
 	})
-	var woken []string
 	if err == nil && changed {
-		woken, err = unparkKey(ctx, db, key, capacity)
+		err = useNewLimit(ctx, db, key, capacity)
 	}
 	if err != nil {
 		return changed, fmt.Errorf("%s %q: %w", action, key, err)
 	}
+	return changed, nil
+}
+
+// changeLimitTx is the transaction of changeLimit.
+func changeLimitTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, key string, by storetype.By, action, change string, args ...any) (changed bool, _ error) {
+	before, err := limitJSON(ctx, db, tx, key)
+	if err != nil {
+		return false, err
+	}
+	tag, err := tx.Exec(ctx, db.SQL(change), append([]any{key}, args...)...)
+	if err != nil || tag.RowsAffected() == 0 {
+		return false, err
+	}
+	after, err := limitJSON(ctx, db, tx, key)
+	if err != nil {
+		return false, err
+	}
+	_, err = tx.Exec(ctx, db.SQL(`
+		INSERT INTO {s}.audit (action, actor, reason, detail)
+		VALUES ($1::text, $2::text, $3::text, json_build_object('key', $4::text, 'before', $5::text::json, 'after', $6::text::json))`),
+		action, by.Actor, pgdb.OrNull(by.Reason), key, before, after)
+	return true, err
+}
+
+// useNewLimit unparks up to capacity jobs of a key whose limit has changed, and wakes their workers.
+func useNewLimit(ctx context.Context, db *pgdb.DB, key string, capacity int) error {
+	woken, err := unparkKey(ctx, db, key, capacity)
 	if len(woken) > 0 {
 		_ = notify.Wake(ctx, db, woken) // if this fails, the next poll finds the jobs
 	}
-	return changed, nil
+	return err
 }
 
 // unparkKey unparks the first capacity jobs of a limit key in each queue, using jobs_limit_parked.

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/declared"
 	"github.com/coppicehq/coppice/internal/store/base/notify"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
@@ -21,7 +23,7 @@ import (
 // Forever is the declared retention of dead letters that are never purged.
 const Forever time.Duration = math.MaxInt64
 
-// queueSetting is one setting of a [storetype.Retention], in a form in which all can be compared.
+// queueSetting is one setting of a [storetype.Retention], in a form in which a greater value keeps more.
 type queueSetting struct {
 	action string         // in the audit log
 	flag   string         // of "coppice queue retention"
@@ -84,7 +86,7 @@ type Declared struct {
 // Unapplied describes a declared setting that the queue does not have.
 type Unapplied struct {
 	Current string // such as "--dead 90d"
-	Why     Verdict
+	Why     declared.Verdict
 	Command string // applies the declared value
 }
 
@@ -115,7 +117,7 @@ func DeclareQueue(ctx context.Context, db *pgdb.DB, queue string, want storetype
 }
 
 func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, want storetype.Retention) (out Declared, _ error) {
-	var records map[string]declarations // by action
+	var records map[string]declared.Record[time.Duration] // by action
 	if err := tx.QueryRow(ctx, db.SQL(lockQueueSQL), queue).Scan(&records); err != nil {
 		return out, err
 	}
@@ -134,11 +136,11 @@ func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, wan
 				return out, err
 			}
 		}
-		byOperator := len(records[s.action].Values) > 0 && records[s.action].Applied != current.effective()
-		record, verdict := records[s.action].declare(s.effective(), current.effective(), wasSet)
+		byOperator := records[s.action].IsChanged(current.effective())
+		record, verdict := records[s.action].Declare(s.effective(), current.effective(), wasSet, cmp.Less)
 		records[s.action] = record
 		switch {
-		case verdict != applies:
+		case verdict != declared.Applies:
 			out.Unapplied = append(out.Unapplied, Unapplied{
 				Current: s.flag + " " + current.text(), Why: verdict,
 				Command: s.command(db, queue),

@@ -1,7 +1,7 @@
 // Package retention removes data that has outlived its retention, other than dead letters.
 //
 //   - policy.go: a queue's retention settings.
-//   - declaration.go, declare_queue.go: when the settings that a service declares apply, and storing them.
+//   - declare_queue.go: storing the settings that a service declares.
 //   - records.go: the retentions that apply to the whole schema.
 //   - storage.go, backlog.go: what takes the space, what is overdue, and what is held back.
 //   - tokens.go, local_runs.go: deleting revoked tokens, and abandoning failed local runs.

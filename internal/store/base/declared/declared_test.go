@@ -1,10 +1,11 @@
-package retention
+package declared
 
 import (
+	"cmp"
+	"math"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -25,21 +26,21 @@ func TestDeclarationsAndOperatorsTakeTurns(t *testing.T) {
 		"the same without a restart":          "7>7 30>30 7>30 =7 30>30 =7 30>7",
 		"an operator who returns to the code": "30>30 7>7 =90 =7 30>30",
 	} {
-		var record declarations
-		current := Forever
+		var record Record[int]
+		current := math.MaxInt
 		for step := range strings.FieldsSeq(steps) {
 			given, want, isDeclared := strings.Cut(strings.TrimPrefix(step, "="), ">")
 			value, err := strconv.Atoi(given)
 			require.NoError(t, err)
 			if !isDeclared {
-				current = time.Duration(value)
+				current = value
 				continue
 			}
 			var verdict Verdict
-			if record, verdict = record.declare(time.Duration(value), current, current != Forever); verdict == applies {
-				current = time.Duration(value)
+			if record, verdict = record.Declare(value, current, current != math.MaxInt, cmp.Less); verdict == Applies {
+				current = value
 			}
-			require.Equal(t, want, strconv.Itoa(int(current)), "%s, at %s", name, step)
+			require.Equal(t, want, strconv.Itoa(current), "%s, at %s", name, step)
 		}
 	}
 }
