@@ -87,6 +87,13 @@ func (c schemaComparer) narrowed(path string, released, current any) (problems [
 		case "anyOf":
 			acceptsAll := func(choice any) bool { return len(c.narrowed("", released, choice)) == 0 }
 			kept = reflect.DeepEqual(was, is) || slices.ContainsFunc(asList(is), acceptsAll)
+		case "oneOf": // no released document matches a choice that requires a field which was refused
+			wasRefused := func(field any) bool {
+				return asObject(released)["additionalProperties"] == false && asObject(asObject(released)["properties"])[field.(string)] == nil
+			}
+			kept = reflect.DeepEqual(asList(was), slices.DeleteFunc(slices.Clone(asList(is)), func(choice any) bool {
+				return slices.ContainsFunc(asList(asObject(choice)["required"]), wasRefused)
+			}))
 		case "allOf":
 			for i, rule := range asList(is) {
 				implies := func(old any) bool { return len(c.narrowed("", old, rule)) == 0 }
