@@ -42,9 +42,10 @@ type Config struct {
 	// SchedulesFrom is the time at which the clocks of Schedules start, so that their ticks do not depend on when the test
 	// runs. Zero means now.
 	SchedulesFrom time.Time
-	// Retention and Limits are declared as by a service.
+	// Retention is declared as by a service.
 	Retention map[string]service.Retention
-	Limits    map[string]store.Limit
+	// Limits are declared as by a service.
+	Limits map[string]store.Limit
 	// DatabaseURL names a database in which the role may create schemas. Empty means the one that [URLEnv] names, or
 	// else a new one on the private server.
 	DatabaseURL string

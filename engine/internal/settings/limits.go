@@ -13,6 +13,12 @@ import (
 	"github.com/coppicehq/coppice/internal/validate"
 )
 
+// limitFields is the underlying type of store.Limit.
+type limitFields = struct {
+	MaxRunning  int
+	Rate, Burst float64
+}
+
 type keyLimit struct {
 	claim.Limit
 

@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
-	"github.com/coppicehq/coppice/store"
 )
 
 // setting is the declaration of one queue or key.
@@ -28,7 +27,7 @@ type setting interface {
 type Settings struct{ all []setting }
 
 // New copies the declarations, which are by queue and by key.
-func New[R ~retentionFields](retention map[string]R, limits map[string]store.Limit) *Settings {
+func New[R ~retentionFields, L ~limitFields](retention map[string]R, limits map[string]L) *Settings {
 	s := &Settings{}
 	for _, queue := range slices.Sorted(maps.Keys(retention)) {
 		s.all = append(s.all, queueRetention{retentionFields(retention[queue]), queue})

@@ -42,7 +42,8 @@ engine  reaper  ! internal/pglocal
 internal/operator/view  ! engine
 internal/operator/ops  ! engine
 engine/schedule  engine/pipeline  engine/encryption
-engine/service  engine/enginetest
+engine/service
+engine/enginetest
 
 github.com/danielgtaylor/huma/...  github.com/prometheus/...
 admin/api/...  ! github.com/prometheus/...
