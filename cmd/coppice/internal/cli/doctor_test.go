@@ -117,10 +117,10 @@ func TestDoctorNotesAMissingReaperAndAReadOnlyDatabase(t *testing.T) {
 	require.NotContains(t, f.run("doctor").ok(), "but no reaper is")
 
 	require.NotContains(t, f.run("doctor").ok(), "the database is read-only")
+	f.run("job", "insert", "--kind", "k", "--queue", "unserved").ok()
+	f.exec(`UPDATE {s}.jobs SET run_at = now() - interval '1 hour'`)
 	f.env[app.DatabaseEnv] += "&default_transaction_read_only=on"
 	require.Contains(t, f.run("doctor").ok(), "note: the database is read-only: the server is a standby")
-	f.exec(`INSERT INTO {s}.jobs (id, root_id, kind, queue, run_at) VALUES (99, 99, 'k', 'unserved', now() - interval '1 hour')`)
-	f.advanceSequences()
 	require.Contains(t, f.run("status").ok(), "note: the database is read-only, so no worker")
 }
 

@@ -64,10 +64,10 @@ fails on the rest, such as backlogs, blocked steps and slow steps, and ignores o
 			} else {
 				check := retryChecker(cmd.Context(), status.Checker, status.Status)
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, check, queues, status.MissingNodes...))
+				if (len(status.Problems) > 0 || !summary.AllClear(status.Status)) && app.IsReadOnly(cmd.Context(), s.Store.Pool()) {
+					fmt.Fprintln(a.Out, "note: the database is read-only, so no worker or repair can run on this connection: "+app.ReadOnlyCauses)
+				}
 				if !summary.AllClear(status.Status) {
-					if app.IsReadOnly(cmd.Context(), s.Store.Pool()) {
-						fmt.Fprintln(a.Out, "note: the database is read-only, so no worker or repair can run on this connection: "+app.ReadOnlyCauses)
-					}
 					noteForgottenTransactions(cmd.Context(), a, pgdb.Of(s.Store))
 				}
 			}
