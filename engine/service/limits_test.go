@@ -30,7 +30,7 @@ func TestDeclaredLimitsAndOperatorsTakeTurns(t *testing.T) {
 		return log.String()
 	}
 	rate := func(n float64) store.Limit { return store.Limit{MaxRunning: 3, Rate: n, Burst: n} }
-	set := func(l store.Limit) { require.NoError(t, k.Store.SetLimit(t.Context(), "smtp", l, storetest.Actor())) }
+	set := func(l store.Limit) { require.NoError(t, k.SetLimit(t.Context(), "smtp", l, storetest.Actor())) }
 
 	set(store.Limit{MaxRunning: 3})
 	require.Contains(t, restart(store.Limit{MaxRunning: 5, Rate: 20}, rate(20)), `to_apply="coppice limit set smtp --max 5 --rate 20 --burst 20`,
@@ -42,7 +42,7 @@ func TestDeclaredLimitsAndOperatorsTakeTurns(t *testing.T) {
 	require.Contains(t, restart(store.Limit{Rate: 10}, rate(10)), `to_restore="coppice limit set smtp --max 3 --rate 2 --burst 2`)
 	require.Contains(t, restart(store.Limit{Rate: 20}, rate(10)), "a later version declared a safer value")
 
-	_, err := k.Store.DeleteLimit(t.Context(), "smtp", storetest.Actor())
+	_, err := k.DeleteLimit(t.Context(), "smtp", storetest.Actor())
 	require.NoError(t, err)
 	require.Contains(t, restart(store.Limit{Rate: 10}, store.Limit{}), "current=none")
 	require.NotContains(t, restart(store.Limit{Rate: 30, Burst: 10}, store.Limit{Rate: 30, Burst: 10}), "limit")
