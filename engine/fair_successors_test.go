@@ -137,5 +137,7 @@ func TestReopenedTreeOfBatchJobsKeepsItsSlot(t *testing.T) {
 	for range r.IDs[1:] {
 		receive(t, ran)
 	}
-	k.await(r.ID, tree.Completed)
+	for _, id := range r.IDs[1:] { // no slot is kept for the root, which is not a successor under the limit
+		k.await(id, tree.Completed)
+	}
 }

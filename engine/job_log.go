@@ -47,7 +47,8 @@ func (w logWriter) Write(p []byte) (int, error) {
 	a := w.a
 	if a.log.opened.Load() == nil {
 		r, c := a.info.runner, a.claim
-		l := r.jobLogs.Open(joblog.Entry{Fence: c.Fence, Worker: r.ID(), Kind: c.Kind, Attempt: c.Attempt, Round: c.Round}, a.keepsLog)
+		entry := joblog.Entry{Fence: c.Fence, Worker: r.ID(), Version: r.config.Version, Kind: c.Kind, Attempt: c.Attempt, Round: c.Round}
+		l := r.jobLogs.Open(entry, a.keepsLog)
 		if !a.log.opened.CompareAndSwap(nil, l) || a.log.ended.Load() {
 			l.End(joblog.OK)
 		}

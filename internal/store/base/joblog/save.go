@@ -33,6 +33,7 @@ func Field(kind string) payload.Field { return payload.Field{Type: "log", Kind: 
 type Entry struct {
 	jobsql.Fence
 	Worker         tree.WorkerID
+	Version        string // of the application; "": that in the worker's row, which a stopping worker deletes before its last logs
 	Kind           string
 	Attempt, Round int
 	Status         string
@@ -52,9 +53,9 @@ const keepSQL = `coalesce((SELECT keep_logs FROM {s}.queues WHERE name = j.queue
 // saveSQL locks logs in the order of job_logs_pkey, and no job. A write that is repeated or overtaken changes nothing.
 var saveSQL = `INSERT INTO {s}.job_logs AS l (job_id, claim_seq, worker_id, size, attempt, round, status, kind, log, discarded, app_version)
 SELECT DISTINCT ON (u.id, u.seq) u.id, u.seq, u.worker, u.size, u.attempt, u.round, u.status, u.kind, u.log::json, k.discarded,
-	` + jobsql.WorkerVersion("u.worker") + `
+	coalesce(nullif(u.version, ''), ` + jobsql.WorkerVersion("u.worker") + `)
 FROM unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[], $9::text[],
-	$10::boolean[]) AS u(id, seq, worker, size, attempt, round, status, kind, log, keep)
+	$10::boolean[], $11::text[]) AS u(id, seq, worker, size, attempt, round, status, kind, log, keep, version)
 CROSS JOIN LATERAL ` + jobSQL + ` j
 CROSS JOIN LATERAL (SELECT CASE ` + keepSQL + ` WHEN 'all' THEN false WHEN 'none' THEN true
 	ELSE u.status IN ('ok', 'snoozed') AND NOT u.keep END AS discarded OFFSET 0) k
@@ -81,7 +82,7 @@ const yieldSQL = `set_config('lock_timeout', '100ms', true)`
 func Save(ctx context.Context, db *pgdb.DB, entries []Entry) (failed error) {
 	var ids, seqs, workers, sizes []int64
 	var attempts, rounds []int32
-	var statuses, kinds, logs []string
+	var statuses, kinds, logs, versions []string
 	var keeps []bool
 	for _, e := range entries {
 		log, err := validate.Encode(e.Log)
@@ -95,14 +96,14 @@ func Save(ctx context.Context, db *pgdb.DB, entries []Entry) (failed error) {
 		ids, seqs, workers = append(ids, int64(e.ID)), append(seqs, e.Seq), append(workers, int64(e.Worker))
 		sizes, attempts, rounds = append(sizes, e.Log.Size()), append(attempts, int32(e.Attempt)), append(rounds, int32(e.Round))
 		statuses, kinds, logs = append(statuses, e.Status), append(kinds, e.Kind), append(logs, string(log))
-		keeps = append(keeps, e.Keep)
+		keeps, versions = append(keeps, e.Keep), append(versions, e.Version)
 	}
 	if len(ids) == 0 {
 		return failed
 	}
 	save := func(logs []string) error {
 		return db.Batch(ctx, pgdb.TxOptions{Set: yieldSQL, PoolWait: pgdb.ShortPoolWait},
-			pgdb.Step{SQL: db.SQL(saveSQL), Args: []any{ids, seqs, workers, sizes, attempts, rounds, statuses, kinds, logs, keeps}},
+			pgdb.Step{SQL: db.SQL(saveSQL), Args: []any{ids, seqs, workers, sizes, attempts, rounds, statuses, kinds, logs, keeps, versions}},
 			pgdb.Step{SQL: db.SQL(trimSQL), Args: []any{ids, int32(MaxAttempts - 1)}})
 	}
 	err := save(logs)
