@@ -16,8 +16,8 @@ type BulkSpec struct {
 	Filter  Filter           // selects the dead letters. Exactly one of Filter and IDs must be set.
 	IDs     []tree.ID        // lists at most 10,000 dead letters
 	Options Options          // apply to a retry
-	// Pace is the rate limit, in dead letters per second, from one per day to 1,000,000. Zero means no limit. A tree is restored all at
-	// once, and the next one waits correspondingly longer.
+	// Pace is the rate limit, in dead letters per second, from one per day to 1,000,000. Zero means no limit. A tree with more than 20 dead
+	// letters, and more than one second allows, returns in parts. Any other returns at once, and the next waits correspondingly longer.
 	Pace       float64
 	Canary     *Canary   // if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
 	Stop       *BulkStop // if not nil, a retry stops when too many restored jobs die again
@@ -40,14 +40,14 @@ const (
 // Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. If no other trees are
 // left, the operation waits for their outcome only while a worker can run their jobs.
 //
-// A tree is restored all at once, so a canary of 5 restores all 349 dead children of one tree, whatever the pace. For large trees, set
-// the option Only, with which the canary and the pace take single dead letters. [Letters.PlanCanary] gives both sizes.
+// A tree with more than 20 dead letters, and more than the canary's size, returns in parts. A canary of 5 thus restores 5 of the 349 dead
+// children of one tree, and the others follow if it passes. [Letters.PlanCanary] gives the exact size.
 type Canary struct {
-	// Trees is how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters, and the canary also takes any that a
-	// finalizer would otherwise run without.
+	// Trees is how many, from 1 to [MaxCanaryTrees]. In a tree that returns in parts, and with the option Only, each dead letter
+	// counts as one.
 	Trees int
 	// Share is the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every restored job completes, along
-	// with the finalizers that it unblocks and all jobs that either adds, in any round.
+	// with the finalizers that it unblocks and all jobs that either adds. Of a finalizer's later pages, it awaits only the next.
 	Share float64
 	// Within is the time allowed after the last of them is restored, from one second to ten years. Zero means ten minutes.
 	Within time.Duration

@@ -15,9 +15,9 @@ type CanaryPlan struct {
 	Missed      []Cause  // those of which the canary would restore no dead letter, largest first
 	MissedKinds []string // the kinds of which it would restore none, in ascending order
 
-	Jobs int // the dead letters that it would restore. A tree returns all at once, whatever the pace.
-	// JobsWithOnly is the same with the option Only. It is no smaller if the parents tolerate dead children, because those children return
-	// together.
+	Jobs int // the dead letters that it would restore. A small tree returns all at once.
+	// JobsWithOnly is the same with the option Only. It is no smaller if the parents of small trees tolerate dead children, because those
+	// children return together.
 	JobsWithOnly int
 
 	findings []tree.Finding

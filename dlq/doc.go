@@ -62,8 +62,8 @@
 //	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 //	err = bulk.Err() // not nil if it stopped, or left work undone
 //
-// The canary and the pace never split a tree. If a tree has many dead letters, also set Only in the [Options], so that they take
-// single ones. [Letters.PlanCanary] says how many the canary would restore.
+// Under a canary or a pace, a large tree returns in parts, and its finalizers wait for the last one. [Letters.PlanCanary] says how many
+// dead letters the canary would restore.
 //
 // [Letters.Wait] also waits for the [BulkOutcomes], which include later rounds. [Letters.Bulk] reports progress, and [Letters.Pause],
 // [Letters.Resume] and [Letters.Cancel] control the operation.

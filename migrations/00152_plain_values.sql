@@ -265,6 +265,22 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".declared_limits (
   CONSTRAINT declared_limits_pkey PRIMARY KEY (key)
 );
 
+-- The dead letters of the tree that a bulk retry is restoring in parts. The last part deletes the list.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_parts (
+  bulk_id  bigint  NOT NULL,
+  place    integer NOT NULL, -- in the order of their return
+  job_id   bigint  NOT NULL,
+  selected boolean NOT NULL, -- false: it only returns with its tree
+  CONSTRAINT bulk_parts_pkey PRIMARY KEY (bulk_id, place)
+);
+
+-- The finalizers that such a retry holds until its last part, because they tolerate dead children and would not wait for them.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_holds (
+  job_id  bigint NOT NULL,
+  bulk_id bigint NOT NULL,
+  CONSTRAINT bulk_holds_pkey PRIMARY KEY (job_id, bulk_id)
+);
+
 -- (end of: facts that statements record.)
 
 
@@ -318,7 +334,7 @@ BEGIN
     SELECT a.privilege_type, t.oid::regclass AS added, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
     FROM pg_class p CROSS JOIN LATERAL aclexplode(p.relacl) a JOIN pg_class t ON t.relnamespace = p.relnamespace
     WHERE p.oid = current_setting('coppice.dead_jobs')::regclass AND a.grantee <> t.relowner
-      AND t.relname IN ('selected_trees', 'archive_batches')
+      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds')
   LOOP
     EXECUTE format('GRANT %s ON %s TO %s', g.privilege_type, g.added, g.grantee);
   END LOOP;

@@ -144,6 +144,22 @@ CREATE TABLE coppice.bulk_finalizers (
 
 CREATE INDEX bulk_finalizers_job ON coppice.bulk_finalizers (job_id, bulk_id);
 
+-- The dead letters of the tree that a bulk retry is restoring in parts. The last part deletes the list.
+CREATE TABLE coppice.bulk_parts (
+  bulk_id  bigint  NOT NULL,
+  place    integer NOT NULL, -- in the order of their return
+  job_id   bigint  NOT NULL,
+  selected boolean NOT NULL, -- false: it only returns with its tree
+  CONSTRAINT bulk_parts_pkey PRIMARY KEY (bulk_id, place)
+);
+
+-- The finalizers that such a retry holds until its last part, because they tolerate dead children and would not wait for them.
+CREATE TABLE coppice.bulk_holds (
+  job_id  bigint NOT NULL,
+  bulk_id bigint NOT NULL,
+  CONSTRAINT bulk_holds_pkey PRIMARY KEY (job_id, bulk_id)
+);
+
 -- A retry with the option superseded_by skips a dead letter if a newer job has the same value in that field. These are the results of the
 -- comparison. They are written when the operation starts, and purged after it.
 CREATE TABLE coppice.bulk_superseded (

@@ -51,7 +51,7 @@ type CanaryPlan struct {
 	Missed      []DeadCause `json:"missed_causes"` // largest first
 	MissedKinds []string    `json:"missed_kinds"`
 
-	Size         int `json:"size"`           // as requested: trees or, with the option only, dead letters
+	Size         int `json:"size"`           // as requested: trees, or the dead letters of large trees and with the option only
 	Jobs         int `json:"jobs"`           // the dead letters that it would restore
 	JobsWithOnly int `json:"jobs_with_only"` // the same with the option only
 }

@@ -18,11 +18,17 @@ func TestThePlanGivesTheRealSizeOfACanary(t *testing.T) {
 	plan := func(flags string) result {
 		return f.run(strings.Fields("dlq retry --all --canary 5 --rate 10 --dry-run " + flags)...)
 	}
-	require.Regexp(t, `the canary of 5 restores 349 jobs, .* makes it 5 \(use --only\)\n`, plan("").ok())
-	only := readJSON[view.Retry](plan("--only --json"))
-	require.Equal(t, 5, only.Canary.Jobs)
-	require.Empty(t, only.Warnings)
+	require.Contains(t, plan("").ok(), "1 large tree returns in parts, to keep to the rate; finalizers wait for the last part\n")
+	for _, tolerated := range []string{"0", "348"} {
+		f.exec(`UPDATE {s}.jobs SET tolerate_count = ` + tolerated)
+		for _, flags := range []string{"--json --strict", "--json --strict --only"} {
+			require.Equal(t, 5, readJSON[view.Retry](plan(flags)).Canary.Jobs, flags)
+		}
+	}
+	require.Contains(t, f.do("dlq retry --all --canary 5 --dry-run"), "1 large tree returns in parts if the canary reaches it")
+	require.NotContains(t, f.do("dlq retry --all --canary 349 --rate 349 --dry-run"), "in parts")
+	require.NotContains(t, f.do("dlq retry --all --dry-run"), "in parts")
 
-	f.exec(`UPDATE {s}.jobs SET tolerate_count = 348`)
-	require.Regexp(t, `the canary of 5 restores 349 jobs, .* together\n`, plan("").ok(), "--only would not help")
+	f.exec(`DELETE FROM {s}.dead_jobs WHERE id > 21; UPDATE {s}.jobs SET dead = 20, tolerate_count = 0`)
+	require.Regexp(t, `the canary of 5 restores 20 jobs, .* makes it 5 \(use --only\)\n`, plan("").ok())
 }

@@ -39,12 +39,17 @@ func HoldForRepair(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots, skipped 
 // ReleaseFromRepair lifts the holds of a repair in the trees that it no longer lists, and has not replaced. Workers find the jobs at their
 // next poll. Locks: those jobs, by ascending id.
 func ReleaseFromRepair(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) error {
-	release := update{where: `held AND NOT hold_below AND NOT ` + hasOtherHolder, set: jobsql.Released}
+	release := releaseUnclaimed()
 	ids, err := db.QueryIDsTx(ctx, tx, jobsOfRunsSQL+release.where, roots)
 	if err == nil {
 		_, err = release.applyTx(ctx, db, tx, ids)
 	}
 	return err
+}
+
+// releaseUnclaimed lifts a hold that is neither an operator's nor still wanted by another holder.
+func releaseUnclaimed() update {
+	return update{where: `held AND NOT hold_below AND NOT ` + hasOtherHolder, set: jobsql.Released}
 }
 
 // applyTx changes some jobs in the caller's transaction, and returns their trees.

@@ -43,8 +43,8 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope, b
 // awaitsTurn is true for the jobs of a retried run that its schedule holds. Only hold_below tells an operator's hold from that one.
 const awaitsTurn = `(root_id IN (SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule > ''))`
 
-// hasOtherHolder is true for the jobs that a schedule or a repair may be holding.
-const hasOtherHolder = `(` + awaitsTurn + ` OR ` + AwaitsRepair + `)`
+// hasOtherHolder is true for the jobs that a schedule, a repair or a bulk retry may be holding.
+const hasOtherHolder = `(` + awaitsTurn + ` OR ` + AwaitsRepair + ` OR ` + awaitsParts + `)`
 
 func holdUpdate(scope storetype.Scope) update {
 	if scope == storetype.ScopeJob {
@@ -124,8 +124,8 @@ func (u update) args() []any {
 func (u update) changeSQL() string {
 	return `changed AS (
 		UPDATE {s}.jobs j SET ` + u.set + `
-		FROM unnest($1::bigint[]) AS u(id)
-		WHERE j.id = ANY (ARRAY[u.id]) AND ` + u.where + `
+		FROM unnest($1::bigint[]) AS u(job)
+		WHERE j.id = ANY (ARRAY[u.job]) AND ` + u.where + `
 		RETURNING j.id, CASE WHEN j.state IN ('ready', 'scheduled') AND NOT j.held THEN j.queue END AS to_wake,
 			CASE WHEN j.held THEN j.worker_id END AS worker, j.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	), unpark_requests AS (

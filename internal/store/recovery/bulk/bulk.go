@@ -215,6 +215,7 @@ type Bulk struct {
 	Outcomes *Outcomes
 	Rerun    *dlqtype.RerunBulk
 
+	tried  int  // see Tried
 	waited bool // WaitOutcomes has returned it
 }
 
@@ -231,12 +232,16 @@ func addSums(b *dlqtype.BulkSums, r *deadletter.Restored) {
 	b.Cancelled += int64(r.Cancelled)
 }
 
-// Tried returns how many of the canary's trees, or with Only its dead letters, have been restored.
-func (b *Bulk) Tried() int {
-	if b.Options.Only {
-		return int(b.Entries)
+// Tried returns how much of the canary has been restored. A whole tree counts once. With Only, and in a tree that returns in parts, each
+// dead letter counts.
+func (b *Bulk) Tried() int { return b.tried }
+
+// CanaryUnit names what [Bulk.Tried] counts.
+func (b *Bulk) CanaryUnit() string {
+	if b.Options.Only || b.tried > len(b.CanaryTrees) {
+		return "dead letter"
 	}
-	return len(b.CanaryTrees)
+	return "tree"
 }
 
 // Left estimates how many of the initially matching entries remain to be processed; it may be slightly low. It excludes

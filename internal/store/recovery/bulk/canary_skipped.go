@@ -21,15 +21,16 @@ const skippedTreesSQL = `SELECT coalesce(array_agg(root), '{}') FROM unnest($1::
 			UNION ALL SELECT * FROM {s}.history WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
 		WHERE finished_at >= $2::timestamptz AND ` + jobsql.ReusedFrom + ` IS NULL)`
 
-// findSkipped returns such trees among those that have succeeded. It reads the history of each tree once.
+// findSkipped returns such trees among those that have succeeded. It reads a tree's history when more of it has succeeded.
 func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, succeeded []int64) (skipped []int64, err error) {
 	var unread []int64
-	for _, root := range succeeded {
+	before := countEach(b.carried.CanarySucceeded)
+	for root, n := range countEach(succeeded) {
 		switch {
+		case n > before[root]:
+			unread = append(unread, root)
 		case slices.Contains(b.carried.CanarySkipped, root):
 			skipped = append(skipped, root)
-		case !slices.Contains(b.carried.CanarySucceeded, root):
-			unread = append(unread, root)
 		}
 	}
 	var found []int64
@@ -42,9 +43,9 @@ func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, succe
 // repeatCanary makes the next entries the canary.
 func (b *bulkRow) repeatCanary() {
 	b.canaryAt = nil
-	b.CanaryTrees = nil
+	b.setCanary(nil)
 	b.carried.CanaryRepeats++
-	b.carried.CanaryOffset = b.Tried()
+	b.carried.CanaryOffset = 0
 	b.forgetCanaryOutcomes()
 }
 
@@ -54,7 +55,8 @@ func (b *bulkRow) forgetCanaryOutcomes() {
 	b.carried.CanaryFailed = nil
 	b.carried.CanarySkipped = nil
 	b.carried.CanaryAncestors = nil
+	b.carried.CanaryRounds = nil
 }
 
-// inCurrentCanary is [Bulk.Tried] without the entries of canaries that were repeated.
-func (b *bulkRow) inCurrentCanary() int { return b.Tried() - b.carried.CanaryOffset }
+// inCurrentCanary is [Bulk.Tried] without what the canary had before it was last widened.
+func (b *bulkRow) inCurrentCanary() int { return max(0, b.Tried()-b.carried.CanaryOffset) }

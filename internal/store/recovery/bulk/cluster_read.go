@@ -219,6 +219,7 @@ func (b *Bulk) add(p *Bulk) {
 	refusals, failures := slices.Concat(b.Refusals, p.Refusals), slices.Concat(b.Failures, p.Failures)
 	b.RefusedBy, b.Refusals, b.Failures = refusedBy, deadletter.FirstRefusals(refusals, maxListed), failures[:min(len(failures), maxListed)]
 	b.CanaryTrees, b.CanaryPassed = slices.Concat(b.CanaryTrees, p.CanaryTrees), b.CanaryPassed || p.CanaryPassed
+	b.tried += p.tried
 	b.FinishedAt, b.SteppedAt, b.Took = latest(b.FinishedAt, p.FinishedAt), latest(b.SteppedAt, p.SteppedAt), max(b.Took, p.Took)
 	if b.Rerun != nil && p.Rerun != nil {
 		b.Rerun = new(*b.Rerun)

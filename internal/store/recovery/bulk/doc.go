@@ -4,8 +4,9 @@
 // what an operation has left undone.
 // A bulk step (step.go) locks the operation's row, and saves it after these:
 //
-//   - monitor.go evaluates the stop condition and the canary.
+//   - monitor.go evaluates the stop condition, and canary.go the canary.
 //   - batch.go reads the next entries and deletes or, with restore.go, restores them.
+//   - parts.go restores a large tree in parts instead, under a canary or a pace.
 //   - unblocked.go adds the steps that wait for restored jobs to the operation.
 //   - deferred.go defers locked entries, and refusals.go counts those that were refused or rejected.
 //   - turns.go defers scheduled runs, so that they are restored by period.

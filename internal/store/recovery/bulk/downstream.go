@@ -280,7 +280,11 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 
 // dropRest removes what an operation that ends has not reached.
 func dropRest(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, isRerun bool) error {
-	if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil || !isRerun {
+	if err := dropLists(ctx, db, tx, deleteEntriesSQL, int64(id)); err != nil {
+		return err
+	}
+	if !isRerun {
+		_, err := dropParts(ctx, db, pgdb.PgxTx(tx), id) // workers find the finalizers at their next poll
 		return err
 	}
 	return downstream.Withdraw(ctx, db, pgdb.PgxTx(tx), int64(id))

@@ -233,16 +233,16 @@ func TestPaceCountsJobsRestoredWithEntry(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 3 {
-		k.InsertDeadTree(w, 39) // and its finalizer
+		k.InsertDeadTree(w, 19) // and its finalizer
 	}
 	spec := storetest.RetryAll()
-	spec.Pace = 10
+	spec.Pace = 5
 	b := k.MustStartBulk(spec)
-	for jobs := 40; jobs <= 120; jobs += 40 {
+	for jobs := 20; jobs <= 60; jobs += 20 {
 		got := k.RunBulk(b.ID)
 		require.EqualValues(t, jobs, got.Jobs)
-		if jobs < 120 {
-			require.Greater(t, got.Wait, 2*time.Second, "40 dead letters are four seconds' worth")
+		if jobs < 60 {
+			require.Greater(t, got.Wait, 2*time.Second, "20 dead letters are four seconds' worth")
 			advanceClock(k, b.ID, 4*time.Second)
 		}
 	}
@@ -481,7 +481,7 @@ func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
 			return strings.Contains(strings.ToLower(st.SQL), "savepoint")
 		})) {
-			if strings.Contains(sql, "AS has_failed") {
+			if strings.Contains(sql, "died_again AS") {
 				return n
 			}
 		}

@@ -65,6 +65,8 @@ func canaryNeedsMore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow) (
 	case b.Rerun != nil:
 		err = pgdb.QueryTx(ctx, tx, db.SQL(stillListedSQL), []any{int64(b.ID), awaited}, pgdb.ScanTxRow(&more))
 		return more, err
+	case b.carried.Divided != nil && slices.Contains(awaited, b.carried.Divided.Root):
+		return true, nil
 	case slices.ContainsFunc(b.deferredTrees(), func(root int64) bool { return slices.Contains(awaited, root) }):
 		return true, nil
 	case b.cursor == nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -23,7 +24,8 @@ type CanaryPlan struct {
 	Jobs         int
 	JobsWithOnly int
 
-	size int // as requested
+	size  int // as requested
+	limit int // of the dead letters that a tree restores at once
 }
 
 // PlanCanary reports the size of a bulk retry's canary, and the causes and kinds that it would not try. It looks for the canary
@@ -40,7 +42,7 @@ func PlanCanaries(ctx context.Context, parts []Part) (*CanaryPlan, error) {
 	if parts[0].Dead.Canary == nil {
 		return nil, errors.New("coppice: the bulk operation has no canary")
 	}
-	plan := &CanaryPlan{size: parts[0].Dead.Canary.Trees}
+	plan := &CanaryPlan{size: parts[0].Dead.Canary.Trees, limit: partLimits(parts[0].Dead.Pace, parts[0].Dead.Canary).Least()}
 	var all []deadletter.DeadCause
 	causes, kinds := map[string]bool{}, map[string]bool{}
 	trees := divideCanary(parts)
@@ -91,11 +93,11 @@ func (p *CanaryPlan) addPart(ctx context.Context, db *pgdb.DB, spec Spec, causes
 	if err != nil {
 		return nil, err
 	}
-	members, jobs, err := selectCanary(ctx, db, spec)
+	members, jobs, err := selectCanary(ctx, db, spec, p.limit)
 	p.Jobs += jobs
 	if err == nil && !spec.Options.Only && jobs > spec.Canary.Trees {
 		spec.Options.Only = true
-		_, jobs, err = selectCanary(ctx, db, spec)
+		_, jobs, err = selectCanary(ctx, db, spec, p.limit)
 	}
 	if err != nil {
 		return nil, err
@@ -117,13 +119,16 @@ func (p *CanaryPlan) addPart(ctx context.Context, db *pgdb.DB, spec Spec, causes
 }
 
 // selectCanary returns filters for the entries of a canary, and the number of jobs that it would restore.
-func selectCanary(ctx context.Context, db *pgdb.DB, spec Spec) (members []deadletter.DeadFilter, jobs int, err error) {
-	entries, roots, err := canaryMembers(ctx, db, spec, false)
-	if err == nil && len(entries)+len(roots) == 0 {
-		entries, roots, err = canaryMembers(ctx, db, spec, true)
+func selectCanary(ctx context.Context, db *pgdb.DB, spec Spec, limit int) (members []deadletter.DeadFilter, jobs int, err error) {
+	c := &plannedCanary{db: db, spec: spec, limit: limit, sizes: map[int64]int{}, divided: map[tree.ID]bool{}}
+	err = c.fill(ctx, false)
+	if err == nil && c.size() == 0 {
+		err = c.fill(ctx, true)
 	}
+	entries, roots := c.entries, c.roots
 	if err == nil && spec.Options.Only {
-		entries, err = withJoining(ctx, db, spec, entries)
+		spec.Canary = &Canary{Trees: spec.Canary.Trees - len(c.parts)}
+		entries, err = withJoining(ctx, db, spec, entries, limit)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -147,16 +152,21 @@ func selectCanary(ctx context.Context, db *pgdb.DB, spec Spec) (members []deadle
 		}
 		jobs += plan.Jobs
 	}
-	return members, jobs, nil
+	if len(c.parts) > 0 {
+		inParts := spec.Filter
+		inParts.IDs = c.parts
+		members = append(members, inParts)
+	}
+	return members, jobs + len(c.parts), nil
 }
 
 // withJoining returns the entries that a canary with Only takes, given the oldest ones. The children of a finalizer that tolerates
 // deaths return together, so a step may take many more than it asked for. The canary is then full, and takes no further step.
-func withJoining(ctx context.Context, db *pgdb.DB, spec Spec, oldest []tree.ID) (taken []tree.ID, err error) {
+func withJoining(ctx context.Context, db *pgdb.DB, spec Spec, oldest []tree.ID, limit int) (taken []tree.ID, err error) {
 	first := bulkRow{Bulk: Bulk{Pace: spec.Pace}, stepSize: firstStepSize}
 	for len(oldest) > 0 && len(taken) < spec.Canary.Trees {
 		taken = append(taken, oldest[:min(len(oldest), first.batchSize(), spec.Canary.Trees-len(taken))]...)
-		joining, err := deadletter.Joining(ctx, db, &spec.Filter, taken, spec.Options)
+		joining, err := deadletter.Joining(ctx, db, &spec.Filter, taken, spec.Options, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -167,25 +177,58 @@ func withJoining(ctx context.Context, db *pgdb.DB, spec Spec, oldest []tree.ID) 
 	return taken, nil
 }
 
-// canaryMembers returns what the canary would restore: entries without the rest of their trees, and whole trees. As in a
-// step, entries that are refused or skipped do not count.
-func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs bool) (entries, roots []tree.ID, err error) {
+// plannedCanary is what a canary would restore.
+type plannedCanary struct {
+	db    *pgdb.DB
+	spec  Spec
+	limit int
+	sizes map[int64]int // the dead letters of each tree, counted to just over the limit
+
+	entries []tree.ID        // without the rest of their trees
+	roots   []tree.ID        // whole trees
+	parts   []tree.ID        // the first dead letters of trees that return in parts
+	divided map[tree.ID]bool // those trees
+}
+
+func (c *plannedCanary) size() int { return len(c.entries) + len(c.roots) + len(c.parts) }
+
+// take adds what an entry would restore, and reports whether the canary is full.
+func (c *plannedCanary) take(ctx context.Context, d deadletter.DeadRow, detached bool) (full bool, err error) {
+	if c.divided[d.RootID] || slices.Contains(c.roots, d.RootID) {
+		return false, nil
+	}
+	singly := c.spec.Options.Only || detached
+	var division *deadletter.Division
+	if c.sizes[int64(d.RootID)] > c.limit && (!singly || d.Dead > 0) { // withJoining looks at the others
+		if division, err = deadletter.PlanDivision(ctx, c.db, &c.spec.Filter, d.ID, c.spec.Options, c.limit); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case division != nil:
+		c.divided[d.RootID] = true
+		for _, id := range division.Jobs[:min(len(division.Jobs), c.spec.Canary.Trees-c.size())] {
+			c.parts = append(c.parts, tree.ID(id))
+		}
+	case singly:
+		c.entries = append(c.entries, d.ID)
+	default:
+		c.roots = append(c.roots, d.RootID)
+	}
+	return c.size() == c.spec.Canary.Trees, nil
+}
+
+// fill takes the oldest entries. As in a step, those that are refused or skipped do not count.
+func (c *plannedCanary) fill(ctx context.Context, withFailureJobs bool) error {
+	db, spec := c.db, c.spec
 	page := deadletter.DeadPage{OldestFirst: true, Limit: MaxCanaryTrees}
 	options := deadletter.FoundBy(&spec.Filter, spec.Options)
-	take := func(d deadletter.DeadRow, detached bool) (full bool) {
-		if spec.Options.Only || detached {
-			entries = append(entries, d.ID)
-		} else if !slices.Contains(roots, d.RootID) {
-			roots = append(roots, d.RootID)
-		}
-		return len(entries)+len(roots) == spec.Canary.Trees
-	}
 	var postponed []int64 // runs that follow those of earlier periods
 	entriesOf := map[int64][]deadletter.DeadRow{}
 	for range deadletter.MaxRestoreEntries / MaxCanaryTrees {
 		list, next, err := deadletter.DeadLetters(ctx, db, spec.Filter, page)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		if len(list) == 0 {
 			break
@@ -194,16 +237,21 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs 
 		trees := pgdb.Column(list, func(d deadletter.DeadRow) int64 { return int64(d.RootID) })
 		early, err := deadletter.OutOfTurn(ctx, db, db.Autocommit(), spec.Filter, trees, deadletter.DeadKey{FailedAt: last.FailedAt, ID: last.ID}, postponed)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		postponed = append(postponed, early...)
+		sizes, err := deadletter.TreeSizes(ctx, db, db.Autocommit(), pgdb.SortedUnique(trees), int32(c.limit+1))
+		if err != nil {
+			return err
+		}
+		maps.Copy(c.sizes, sizes)
 		plan, err := deadletter.PlanRestore(ctx, db, pgdb.Column(list, func(d deadletter.DeadRow) tree.ID { return d.ID }), options)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		failureJobs, err := onfailure.Among(ctx, db, db.Autocommit(), pgdb.Bigints(plan.Roots))
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		restored, refused := pgdb.SetOf(plan.Roots), pgdb.SetOf(pgdb.Column(plan.Refused, func(r deadletter.Refusal) tree.ID { return r.ID }))
 		for _, d := range list {
@@ -212,8 +260,10 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs 
 			case !withFailureJobs && slices.Contains(failureJobs, int64(d.RootID)):
 			case slices.Contains(postponed, int64(d.RootID)):
 				entriesOf[int64(d.RootID)] = append(entriesOf[int64(d.RootID)], d)
-			case take(d, restored[d.ID] && d.ID != d.RootID):
-				return entries, roots, nil
+			default:
+				if full, err := c.take(ctx, d, restored[d.ID] && d.ID != d.RootID); full || err != nil {
+					return err
+				}
 			}
 		}
 		if page.After = next; next == nil {
@@ -223,10 +273,10 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs 
 	turns, err := schedule.ByPeriod(ctx, db, db.Autocommit(), postponed)
 	for _, t := range turns {
 		for _, d := range entriesOf[t.Root] {
-			if take(d, false) {
-				return entries, roots, err
+			if full, err := c.take(ctx, d, false); full || err != nil {
+				return err
 			}
 		}
 	}
-	return entries, roots, err
+	return err
 }

@@ -30,8 +30,9 @@ type prefetchedStep struct {
 
 // allowsPrefetch reports whether the next step's work is independent of the current one's outcome and of the time.
 func (b *bulkRow) allowsPrefetch() bool {
-	return b.Kind == KindRetry && b.State == StateRunning && b.Filter != nil && b.Pace == 0 && b.Stop == nil &&
-		b.carried.Retrying == nil && len(b.carried.Deferred) < maxDeferred
+	isPlain := b.Kind == KindRetry && b.Filter != nil && b.Pace == 0 && b.Stop == nil
+	followsCursor := b.carried.Retrying == nil && b.carried.Divided == nil && len(b.carried.Deferred) < maxDeferred
+	return isPlain && followsCursor && b.State == StateRunning
 }
 
 // lastJobIDSQL returns the latest job id, or 0 if the role may not read it. It takes no row locks.

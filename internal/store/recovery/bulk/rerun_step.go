@@ -42,7 +42,7 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 		b.Entries, b.Trees, b.Jobs, b.tokens = b.Entries+1, b.Trees+1, b.Jobs+int64(result.Repeated), b.tokens-1
 		after.restored.Woken = result.Queues
 		if b.State == StateCanary {
-			b.CanaryTrees = append(b.CanaryTrees, result.Tree)
+			b.setCanary(append(b.canary, int64(result.Tree)))
 		}
 	case pgdb.IsLockTimeout(err), refusal.Because == deadletter.RefusedBusy:
 		b.Why = fmt.Sprintf("waiting for tree %d or its schedule, which is locked by %v", root, storetype.Locker{})

@@ -20,6 +20,18 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	}
 	capacity, perEntry := b.capacity()
 	batch.processed = loaded.Truncate(batch.list, b.carried.PartialTrees, capacity, perEntry)
+	division, err := findDivision(ctx, db, tx, b, batch, &loaded)
+	if err != nil {
+		return err
+	}
+	if division != nil {
+		batch.trees = []int64{division.Root}
+		if err := beginParts(ctx, db, tx, b, division); err != nil {
+			return err
+		}
+		batch.processed = 0
+		return nil
+	}
 	if len(refused) > 0 { // the entries left out will be examined again
 		included := pgdb.SetOf(deadletter.EntryIDs(batch.list[:batch.processed]))
 		refused = slices.DeleteFunc(refused, func(r deadletter.Refusal) bool { return !included[r.ID] })
@@ -32,15 +44,35 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	if err != nil {
 		return err
 	}
-	newTrees, err := countNewTrees(ctx, db, tx, b, result.Restored)
-	if err == nil && b.State == StateCanary {
-		err = extendCanary(ctx, db, tx, b, result.Restored)
+	var singly []int64
+	if b.Options.Only {
+		singly = pgdb.Bigints(deadletter.EntryIDs(batch.list[:batch.processed]))
+	}
+	if err := followRestored(ctx, db, tx, b, result, singly); err != nil {
+		return err
+	}
+	partial := slices.DeleteFunc(result.PartialTrees, func(root int64) bool { return slices.Contains(b.carried.PartialTrees, root) })
+	b.carried.PartialTrees = lastN(append(b.carried.PartialTrees, partial...), maxPartialTrees)
+	*after = *result.Restored
+	batch.refused = append(batch.refused, deadletter.PermanentRefusals(result.Refused)...)
+	return nil
+}
+
+// followRestored makes restored jobs part of the operation, and counts them. singly lists the entries if they were restored without the
+// rest of their trees. It changes b only if it succeeds.
+func followRestored(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result deadletter.BatchResult, singly []int64) (err error) {
+	newTrees := result.Trees
+	if len(singly) > 0 {
+		newTrees, err = countNewTrees(ctx, db, tx, b, result.Restored)
 	}
 	if err == nil {
-		err = followDependents(ctx, db, tx, b, batch, result.Restored)
+		err = followDependents(ctx, db, tx, b, result.Restored, singly)
 	}
 	if err == nil {
 		err = followFinalizers(ctx, db, tx, b, result.Restored)
+	}
+	if err == nil && b.State == StateCanary {
+		err = extendCanary(ctx, db, tx, b, result.Restored)
 	}
 	if err != nil {
 		return err
@@ -51,10 +83,6 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 		b.carried.Retrying.Roots = append(b.carried.Retrying.Roots, result.NewTrees...)
 	}
 	b.carried.DetachedTrees = result.DetachedTrees
-	partial := slices.DeleteFunc(result.PartialTrees, func(root int64) bool { return slices.Contains(b.carried.PartialTrees, root) })
-	b.carried.PartialTrees = lastN(append(b.carried.PartialTrees, partial...), maxPartialTrees)
-	*after = *result.Restored
-	batch.refused = append(batch.refused, deadletter.PermanentRefusals(result.Refused)...)
 	return nil
 }
 
@@ -66,10 +94,10 @@ func (b *bulkRow) addRestored(result *deadletter.Restored, newTrees int) {
 	addSums(&b.Sums, result)
 }
 
-// countNewTrees counts the restored trees that are new to the operation, using audit_tree. With Only, a tree may take
-// many steps.
+// countNewTrees counts the restored trees that are new to the operation, using audit_tree. With Only or in parts, a tree may
+// take many steps.
 func countNewTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result *deadletter.Restored) (n int, err error) {
-	if !b.Options.Only || len(result.Roots) == 0 {
+	if len(result.Roots) == 0 {
 		return result.Trees, nil
 	}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(`SELECT count(*) FROM unnest($1::bigint[]) AS u(root) WHERE NOT EXISTS (

@@ -19,10 +19,10 @@ func (p *CanaryPlan) Findings() []tree.Finding {
 		f := tree.Finding{Code: deadletter.FindingCanarySize, Count: p.Jobs}
 		f.Text = fmt.Sprintf("the canary of %s restores %s jobs", human.Count(p.size), human.Count(p.Jobs))
 		if p.JobsWithOnly < p.Jobs {
-			f.Text += ", because a tree returns all at once, whatever the rate; taking single dead letters makes it " + human.Count(p.JobsWithOnly)
+			f.Text += ", because a small tree returns all at once; taking single dead letters makes it " + human.Count(p.JobsWithOnly)
 			f.Remedy.Options = []string{"only"}
 		} else {
-			f.Text += ", whatever the rate, because a dead parent, or one that tolerates deaths, gets them back together"
+			f.Text += ", because a parent gets a few dead children back together"
 		}
 		found = append(found, f)
 	}
@@ -39,10 +39,7 @@ func (p *CanaryPlan) Findings() []tree.Finding {
 
 // PlanOptions returns the options with which to plan a bulk retry.
 func PlanOptions(p Spec) deadletter.RestoreOptions {
-	if p.Pace != 0 || p.Canary != nil {
-		return deadletter.Piecemeal(p.Options)
-	}
-	return p.Options
+	return deadletter.Piecemeal(p.Options, partLimits(p.Pace, p.Canary))
 }
 
 // checkStrict keeps a strict retry from starting if its plan has a finding, or that of its canary.

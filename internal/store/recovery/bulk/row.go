@@ -29,6 +29,7 @@ type bulkRow struct {
 	canaryAt  *time.Time          // when the canary's last tree was restored; nil: not yet
 	checkedAt *time.Time          // when deaths were last counted; nil: never
 	stepSize  int                 // entries in the next step, unless the pace allows fewer
+	canary    []int64             // the canary's trees; one appears for each dead letter that counts, if those count singly
 	carried   stepState
 	idle      bool   // this step found only locked entries
 	span      *span  // nil: it is not part of an operation on a cluster
@@ -45,16 +46,21 @@ type stepState struct {
 	PartialTrees []int64 `json:"met,omitempty"`
 	// FailedTrees lists recent large trees whose restore failed. Their other entries fail without another try.
 	FailedTrees []int64 `json:"given_up,omitempty"`
-	// CanarySucceeded and CanaryFailed are the canary trees that had passed and failed at the last check.
+	// Divided is the tree that is returning in parts. Undivided is the last one of which no part could be restored.
+	Divided   *dividedTree `json:"divided,omitempty"`
+	Undivided int64        `json:"undivided,omitempty"`
+	// CanarySucceeded and CanaryFailed are the elements of bulkRow.canary that had passed and failed at the last check.
 	CanarySucceeded []int64 `json:"through,omitempty"`
 	CanaryFailed    []int64 `json:"lost,omitempty"`
 	// CanarySkipped are the trees of CanarySucceeded that did no work.
 	CanarySkipped []int64 `json:"canary_skipped,omitempty"`
-	// CanaryRepeats counts the canaries that had only such trees, and CanaryOffset is their part of [Bulk.Tried].
+	// CanaryRepeats counts the canaries that had only such trees, and CanaryOffset is [Bulk.Tried] when the canary was last widened.
 	CanaryRepeats int `json:"canary_repeats,omitempty"`
 	CanaryOffset  int `json:"canary_offset,omitempty"`
 	// CanaryAncestors lists the already live ancestors of the canary's jobs, by ascending id, at most maxCanaryAncestors.
 	CanaryAncestors []int64 `json:"above,omitempty"`
+	// CanaryRounds has the round in which the canary found a finalizer, if that was not the first.
+	CanaryRounds map[int64]int `json:"canary_rounds,omitempty"`
 	// CanaryIsAll means that the canary has taken the last entry, so the operation is done when it passes.
 	CanaryIsAll bool `json:"canary_is_all,omitempty"`
 	// Children counts the jobs that the retry has gained, except those that are still in bulk_children.
@@ -130,11 +136,12 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	var canaryMS, afterID *int64
 	var canaryShare, stopShare *float64
 	var afterAt *time.Time
+	var canary []int64
 	err := row.Scan(&b.ID, &b.Kind, &b.State, &b.By.Actor, &b.By.Reason, &b.Why, &filter, &options, &b.Pace,
 		&canaryTrees, &canaryShare, &canaryMS, &stopShare, &stopAfter,
 		&b.StartedAt, (*zeronull.Timestamptz)(&b.FinishedAt), (*zeronull.Timestamptz)(&b.SteppedAt), &b.now,
 		&b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
-		&sums, &refusedBy, &refusals, &failures, &b.CanaryTrees, &b.CanaryPassed,
+		&sums, &refusedBy, &refusals, &failures, &canary, &b.CanaryPassed,
 		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &b.Owner, &outcomes, &b.Died)
 	if err != nil {
 		return nil, err
@@ -144,6 +151,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", b.ID, err)
 	}
+	b.setCanary(canary)
 	if afterAt != nil && afterID != nil {
 		b.cursor = &deadletter.DeadKey{FailedAt: *afterAt, ID: tree.ID(*afterID)}
 	}
@@ -320,7 +328,7 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 	text := b.onTable(saveBulkSQL)
 	var finished *time.Time
 	err = tx.QueryRow(ctx, db.SQL(text), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
-		b.canaryAt, pgdb.Bigints(b.CanaryTrees), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,
+		b.canaryAt, append([]int64{}, b.canary...), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,
 		refusedBy, refusals, failures, pgdb.OrNull(action), string(sums), b.idle).Scan(&finished)
 	if finished != nil {
 		b.FinishedAt, b.Took = *finished, max(finished.Sub(b.StartedAt), 0)

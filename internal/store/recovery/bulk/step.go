@@ -212,6 +212,9 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *St
 
 // stepDeadLetters restores or deletes the next entries, at most want, and reports whether the row must be saved.
 func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int, out *StepResult, after *afterStep) (_ bool, err error) {
+	if b.carried.Divided != nil {
+		return true, stepPart(ctx, db, tx, b, want, out, after)
+	}
 	why := b.Why
 	if out.Locked, err = nextDeferredBatch(ctx, db, tx, b); err != nil || out.Locked {
 		out.Wait = b.lockedWait()
@@ -237,8 +240,9 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 			return false, err
 		}
 	}
-	// A tree of any size is restored at once, so later entries wait until the pace has caught up.
-	b.tokens -= max(float64(out.Taken), float64(b.Jobs-jobs))
+	gone := b.passGone(list[:out.Taken])
+	// A small tree is restored at once, so later entries wait until the pace has caught up.
+	b.tokens -= max(float64(out.Taken-gone), float64(b.Jobs-jobs))
 	b.Why = ""
 	exhausted, retrying := last && all, b.carried.Retrying != nil
 	if exhausted && b.State == StateCanary && b.inCurrentCanary() > 0 && !b.defersLockedEntries() {
@@ -265,6 +269,13 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 		out.Wait = b.paceWait(b.batchSize())
 	}
 	return true, nil
+}
+
+// passGone counts the named entries that were no longer dead at their turn. Those that returned in a part now count as done instead.
+func (b *bulkRow) passGone(list []deadletter.Entry) int {
+	gone := len(pgdb.Without(list, func(e deadletter.Entry) bool { return e.ID != 0 }))
+	b.Sums.Along -= min(b.Sums.Along, int64(gone))
+	return gone
 }
 
 // batchSize returns the number of entries for a step. With a pace, steps are small to keep the rate even.

@@ -61,10 +61,10 @@ type child struct {
 
 // followDependents makes the steps that wait for the restored jobs, directly or not, part of the operation. Their deaths then count
 // for its stop condition, their ends for its outcomes, and in a fair queue they run in its share.
-func followDependents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, batch *stepBatch, result *deadletter.Restored) error {
+func followDependents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result *deadletter.Restored, singly []int64) error {
 	args := []any{int64(b.ID), pgdb.Bigints(result.Roots), []int64{}}
-	if b.Options.Only { // a large tree then takes many steps, which must not each read all of it
-		args = []any{int64(b.ID), []int64{}, pgdb.Bigints(deadletter.EntryIDs(batch.list[:batch.processed]))}
+	if len(singly) > 0 { // a large tree then takes many steps, which must not each read all of it
+		args = []any{int64(b.ID), []int64{}, singly}
 	}
 	var (
 		c          child

@@ -80,7 +80,8 @@ func describeCanaryWait(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow
 // canaryHoldSQL finds a tree among $2 in which a job restored by bulk operation $1 is held, and counts such trees. It
 // uses jobs_bulk and takes no locks.
 const canaryHoldSQL = `SELECT count(*), coalesce(min(u.root), 0) FROM unnest($2::bigint[]) AS u(root)
-	WHERE (SELECT true FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root AND j.held LIMIT 1)`
+	WHERE (SELECT true FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root AND j.held
+		AND NOT ` + isHeldForParts + ` LIMIT 1)`
 
 // describeCanaryHold names the holds that keep a canary's trees from finishing, or returns "" if there are none.
 func describeCanaryHold(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow) (string, error) {

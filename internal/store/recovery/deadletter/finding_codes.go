@@ -35,6 +35,7 @@ const (
 	FindingUnselectedCancelled tree.FindingCode = "unselected_cancelled" // cancel unselected dead letters as superseded
 	FindingOtherParams         tree.FindingCode = "other_params"         // cancel a dead letter because of a run with other params
 	FindingDismissed           tree.FindingCode = "dismissed"            // dismiss a superseded job that its queue must keep
+	FindingAtOnce              tree.FindingCode = "at_once"              // restore a large tree at once, despite a canary or a pace
 	FindingCanary              tree.FindingCode = "canary"               // try only some of the causes or kinds in its canary
 	FindingCanarySize          tree.FindingCode = "canary_size"          // restore over twice the requested number of jobs in its canary
 )

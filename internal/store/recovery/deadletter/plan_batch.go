@@ -51,6 +51,8 @@ UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
 UNION ALL SELECT 'once', 0, count(once_ms), 0, 0, 0, '' FROM planned
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
+UNION ALL SELECT 'large', root_id, count(*), 0, 0, 0, '' FROM planned WHERE @divides::boolean
+	GROUP BY root_id HAVING count(*) > ` + fmt.Sprint(MaxUndivided) + `
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (` + cancelledOnRestore("planned", "@skipped") + `) c`)
@@ -97,20 +99,21 @@ type batchPlanner struct {
 
 	out     *Restored
 	effects SideEffects
-	leaving []int64 // the jobs that would be skipped or cancelled
-	lapsing []int64 // the rejected steps to be restored that have skip_on_timeout
+	leaving []int64       // the jobs that would be skipped or cancelled
+	large   map[int64]int // by tree, the dead letters to be restored, if the tree may be divided
+	lapsing []int64       // the rejected steps to be restored that have skip_on_timeout
 }
 
 // add plans a batch and adds it to the plan.
 func (p *planner) add(ctx context.Context, batch planBatch) error {
-	b := &batchPlanner{planner: p, planBatch: batch}
+	b := &batchPlanner{planner: p, planBatch: batch, large: map[int64]int{}}
 	if err := b.decide(ctx); err != nil {
 		return err
 	}
 	steps := []func(context.Context) error{b.addLifts, b.addSkipped, b.addParentsOfSkipped, b.addOtherParams}
 	if len(b.rs.chosen) > 0 {
 		steps = append(steps, b.addRestored, b.dropAnswered, b.addLeft, b.addUnselected, b.addKeys, b.addValues, b.addStalledKeys,
-			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addStranded, b.addRejections)
+			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addDivided, b.addStranded, b.addRejections)
 	}
 	for _, step := range append(steps, b.addFailureJobs) {
 		if err := step(ctx); err != nil {
@@ -230,6 +233,8 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 			p.plan.Unkept += n
 		case "later_rounds":
 			laterRounds = append(laterRounds, text)
+		case "large":
+			p.large[id] = n
 		case "held":
 			held[id] += n
 		case "blocked_group":
@@ -241,6 +246,7 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 	}), p.picked, params{
 		"waiting_parents": p.addFinalizers(p.rs, parents, p.out), "postponed": p.o.Delay+p.o.Spread > 0,
 		"skipped": pgdb.SortedKeys(p.rs.skip.jobs), "skipped_children": string(skipped), "reopened": pgdb.SortedKeys(p.rs.reopened),
+		"divides": p.o.limits.Least() > 0 && !p.o.Only && len(p.rs.detached) == 0, // otherwise the entries return singly anyway
 	})
 	for root, n := range held {
 		p.plan.HeldTrees, p.out.Held = append(p.plan.HeldTrees, dlqtype.HeldTree{RootID: tree.ID(root), Jobs: n}), p.out.Held+n
@@ -259,6 +265,26 @@ func (p *batchPlanner) dropAnswered(ctx context.Context) error {
 	answered, err := once.Answered(ctx, p.db, p.tx, pgdb.Column(undecided, func(s dlqtype.InterruptedStep) int64 { return int64(s.ID) }))
 	p.plan.HalfDone = slices.DeleteFunc(p.plan.HalfDone, func(s dlqtype.InterruptedStep) bool { return answered[s.ID].Job != 0 })
 	p.plan.InFlight -= len(answered)
+	return err
+}
+
+// addDivided counts the trees that would return in parts.
+func (p *batchPlanner) addDivided(ctx context.Context) error {
+	if len(p.large) == 0 {
+		return nil
+	}
+	together, err := findOptionalWithDependents(ctx, p.db, p.tx, p.picked, pgdb.SortedKeys(p.large))
+	for root, n := range p.large {
+		switch limits := p.o.limits; {
+		case n <= limits.Least():
+		case together[root]:
+			p.effects.Undivided++
+		case limits.Pace > 0 && n > limits.Pace:
+			p.effects.Divided++
+		default:
+			p.effects.DividedInCanary++
+		}
+	}
 	return err
 }
 

@@ -29,6 +29,9 @@ type Note struct {
 // NoteOverlap is the code of the note that runs wait for their turn, which is always expected.
 const NoteOverlap tree.FindingCode = "overlap"
 
+// NoteInParts is the code of the note that large trees return in parts, which is always expected.
+const NoteInParts tree.FindingCode = "in_parts"
+
 // allowUndecided is how a remedy names the option Allow with [tree.FindingUndecided].
 const allowUndecided = "allow " + string(tree.FindingUndecided)
 
@@ -67,6 +70,7 @@ func Notes(p *RestorePlan) []Note {
 	l.addSideEffects()
 	l.addStaleWork()
 	l.addCounts()
+	l.addDivided()
 	l.addRefusals()
 	l.addUncertain()
 	return pgdb.Column(l.notes, func(n *Note) Note { return *n })
@@ -275,6 +279,16 @@ func (l *noteList) addCounts() {
 		"scheduled runs wait for their turn, because their schedules allow", " no overlap")
 	note.Expected = true
 	l.count(FindingGroups, l.Groups, "group has", "groups have", " live jobs that will wait for the delayed jobs")
+}
+
+func (l *noteList) addDivided() {
+	s := l.sideEffects
+	const finalizersWait = "; finalizers wait for the last part"
+	l.count(NoteInParts, s.Divided, "large tree returns", "large trees return", " in parts, to keep to the rate"+finalizersWait).Expected = true
+	l.count(NoteInParts, s.DividedInCanary, "large tree returns in parts if the canary reaches it",
+		"large trees return in parts if the canary reaches them", finalizersWait).Expected = true
+	l.count(FindingAtOnce, s.Undivided, "large tree returns", "large trees return",
+		" at once, whatever the canary or the rate, because later steps must return together with an optional step")
 }
 
 func (l *noteList) addRefusals() {

@@ -46,6 +46,7 @@ func (p *batchPlanner) addOptional(ctx context.Context) error {
 	if len(trees) == 0 {
 		return nil
 	}
+	mayReturnApart := p.o.Only && p.o.limits.Least() > 0
 	var step OptionalStep
 	var lastBypassed tree.ID
 	var returns, dependentReturns, dependentIsDead bool
@@ -59,8 +60,19 @@ func (p *batchPlanner) addOptional(ctx context.Context) error {
 			p.effects.Bypassed++
 			p.effects.BypassedSteps = append(p.effects.BypassedSteps, step)
 		}
-		if dependentReturns && (!returns || p.o.piecemeal) { // jobs that return with the step wait for it again
+		if dependentReturns && (!returns || mayReturnApart) { // jobs that return with the step wait for it again
 			p.effects.Overtaken = append(p.effects.Overtaken, step)
 		}
 	}), p.picked, params{"trees": trees})
+}
+
+// findOptionalWithDependents returns the trees in which an optional step would return together with a dependent, or a job below one.
+// These wait for the step again only if one statement restores them, so such a tree is never divided.
+func findOptionalWithDependents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, picked params, trees []int64) (map[int64]bool, error) {
+	found := map[int64]bool{}
+	var root int64
+	var returns, dependentReturns bool
+	return found, optionalSQL().query(ctx, db, tx, pgdb.ScanEach([]any{nil, &root, nil, nil, &returns, &dependentReturns, nil}, func() {
+		found[root] = found[root] || returns && dependentReturns
+	}), picked, params{"trees": trees})
 }

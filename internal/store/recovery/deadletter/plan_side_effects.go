@@ -52,6 +52,10 @@ type SideEffects struct {
 
 	OnceOnly int // restored once-only jobs
 
+	Divided         int // trees that return in parts, because of the pace
+	DividedInCanary int // other trees that do so if the canary takes them
+	Undivided       int // trees of such a size that must return at once
+
 	Outlook       gate.Outlook     // what the gate has found or judged
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
@@ -82,6 +86,9 @@ func (s *SideEffects) add(more SideEffects) {
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
 	s.Bypassed += more.Bypassed
 	s.OnceOnly += more.OnceOnly
+	s.Divided += more.Divided
+	s.DividedInCanary += more.DividedInCanary
+	s.Undivided += more.Undivided
 	byID := func(a, b OptionalStep) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Dependent, b.Dependent))
 	}

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -17,16 +18,22 @@ import (
 // Batch is the entries of a [Request] that one transaction restores.
 type Batch struct {
 	entrySet
-	options RestoreOptions
-	actor   storetype.By
+	options     RestoreOptions
+	actor       storetype.By
+	deadLetters map[int64]int // size, before Truncate
+}
+
+func (r *Request) options() RestoreOptions {
+	o := r.Options
+	o.bulk, o.filter, o.monitored, o.plainOnly = int64(r.Bulk), r.entryFilter(), r.Monitored, r.PlainOnly
+	return o
 }
 
 // Load groups entries by tree, and refuses those that have reached the restore limit. It takes no locks.
 func (r *Request) Load(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, list []Entry) (Batch, []Refusal, error) {
-	o := r.Options
-	o.bulk, o.filter, o.monitored, o.plainOnly = int64(r.Bulk), r.entryFilter(), r.Monitored, r.PlainOnly
+	o := r.options()
 	e, refused, err := loadEntries(ctx, db, tx, EntryIDs(list), pgdb.Column(list, func(e Entry) entryInfo { return e.entryInfo }), o, r.Actor)
-	return Batch{e, o, r.Actor}, refused, err
+	return Batch{e, o, r.Actor, maps.Clone(e.size)}, refused, err
 }
 
 // OnlySingles reports whether each entry is a tree of one job that no rule refuses, and that takes the fast path.
@@ -62,8 +69,7 @@ func (b *Batch) Truncate(list []Entry, partial []int64, capacity int, perEntry b
 			continue
 		}
 		if capacity == 0 || !taken[root] && !fitsInBatch(size, b.weight(root)) {
-			included := pgdb.SetOf(EntryIDs(list[:i]))
-			b.roots, b.byTree = b.filter(b.roots, func(id int64) bool { return included[tree.ID(id)] })
+			b.Keep(list[:i])
 			return i
 		}
 		capacity--
@@ -73,6 +79,12 @@ func (b *Batch) Truncate(list []Entry, partial []int64, capacity int, perEntry b
 		}
 	}
 	return len(list)
+}
+
+// Keep trims b to some of its entries.
+func (b *Batch) Keep(list []Entry) {
+	included := pgdb.SetOf(EntryIDs(list))
+	b.roots, b.byTree = b.filter(b.roots, func(id int64) bool { return included[tree.ID(id)] })
 }
 
 // minPartialTreeSize is the fewest dead letters of a partial tree. Smaller trees do not fill a batch.
@@ -89,7 +101,7 @@ type BatchResult struct {
 
 // Restore restores the batch, whose list ends at last. Locks: as [Restore].
 func (b *Batch) Restore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, last DeadKey) (BatchResult, error) {
-	out, f := BatchResult{Restored: &Restored{}}, *b.options.filter
+	out := BatchResult{Restored: &Restored{}}
 	larger := pgdb.Without(b.roots, func(root int64) bool { return b.size[root] <= len(b.byTree[root]) })
 	later, err := b.countLater(ctx, db, tx, larger, last)
 	if err == nil && len(b.roots) > 0 {
@@ -105,13 +117,20 @@ func (b *Batch) Restore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, last DeadK
 			out.PartialTrees = append(out.PartialTrees, root)
 		}
 	}
-	if b.options.Only && f.namedByBulk == 0 { // entries that joined the batch
+	if b.options.Only && b.options.filter.namedByBulk == 0 { // entries that joined the batch
 		requested, _ := b.entriesOf(b.roots)
 		out.Along = int64(max(0, out.Entries-len(requested)))
 	}
-	f.Follow(out.Restored)
-	out.NewTrees, out.DetachedTrees = out.detachedTrees, f.extraTrees
-	return out, spareTrees(ctx, db, tx, dlqtype.BulkID(b.options.bulk), out.NewTrees)
+	err = out.followDetached(ctx, db, tx, b.options)
+	return out, err
+}
+
+// followDetached adds the trees of detached orphans to those of the operation.
+func (r *BatchResult) followDetached(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) error {
+	f := *o.filter
+	f.Follow(r.Restored)
+	r.NewTrees, r.DetachedTrees = r.detachedTrees, f.extraTrees
+	return spareTrees(ctx, db, tx, dlqtype.BulkID(o.bulk), r.NewTrees)
 }
 
 // countLater counts the entries of each tree that follow last. They are restored with the tree and never processed separately.

@@ -200,7 +200,7 @@ func (r *restorer) run(ctx context.Context, roots []int64, joined map[int64]bool
 		return err
 	}
 	// A bulk has read the versions of its own entries with its filter, and restoreSQL checks these.
-	if r.o.filter != nil && (r.o.bulk == 0 || len(joined) > 0 || r.o.filter.usesMutableFields()) {
+	if r.o.entriesMatchFilter() && (r.o.bulk == 0 || len(joined) > 0 || r.o.filter.usesMutableFields()) {
 		r.entries, r.out.Refused, err = recheckEntries(ctx, r.db, r.tx, r.entries, roots, r.o)
 		if roots = r.entries.roots; err != nil || len(roots) == 0 {
 			return err

@@ -29,8 +29,8 @@ func (r *restorer) admit(ctx context.Context, states *stateCheck, rs *readSet, s
 }
 
 // Piecemeal returns the options for the plan of a retry with a pace or a canary, which may restore a tree in several transactions.
-func Piecemeal(o RestoreOptions) RestoreOptions {
-	o.piecemeal = o.Only
+func Piecemeal(o RestoreOptions, limits PartLimits) RestoreOptions {
+	o.limits = limits
 	return o
 }
 

@@ -66,7 +66,7 @@ func (e joinedError) Unwrap() error { return e.error }
 func joinEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	e entrySet, roots []int64, o RestoreOptions,
 ) (entrySet, map[int64]bool, error) {
-	if !o.Only || o.filter == nil {
+	if !o.Only || !o.entriesMatchFilter() {
 		return e, nil, nil
 	}
 	entries, _ := e.entriesOf(roots)
@@ -91,16 +91,24 @@ func joinEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	return e, added, err
 }
 
-// Joining returns the other matches of a prepared filter that a step with Only would restore together with the given entries.
-// It takes no locks.
-func Joining(ctx context.Context, db *pgdb.DB, f *DeadFilter, entries []tree.ID, o RestoreOptions) (joining []tree.ID, err error) {
+// Joining returns the other matches of a prepared filter that a step with Only would restore together with the given entries. It leaves
+// out the trees in which that makes more than limit, since they return in parts. It takes no locks.
+func Joining(ctx context.Context, db *pgdb.DB, f *DeadFilter, entries []tree.ID, o RestoreOptions, limit int) (joining []tree.ID, err error) {
 	err = db.Read(ctx, func(tx pgx.Tx) error {
 		stranded, _, err := findStranded(ctx, db, pgdb.PgxTx(tx), pgdb.Bigints(entries), o)
 		if err != nil || len(stranded) == 0 {
 			return err
 		}
 		found, err := matchingIDs(ctx, db, pgdb.PgxTx(tx), f, stranded)
-		joining = treeIDs(pgdb.SortedKeys(found))
+		if err != nil {
+			return err
+		}
+		ids, rootOf, size := pgdb.SortedKeys(found), map[int64]int64{}, map[int64]int{}
+		err = pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(rootsSQL), []any{slices.Concat(ids, pgdb.Bigints(entries))}, scanMap(rootOf))
+		for _, root := range rootOf {
+			size[root]++
+		}
+		joining = treeIDs(pgdb.Without(ids, func(id int64) bool { return size[rootOf[id]] > limit }))
 		return err
 	})
 	return joining, err

@@ -216,6 +216,9 @@ func (r *restorer) moveToJobs(ctx context.Context) error {
 	}
 	out.Jobs, out.Waiting, out.Held = total["restored"], total["waiting"], total["held"]
 	rs.reportTrees(pgdb.SortedKeys(trees), out)
+	if r.o.monitored && rs.only != nil {
+		out.tried = rs.treesOfEntries()
+	}
 	out.Woken = pgdb.SortedUnique(out.Woken)
 	if err := r.auditRestore(ctx, trees); err != nil {
 		return err
@@ -238,6 +241,19 @@ func (rs *readSet) reportTrees(roots []int64, out *Restored) {
 	if rs.only != nil {
 		out.Entries = len(rs.only.whole)
 	}
+}
+
+// treesOfEntries returns the tree that each entry of a restore with Only has afterwards.
+func (rs *readSet) treesOfEntries() (roots []int64) {
+	topOf := rs.chainTops()
+	for _, id := range pgdb.SortedKeys(rs.only.whole) {
+		root := rs.dead[id].root
+		if top := topOf(id); rs.detached[top] {
+			root = top
+		}
+		roots = append(roots, root)
+	}
+	return roots
 }
 
 // inheritedHolds returns a function that reports whether jobs added under a given job must be held, as determined by
@@ -276,6 +292,7 @@ type restoreDetail struct {
 	Finalizers int   `json:"finalizers,omitempty"`
 	Keys       int   `json:"keys,omitempty"`
 	Only       bool  `json:"only,omitempty"`
+	Part       bool  `json:"part,omitempty"`
 	DelayMS    int64 `json:"delay_ms,omitempty"`
 	SpreadMS   int64 `json:"spread_ms,omitempty"`
 	Priority   *int  `json:"priority,omitempty"`
@@ -286,7 +303,7 @@ type restoreDetail struct {
 
 func (o *RestoreOptions) auditDetail(queue string, jobs, finalizers, keys int) restoreDetail {
 	return restoreDetail{
-		queue: queue, Jobs: jobs, Finalizers: finalizers, Keys: keys, Only: o.Only, AllowUndone: o.AllowUndone,
+		queue: queue, Jobs: jobs, Finalizers: finalizers, Keys: keys, Only: o.Only && o.part == nil, Part: o.part != nil, AllowUndone: o.AllowUndone,
 		DelayMS: pgdb.Millis(o.Delay), SpreadMS: pgdb.Millis(o.Spread), Priority: o.Priority, Bulk: o.bulk,
 	}
 }

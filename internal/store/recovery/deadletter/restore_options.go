@@ -42,7 +42,8 @@ type RestoreOptions struct {
 	plainOnly bool        // see Request.PlainOnly
 	isAdvice  bool        // see AsAdvice
 	foundBy   *DeadFilter // it has found the entries, although they are given by id; nil: none
-	piecemeal bool        // see Piecemeal
+	limits    PartLimits  // see Piecemeal
+	part      *part       // nil: the entries are no part of a Division
 	previewed bool        // the first check of Strict is done
 	compared  *comparison // set by Compare
 
@@ -100,6 +101,7 @@ type Restored struct {
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 	liveParents   []int64       // see LiveParents
+	tried         []int64       // see Tried
 	outlook       gate.Outlook  // of the scheduled runs
 }
 
@@ -111,9 +113,18 @@ func (r *Restored) noteSelection(o RestoreOptions) {
 // LiveParents returns the live and reopened jobs that regained children in a step of a bulk retry.
 func LiveParents(r *Restored) []int64 { return r.liveParents }
 
+// Tried returns what a step of a bulk retry adds to its canary: each restored tree, or with Only the tree of each restored entry.
+func Tried(r *Restored) []int64 {
+	if r.tried == nil {
+		return pgdb.Bigints(r.Roots)
+	}
+	return r.tried
+}
+
 // Add merges the result of a later restore into r.
 func (r *Restored) Add(more *Restored) {
 	r.liveParents = append(r.liveParents, more.liveParents...)
+	r.tried = append(r.tried, more.tried...)
 	r.outlook = r.outlook.Plus(more.outlook)
 	r.Entries += more.Entries
 	r.Trees += more.Trees

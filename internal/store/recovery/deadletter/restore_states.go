@@ -127,7 +127,7 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 			refused = append(refused, RefusalFor(tree.ID(id), obstacles[root], c.o.AllowUndone))
 		}
 	}
-	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(!c.o.Only))
+	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(c.o.restoresWholeTrees()))
 }
 
 // admitReplaced lets a retry that cancels superseded dead letters reach a run whose period a trigger or an insert has run again.

@@ -101,8 +101,10 @@ func (rs *readSet) findUnanswered(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, 
 			}
 		}
 	}
-	entries, _ := e.entriesOf(roots)
-	answer(entries)
+	if o.part == nil { // a part has siblings among its entries
+		entries, _ := e.entriesOf(roots)
+		answer(entries)
+	}
 	if o.filter == nil || len(open) == 0 {
 		return open, nil
 	}

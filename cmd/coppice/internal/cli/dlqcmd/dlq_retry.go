@@ -39,15 +39,14 @@ const retryCasesHelp = `What a retry does in special cases:
     "coppice dlq complete" where it did, or "coppice dlq edit --step-done" for an effect.`
 
 const bulkRetryHelp = `A bulk operation retries the dead letters that existed when it started, oldest first and once each.
-Neither --rate nor --canary splits a tree, so add --only if trees have many dead letters.
+A tree returns in parts if it has more than 20 dead letters, and more than the canary or one second
+of the rate allows. Its finalizers wait for the last part.
 
 --canary retries the oldest few trees first, and continues only if enough of them succeed in time.
 The plan names the causes that these trees do not cover. To leave out jobs that are sure to fail
 again, pass --exclude-cause and --only.
 
-With --only, the canary counts dead letters instead of trees. If a finalizer could run as soon as
-some of the selected jobs below it complete, all of them are restored together, so that it misses
-none.`
+In a tree that returns in parts, and with --only, the canary counts dead letters instead of trees.`
 
 func dlqRetry(a *app.App) *cobra.Command {
 	var failOnRefused bool

@@ -110,10 +110,7 @@ func bulkFields(a *app.App, b *bulk.Bulk) []term.Field {
 		fields = append(fields, term.Field{"rate", strings.Replace(human.Rate(b.Pace), "/", " "+unit+"/", 1)})
 	}
 	if c := b.Canary; c != nil {
-		size := human.Plural(c.Trees, "tree")
-		if b.Options.Only {
-			size = human.Plural(c.Trees, "dead letter")
-		}
+		size := human.Plural(c.Trees, b.CanaryUnit())
 		passed := fmt.Sprintf("%s of %s %s", human.Count(b.Tried()), size, verb)
 		if b.CanaryPassed {
 			passed = "passed"

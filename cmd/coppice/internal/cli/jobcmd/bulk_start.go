@@ -40,7 +40,7 @@ func (b *BulkFlags) AddRate(flags *pflag.FlagSet, unit string) {
 
 // addCanary adds the flags of a canary. verb is what the operation does with a tree.
 func (b *BulkFlags) addCanary(flags *pflag.FlagSet, verb string) {
-	flags.IntVar(&b.canary.Trees, "canary", 0, "number of trees to "+verb+" first as a test")
+	flags.IntVar(&b.canary.Trees, "canary", 0, "how many to "+verb+" first as a test")
 	flags.Float64Var(&b.canary.Share, "canary-share", 1, "share of the canary that must succeed, e.g. 0.8 or 80%")
 	flags.DurationVar(&b.canary.Within, "canary-within", bulk.DefaultCanaryWithin, "time allowed for the canary to succeed")
 	app.GroupFlags(flags, app.BulkGroup, "canary", "canary-share", "canary-within")

@@ -56,6 +56,8 @@ UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (SELECT json_build_obje
 			WHERE id = c.parent_id AND c.parent_id IN (SELECT unnest($13::bigint[]))
 		LIMIT 1) f
 	WHERE f.round > c.round AND f.more_pages IS NULL) r
+UNION ALL SELECT 'large', root_id, count(*), 0, 0, 0, '' FROM planned WHERE $14::boolean
+	GROUP BY root_id HAVING count(*) > 20
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL

@@ -1,0 +1,56 @@
+package control
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// A bulk retry restores a large tree in parts. Most finalizers wait for the later parts by themselves, because they have dead children.
+// But one that tolerates those would run after the first part, and orphan the rest. So the retry holds it until the last part, or until
+// it stops. As with a repair, only an operator's hold has hold_below.
+
+// awaitsParts is true for the finalizers that a bulk retry holds. It reads bulk_holds_pkey.
+const awaitsParts = `(id IN (SELECT job_id FROM {s}.bulk_holds WHERE job_id > 0))`
+
+// listTolerantSQL lists for the operation $1 those of the jobs $2 and their ancestors that could run without their dead children. It
+// leaves alone those that are running or that an operator holds. It uses jobs_pkey, and locks no job.
+const listTolerantSQL = `WITH RECURSIVE path AS (
+		SELECT unnest($2::bigint[]) AS id
+		UNION
+		SELECT (SELECT parent_id FROM {s}.jobs WHERE id = path.id) FROM path
+	), tolerant AS (
+		SELECT p.id FROM path u CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.id OFFSET 0) p, (SELECT 0 AS dead) m
+		WHERE p.dead > 0 AND p.state <> 'running' AND NOT p.held AND p.closing IS NULL AND ` + jobsql.Tolerated + `
+	), listed AS (
+		INSERT INTO {s}.bulk_holds (job_id, bulk_id) SELECT id, $1::bigint FROM tolerant ON CONFLICT DO NOTHING
+	)
+	SELECT array_agg(id) FROM tolerant`
+
+// HoldForParts holds such finalizers at and above some jobs. Locks: those finalizers, by ascending id.
+func HoldForParts(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, jobs []int64) error {
+	var ids []int64
+	err := pgdb.QueryTx(ctx, tx, db.SQL(listTolerantSQL), []any{bulk, jobs}, pgdb.ScanTxRow(&ids))
+	if err == nil {
+		_, err = update{where: `NOT held AND state <> 'running'`, set: `held = true`}.applyTx(ctx, db, tx, ids)
+	}
+	return err
+}
+
+// ReleaseFromParts lifts the holds of a bulk retry, and returns the queues to wake. It reads bulk_holds_pkey. Locks: those finalizers, by
+// ascending id.
+func ReleaseFromParts(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64) (woken []string, err error) {
+	const unlistSQL = `WITH deleted AS (DELETE FROM {s}.bulk_holds WHERE job_id > 0 AND bulk_id = $1::bigint RETURNING job_id)
+		SELECT array_agg(job_id) FROM deleted`
+	var ids []int64
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(unlistSQL), []any{bulk}, pgdb.ScanTxRow(&ids)); err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	if _, err := releaseUnclaimed().applyTx(ctx, db, tx, ids); err != nil {
+		return nil, err
+	}
+	const queuesSQL = `SELECT array_agg(DISTINCT queue) FROM {s}.jobs WHERE id = ANY ($1::bigint[]) AND (state = 'ready' AND NOT held) IS TRUE`
+	err = pgdb.QueryTx(ctx, tx, db.SQL(queuesSQL), []any{ids}, pgdb.ScanTxRow(&woken))
+	return woken, err
+}
