@@ -45,12 +45,13 @@ func (in *insertion) children() signals.Children {
 
 // existingChildrenSQL looks up children by parent and key: live (jobs_child), ended (results_child) and dead
 // (dead_jobs_child). It costs one lookup per key and index, even with a million children, and takes no locks.
+// Live ones are looked up only if $3 is true, since a running job has none, and a serializable read would conflict with other fan-outs.
 // The ordered range rules out the other indexes with parent_id, which stale statistics can make look as cheap.
 const existingChildrenSQL = `
 SELECT u.n::integer, coalesce(d.id, l.id, e.child_id), d.id IS NOT NULL
 FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(parent, key, n)
 LEFT JOIN LATERAL (SELECT c.id FROM {s}.jobs c
-	WHERE c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) l ON true
+	WHERE $3::boolean AND c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) l ON true
 LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c
 	WHERE c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) e ON true
 LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c
@@ -59,7 +60,7 @@ WHERE l.id IS NOT NULL OR e.child_id IS NOT NULL OR d.id IS NOT NULL`
 
 // omitExisting removes from each plan the children whose keys the parent already has, and refuses it if one of them is dead.
 // The parents are locked, so no child can move between tables meanwhile.
-func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insertion) error {
+func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, mayBeLive bool, batch ...*insertion) error {
 	dead := map[*insertion][]int{}
 	for part := range slices.Chunk(keyedChildren(batch...), chunkRows) {
 		parents := pgdb.Column(part, func(c member) int64 { return c.in.link.parent })
@@ -67,7 +68,7 @@ func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insert
 		var n int
 		var id int64
 		var isDead bool
-		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parents, keys}, pgdb.ScanEach([]any{&n, &id, &isDead}, func() {
+		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parents, keys, mayBeLive}, pgdb.ScanEach([]any{&n, &id, &isDead}, func() {
 			c := part[n-1]
 			if c.in.existing == nil {
 				c.in.existing = map[int]tree.ID{}

@@ -160,7 +160,7 @@ func writeFanOuts(
 	if err := pgdb.Flush(ctx, tx); err != nil {
 		return none, err
 	}
-	if err := omitExisting(ctx, db, tx, insertions(parents, func(p *parentJob) bool { return p.accepted() && p.isFinalizer() })...); err != nil {
+	if err := omitExisting(ctx, db, tx, false, insertions(parents, func(p *parentJob) bool { return p.accepted() && p.isFinalizer() })...); err != nil {
 		return none, err
 	}
 	if err := insertChildren(ctx, db, tx, insertions(parents, (*parentJob).accepted)...); err != nil {

@@ -23,6 +23,7 @@ type parentJob struct {
 
 	// lockParents sets the following fields and the link, if the claim is valid.
 	locked               bool
+	location             string // of its row
 	queue                string
 	keys                 jobsql.Keys
 	stopped, lastAttempt bool
@@ -96,11 +97,16 @@ func (p *parentJob) result(woken []string) *FanOutResult {
 	return out
 }
 
+// lockedColumns are what a fan-out reads of its job.
+func lockedColumns() string {
+	return `ctid::text, root_id, round + 1, hold_below, ` + parentBulk + `, queue, coalesce(group_key, ''), coalesce(limit_key, ''),
+		closing IS NOT NULL OR effect IS NOT NULL, attempt >= max_attempts, coalesce(skipped_hash, 0), ` + inheritedColumns
+}
+
 // lockParentsText locks and reads the jobs whose fences are valid, using jobs_pkey. worker_id + 0 rules out jobs_running.
 func lockParentsText(lock string) string {
 	return `SELECT u.n, p.* FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY AS u(job, seq, n) CROSS JOIN LATERAL (
-	SELECT root_id, round + 1, hold_below, ` + parentBulk + `, queue, coalesce(group_key, ''), coalesce(limit_key, ''),
-		closing IS NOT NULL OR effect IS NOT NULL, attempt >= max_attempts, coalesce(skipped_hash, 0), ` + inheritedColumns + `
+	SELECT ` + lockedColumns() + `
 	FROM {s}.jobs WHERE id = u.job AND claim_seq = u.seq AND worker_id + 0 = $3::bigint ` + lock + `) AS p`
 }
 
@@ -119,7 +125,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 	var r parentJob
 	var link parentLink
 	return pgdb.Queue(ctx, tx, db.SQL(text), []any{ids, seqs, int64(worker)}, pgdb.ScanEach([]any{
-		&n, &link.root, &link.round, &link.held, &link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit, &r.stopped, &r.lastAttempt,
+		&n, &r.location, &link.root, &link.round, &link.held, &link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit, &r.stopped, &r.lastAttempt,
 		&r.skippedBefore, &link.inherited, &link.treeLimit, &link.level, &link.requires.all, &link.requires.steps,
 	}, func() {
 		p, id := parents[n-1], ids[n-1]
@@ -129,7 +135,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 	}))
 }
 
-// suspendParentsSQL starts a new round of locked jobs, using jobs_pkey. A running job has no unsettled children, so only the
+// suspendParentsSQL starts a new round of the locked jobs at the locations $1. A running job has no unsettled children, so only the
 // new ones are pending. A step that only adds its rows has recorded no start, so that a crash does not use its attempt.
 const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1, started_at = coalesce(j.started_at, now()),
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
@@ -139,9 +145,9 @@ const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.rou
 	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
 	state = CASE WHEN j.pending + b.children > 0 OR b.seal_ms IS NOT NULL THEN 'waiting'
 		WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END
-FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::boolean[], $5::real[], $6::text[], $7::bigint[])
-	WITH ORDINALITY AS b(id, children, seal_ms, no_progress, progress, checkpoint, skipped_hash, n)
-WHERE j.id = ANY (ARRAY[b.id])
+FROM unnest($1::text[]::tid[], $2::integer[], $3::bigint[], $4::boolean[], $5::real[], $6::text[], $7::bigint[])
+	WITH ORDINALITY AS b(location, children, seal_ms, no_progress, progress, checkpoint, skipped_hash, n)
+WHERE j.ctid = b.location
 RETURNING b.n, j.state = 'waiting'`
 
 // suspendParents queues the statements that make locked jobs wait for their new children, and write their unpark requests.
@@ -149,7 +155,7 @@ func suspendParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []*par
 	var n int
 	var waits bool
 	err := pgdb.Queue(ctx, tx, db.SQL(suspendParentsSQL), []any{
-		pgdb.Column(parents, func(p *parentJob) int64 { return p.link.parent }),
+		pgdb.Column(parents, func(p *parentJob) string { return p.location }),
 		pgdb.Column(parents, func(p *parentJob) int32 { return int32(p.made.Roots) }),
 		pgdb.SparseColumn(parents, func(p *parentJob) *int64 { return orNullMillis(max(p.plan.SealBy, 0)) }),
 		pgdb.Column(parents, (*parentJob).noProgress),
@@ -161,15 +167,20 @@ func suspendParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []*par
 	if err != nil {
 		return err
 	}
-	var keyed, limited []*settle.Outcome
+	var keyed []*settle.Outcome
+	var queues []string
+	var roots []int64
 	for _, p := range parents {
 		if !jobsql.HasKeys(p.keys) {
 			continue
 		}
-		o := &settle.Outcome{Fence: p.fence, Queue: p.queue, Keys: p.keys}
-		if keyed = append(keyed, o); p.link.level > 0 {
-			limited = append(limited, o)
+		if keyed = append(keyed, &settle.Outcome{Fence: p.fence, Queue: p.queue, Keys: p.keys}); p.link.level > 0 {
+			queues, roots = append(queues, p.queue), append(roots, p.link.root)
 		}
 	}
-	return pgdb.ExecSteps(ctx, tx, append(settle.UnparkSteps(db, keyed), settle.UnparkTreeSteps(db, limited)...))
+	steps := settle.UnparkSteps(db, keyed)
+	if roots != nil {
+		steps = append(steps, settle.UnparkRootsStep(db, queues, roots))
+	}
+	return pgdb.ExecSteps(ctx, tx, steps)
 }

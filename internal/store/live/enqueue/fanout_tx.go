@@ -1,8 +1,10 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -27,6 +29,22 @@ func (*StoppedError) Error() string { return "the job was asked to stop" }
 var errInEffect = errors.New("a once-only effect of the job is in progress; fan out after it has returned. " +
 	"A job that is once-only itself cannot fan out")
 
+// lockWithoutReadSQL is lockParentsSQL for the caller's transaction, which may be serializable. A search of jobs_pkey would then take a
+// predicate lock on the index's page. Every other fan-out adds its children to that page, so of eight unrelated jobs seven would fail. The
+// check for a conflict takes no such lock, and the later statements find the row by its location.
+//
+// If the job is gone, the statement inserts a placeholder, which dropPlaceholderSQL deletes. Both use jobs_pkey.
+var lockWithoutReadSQL = sync.OnceValue(func() string {
+	return `WITH locked AS (
+		INSERT INTO {s}.jobs AS j (id, root_id, state, queue, kind, args) VALUES (($1::bigint[])[1], ($1::bigint[])[1], 'waiting', '', '', 'null')
+		ON CONFLICT (id) DO UPDATE SET awaited = j.awaited WHERE j.claim_seq = ($2::bigint[])[1] AND j.worker_id = $3::bigint
+		RETURNING ctid, *
+	)
+	SELECT 1, ` + lockedColumns() + ` FROM locked AS jobs WHERE worker_id IS NOT NULL`
+})
+
+const dropPlaceholderSQL = `DELETE FROM {s}.jobs WHERE id = $1::bigint AND kind || '' = ''`
+
 // WriteTx is [FanOutRequest.Write] in the caller's transaction (docs/internals/settle.md, Fan-outs). Whatever prevents the
 // fan-out is an error, after which the caller must not let the transaction commit: [settle.ErrStale], [*StoppedError], or an
 // error of [FanOut].
@@ -44,14 +62,14 @@ func (r FanOutRequest) WriteTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, wor
 	p.inCallersTx = true
 	var early signals.Effects
 	err = pgdb.WithFixedPlan(ctx, tx, func() (err error) {
-		early, err = writeFanOuts(ctx, db, tx, lockParentsSQL, worker, []*parentJob{p})
+		early, err = writeFanOuts(ctx, db, tx, lockWithoutReadSQL(), worker, []*parentJob{p})
 		return err
 	})
 	switch {
 	case err != nil:
 		return nil, err
 	case !p.locked:
-		return nil, settle.ErrStale
+		return nil, cmp.Or(db.ExecTx(ctx, tx, dropPlaceholderSQL, int64(r.Fence.ID)), settle.ErrStale)
 	case p.stopped:
 		return nil, p.explainStop(ctx, db, tx)
 	case p.refused():

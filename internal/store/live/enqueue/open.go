@@ -114,7 +114,7 @@ func addChildren(
 	if rejected != nil && (lock == "" || !sealed) { // if it is sealed, all the children may already exist
 		return nil, rejected
 	}
-	lookUp := func(tx pgdb.Tx) error { return omitExisting(ctx, db, tx, in) }
+	lookUp := func(tx pgdb.Tx) error { return omitExisting(ctx, db, tx, true, in) }
 	if lock != "" && inCallerTx {
 		err = pgdb.ReadWithFixedPlan(ctx, tx, lookUp)
 	} else if lock != "" {

@@ -120,6 +120,12 @@ func UnparkTreeSteps(db *pgdb.DB, outcomes []*Outcome) []pgdb.Step {
 	), ` + unparkTreesOf("suspended") + ` SELECT`)}}
 }
 
+// UnparkRootsStep is [UnparkTreeSteps] for jobs whose queues and limited trees the caller knows. It reads no row.
+func UnparkRootsStep(db *pgdb.DB, queues []string, roots []int64) pgdb.Step {
+	return pgdb.Step{Args: []any{queues, roots}, SQL: db.SQL(`WITH ` +
+		unparkTreesOf(`(SELECT *, 1 AS tree_limit FROM unnest($1::text[], $2::bigint[]) AS u(queue, root_id)) j`) + ` SELECT`)}
+}
+
 // keyedQueues returns the queues of the jobs that have a group or a limit, in ascending order.
 func keyedQueues(outcomes []*Outcome) []string {
 	var queues []string

@@ -8,7 +8,7 @@ UPDATE "coppice".jobs j SET worker_id = NULL, round = j.round + 1, started_at = 
 	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
 	state = CASE WHEN j.pending + b.children > 0 OR b.seal_ms IS NOT NULL THEN 'waiting'
 		WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END
-FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::boolean[], $5::real[], $6::text[], $7::bigint[])
-	WITH ORDINALITY AS b(id, children, seal_ms, no_progress, progress, checkpoint, skipped_hash, n)
-WHERE j.id = ANY (ARRAY[b.id])
+FROM unnest($1::text[]::tid[], $2::integer[], $3::bigint[], $4::boolean[], $5::real[], $6::text[], $7::bigint[])
+	WITH ORDINALITY AS b(location, children, seal_ms, no_progress, progress, checkpoint, skipped_hash, n)
+WHERE j.ctid = b.location
 RETURNING b.n, j.state = 'waiting'
