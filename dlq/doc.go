@@ -72,7 +72,7 @@
 //
 // Dead letters are kept forever by default. [Letters.SetRetention] makes reapers purge a queue's older ones,
 // [Letters.RequireArchive] makes them archive those, and [Letters.SetFloor] sets a minimum retention. [Letters.Keep]
-// exempts individual dead letters, and [Letters.Export] writes out a copy.
+// exempts individual dead letters, and [Letters.Export] writes out a copy. [Letters.Import] brings archived dead letters back.
 //
 // These methods are for operators' tools. SetRetention rejects zero: use [Letters.KeepForEver]. A program declares its queues'
 // retention in the Config.Retention of package engine/service instead, so that a restart keeps an operator's change.

@@ -281,6 +281,34 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_holds (
   CONSTRAINT bulk_holds_pkey PRIMARY KEY (job_id, bulk_id)
 );
 
+-- A dead letter can return from an archive. The primary key is built again, so that it remains newer than dead_jobs_due.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD imported_at timestamptz;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD imported_at timestamptz;
+DROP INDEX "${COPPICE_SCHEMA:-coppice}".dead_jobs_due;
+CREATE INDEX dead_jobs_due ON "${COPPICE_SCHEMA:-coppice}".dead_jobs (queue, (coalesce(imported_at, failed_at)), id) WHERE NOT kept;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs DROP CONSTRAINT dead_jobs_pkey, ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
+
+-- The jobs that were imported from an archive. A row stays, because the job may complete without a history, and the file be imported again.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".imported_records (
+  id          bigint NOT NULL,      -- in its record; the dead letter may have got another
+  created_at  timestamptz NOT NULL,
+  imported_at timestamptz NOT NULL, -- the last time; only a record from after that is imported
+  CONSTRAINT imported_records_pkey PRIMARY KEY (id, created_at)
+);
+
+-- The shares of a fair queue take turns under a limit.
+CREATE INDEX jobs_limit_shares ON "${COPPICE_SCHEMA:-coppice}".jobs (limit_key, queue, priority,
+  (coalesce(coalesce(-bulk_id, -1 - (hashtextextended(
+    CASE WHEN strpos(meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(meta::text, 'u202') = 0 THEN meta
+      ELSE regexp_replace(meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)),
+    CASE WHEN parent_id IS NULL AND round = 0 THEN 0 ELSE root_id END)), run_at, id)
+  WHERE limit_key IS NOT NULL AND parked AND NOT held AND NOT followed AND
+  coalesce(coalesce(-bulk_id, -1 - (hashtextextended(
+    CASE WHEN strpos(meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(meta::text, 'u202') = 0 THEN meta
+      ELSE regexp_replace(meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)),
+    CASE WHEN parent_id IS NULL AND round = 0 THEN 0 ELSE root_id END) IS NOT NULL;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".limits ADD COLUMN last_shares jsonb NOT NULL DEFAULT '{}';
+
 -- (end of: facts that statements record.)
 
 
@@ -334,7 +362,7 @@ BEGIN
     SELECT a.privilege_type, t.oid::regclass AS added, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
     FROM pg_class p CROSS JOIN LATERAL aclexplode(p.relacl) a JOIN pg_class t ON t.relnamespace = p.relnamespace
     WHERE p.oid = current_setting('coppice.dead_jobs')::regclass AND a.grantee <> t.relowner
-      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds')
+      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds', 'imported_records')
   LOOP
     EXECUTE format('GRANT %s ON %s TO %s', g.privilege_type, g.added, g.grantee);
   END LOOP;
@@ -1235,9 +1263,10 @@ BEGIN
   WHEN 'died' THEN
     FOR t IN
       SELECT root_id, meta, closing_why, NULL::bigint[] AS parents FROM changed
-      WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0
+      WHERE parent_id IS NULL AND imported_at IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0
       UNION ALL
-      SELECT c.root_id, NULL, NULL, array_agg(c.parent_id) FROM (SELECT DISTINCT root_id, parent_id FROM changed WHERE parent_id IS NOT NULL) c
+      SELECT c.root_id, NULL, NULL, array_agg(c.parent_id) FROM (
+        SELECT DISTINCT root_id, parent_id FROM changed WHERE parent_id IS NOT NULL AND imported_at IS NULL) c
       GROUP BY c.root_id HAVING strpos((SELECT meta FROM jobs WHERE id = c.root_id)::text, '"coppice.on_failure":') > 0
       ORDER BY 1
     LOOP

@@ -21,8 +21,8 @@ func movedColumns() map[string][]string {
 	bulk := []string{"started_at", "finished_at", "stepped_at", "after_at", "paced_at", "canary_at", "checked_at", "died_from"}
 	return map[string][]string{
 		"jobs":             job,
-		"dead_jobs":        slices.Concat(job, []string{"failed_at"}),
-		"dismissed_jobs":   slices.Concat(job, []string{"failed_at", "dismissed_at", "parent_started_at"}),
+		"dead_jobs":        slices.Concat(job, []string{"failed_at", "imported_at"}),
+		"dismissed_jobs":   slices.Concat(job, []string{"failed_at", "imported_at", "dismissed_at", "parent_started_at"}),
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
 		"failures":         {"due_at", "created_at"},
@@ -43,6 +43,7 @@ func movedColumns() map[string][]string {
 		"bulks":            bulk,
 		"job_bulks":        bulk,
 		"rerun_bulks":      bulk,
+		"imported_records": {"created_at", "imported_at"},
 		"selected_trees":   {"selected_at"},
 		"archive_batches":  {"purged_at"},
 		"bulk_finalizers":  {"restored_at"},

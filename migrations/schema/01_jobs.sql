@@ -307,6 +307,19 @@ CREATE INDEX jobs_paging ON coppice.jobs (root_id)
 CREATE INDEX jobs_failing ON coppice.jobs (root_id)
   WHERE on_dead = 'fail_last' AND dead > 0 AND closing IS NULL;
 
+-- The jobs that wait for a limit, by their share of a fair queue (jobsql.Share). The last condition is always true, and keeps statements
+-- that do not ask for shares from using it.
+CREATE INDEX jobs_limit_shares ON coppice.jobs (limit_key, queue, priority,
+  (coalesce(coalesce(-bulk_id, -1 - (hashtextextended(
+    CASE WHEN strpos(meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(meta::text, 'u202') = 0 THEN meta
+      ELSE regexp_replace(meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)),
+    CASE WHEN parent_id IS NULL AND round = 0 THEN 0 ELSE root_id END)), run_at, id)
+  WHERE limit_key IS NOT NULL AND parked AND NOT held AND NOT followed AND
+  coalesce(coalesce(-bulk_id, -1 - (hashtextextended(
+    CASE WHEN strpos(meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(meta::text, 'u202') = 0 THEN meta
+      ELSE regexp_replace(meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)),
+    CASE WHEN parent_id IS NULL AND round = 0 THEN 0 ELSE root_id END) IS NOT NULL;
+
 -- Results of children, kept for their parent's roll-up and removed when it completes.
 CREATE TABLE coppice.results (
   parent_id bigint NOT NULL,

@@ -32,6 +32,7 @@ CREATE TABLE coppice.limits (
   retry_at        timestamptz,                         -- When there will be a token for a job that was parked without one.
   retry_queue     text COLLATE "C",                    -- The queue of that job.
   rate_lowered_at timestamptz,                         -- A job that was claimed before then, and still waits for its batch call, needs a new token.
+  last_shares     jsonb NOT NULL DEFAULT '{}',         -- By fair queue, the share that had the last turn.
   CONSTRAINT limits_pkey PRIMARY KEY (key)
 );
 

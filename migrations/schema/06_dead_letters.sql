@@ -9,6 +9,7 @@ CREATE TABLE coppice.dead_jobs (
   fingerprint text COLLATE "C" NOT NULL DEFAULT '', -- The tree.Fingerprint of the error, which groups similar errors.
   error       text,
   app_version text,                                 -- The application's version on the worker that last ran it.
+  imported_at timestamptz,                          -- When it was imported from an archive, which started its retention again. NULL: it was not.
   CONSTRAINT dead_jobs_parent CHECK (parent_id < id),
   CONSTRAINT dead_jobs_state CHECK (state = 'dead' AND dedup_key IS NULL)
 );
@@ -28,10 +29,6 @@ CREATE INDEX dead_jobs_queue ON coppice.dead_jobs (queue, failed_at, id);
 
 CREATE INDEX dead_jobs_failed ON coppice.dead_jobs (failed_at, id);
 
--- What a purge reads, so that it need not pass the kept dead letters each time.
-CREATE INDEX dead_jobs_due ON coppice.dead_jobs (queue, failed_at, id)
-  WHERE NOT kept;
-
 -- Whether a tree has undecided dead letters.
 CREATE INDEX dead_jobs_effect ON coppice.dead_jobs (root_id)
   WHERE effect IS NOT NULL;
@@ -46,10 +43,6 @@ CREATE INDEX dead_jobs_bulk ON coppice.dead_jobs (bulk_id, failed_at, root_id)
 
 -- The dead letters of a group. No other index begins with the fingerprint, so the planner cannot mistake one for this.
 CREATE INDEX dead_jobs_group ON coppice.dead_jobs (fingerprint, queue, kind, reason, failed_at, id);
-
--- Of indexes that cost the same, the planner takes the newest. All do if the table was empty when it was analyzed, and from PostgreSQL 18
--- on, it could then find an id by scanning one of those above. So the key comes after them.
-ALTER TABLE coppice.dead_jobs ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
 
 -- The dead letters that had a dedup key.
 CREATE INDEX dead_jobs_dedup ON coppice.dead_jobs (dropped_key, failed_at, id)
@@ -66,6 +59,22 @@ CREATE INDEX dead_jobs_rejected ON coppice.dead_jobs (root_id) WHERE reason = 'r
 CREATE INDEX dead_jobs_sample ON coppice.dead_jobs
   (hashtextextended(fingerprint || ' ' || queue || ' ' || reason || ' ' || kind, 0), hashint8(id))
   WHERE hashint8(id) < -1879048192;
+
+-- What a purge reads, so that it need not pass the kept dead letters each time.
+CREATE INDEX dead_jobs_due ON coppice.dead_jobs (queue, (coalesce(imported_at, failed_at)), id)
+  WHERE NOT kept;
+
+-- Of indexes that cost the same, the planner takes the newest. All do if the table was empty when it was analyzed, and from PostgreSQL 18
+-- on, it could then find an id by scanning one of those above. So the key comes after them.
+ALTER TABLE coppice.dead_jobs ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
+
+-- The jobs that were imported from an archive. A row stays, because the job may complete without a history, and the file be imported again.
+CREATE TABLE coppice.imported_records (
+  id          bigint NOT NULL,      -- in its record; the dead letter may have got another
+  created_at  timestamptz NOT NULL,
+  imported_at timestamptz NOT NULL, -- the last time; only a record from after that is imported
+  CONSTRAINT imported_records_pkey PRIMARY KEY (id, created_at)
+);
 
 -- The number of dead letters in a group is the sum of n over dead_tallies and dead_changes, which is exact in every snapshot. Whatever
 -- changes dead_jobs only appends to dead_changes, so no transaction waits for another. A reaper folds those rows into this table.

@@ -351,9 +351,10 @@ BEGIN
   WHEN 'died' THEN
     FOR t IN
       SELECT root_id, meta, closing_why, NULL::bigint[] AS parents FROM changed
-      WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0
+      WHERE parent_id IS NULL AND imported_at IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0
       UNION ALL
-      SELECT c.root_id, NULL, NULL, array_agg(c.parent_id) FROM (SELECT DISTINCT root_id, parent_id FROM changed WHERE parent_id IS NOT NULL) c
+      SELECT c.root_id, NULL, NULL, array_agg(c.parent_id) FROM (
+        SELECT DISTINCT root_id, parent_id FROM changed WHERE parent_id IS NOT NULL AND imported_at IS NULL) c
       GROUP BY c.root_id HAVING strpos((SELECT meta FROM jobs WHERE id = c.root_id)::text, '"coppice.on_failure":') > 0
       ORDER BY 1
     LOOP
@@ -434,7 +435,7 @@ CREATE TRIGGER failed_tree_recovered AFTER UPDATE OF stalled_at ON coppice.jobs 
 CREATE TRIGGER failed_tree_sealed AFTER UPDATE OF sealed ON coppice.jobs FOR EACH ROW
   WHEN (NEW.stalled_at IS NOT NULL AND NEW.sealed AND NOT OLD.sealed) EXECUTE FUNCTION coppice.follow_failures('sealed');
 
--- Dead letters are inserted. Fails the trees of dead roots and of stalled parents. With an undo job, it marks such a parent as
+-- Dead letters are inserted. Unless they were imported, fails the trees of dead roots and of stalled parents. With an undo job, it marks such a parent as
 -- terminating instead, and the cascade climbs to the root.
 CREATE TRIGGER failed_tree_died AFTER INSERT ON coppice.dead_jobs REFERENCING NEW TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_failures('died');

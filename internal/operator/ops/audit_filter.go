@@ -90,7 +90,7 @@ func AuditActions() []string {
 		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
 		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning", "insert", "refuse_insert",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
-		"dismiss", "undismiss", "complete",
+		"dismiss", "undismiss", "complete", "import",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs", "queue_fair", "queue_unfair",
 		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -43,7 +44,7 @@ func TestExportWritesEachSelectedEntryOnce(t *testing.T) {
 	f := newFixture(t)
 	f.addEvidence(10_003)
 	f.run("dlq", "dismiss", "2", "--why", "account closed", "--yes").ok()
-	require.Regexp(t, `^\{"id":2,.*secret stack.*secret log.*"dismissed_why":"account closed"}\n$`, f.run("dlq", "export", "--dismissed").ok())
+	require.Regexp(t, `^\{"id":2,.*secret stack.*secret log.*"dismissed_why":"account closed",.*}\n$`, f.run("dlq", "export", "--dismissed").ok())
 	f.run("dlq", "export", "1", "2").fails(exitFailed, "only 1 of the 2")
 	f.run("dlq", "export", "--format", "xml").fails(exitUsage, "jsonl or csv")
 	f.run("dlq", "move", "1", "--to-queue", "other", "--yes").fails(exitFailed, "requires archiving")
@@ -84,7 +85,7 @@ func TestArchiveHasHiddenDataAndStaysEncrypted(t *testing.T) {
 	f.env[app.ArchiveEnv] = dir
 	f.run("reaper", "run").ok()
 	require.Empty(t, f.run("dlq", "export").ok())
-	f.stdin = readArchive(t, dir)
+	f.stdin = regexp.MustCompile(`"purged_at":"[^"]+"`).ReplaceAllString(readArchive(t, dir), `"purged_at":null`)
 	require.Equal(t, stored, f.stdin)
 	require.Equal(t, plain, f.run("encryption", "decrypt-export").ok())
 	f.stdin += "{}"

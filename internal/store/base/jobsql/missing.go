@@ -11,6 +11,14 @@ func MissingChild(row string) string {
 		CASE WHEN ` + row + `.cancelled > 0 AND ` + RequiresChildren(row+".meta") + ` THEN 'a child that it requires was cancelled' END) END`
 }
 
+// LosesOrReturns is true of an audit row a that takes dead letters from a tree, or gives some back. LostJobs is an aggregate of such rows,
+// which is true if the tree still lacks any.
+const (
+	LosesOrReturns = `a.action IN ('delete', 'purge', 'import')`
+	LostJobs       = `sum(CASE WHEN a.action = 'import' THEN -coalesce((a.detail ->> 'rejoined')::integer, 0)
+		ELSE coalesce(json_array_length(a.detail -> 'jobs'), 1) END) > 0`
+)
+
 // LeavingColumns are what [FinalizersAbove] needs to know of a live or dead job that leaves its tree.
 const LeavingColumns = `parent_id, kind, child_key, state, ` + IsProducer + ` AS producer, ` + IsOptional + ` AS optional`
 

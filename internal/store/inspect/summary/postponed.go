@@ -29,9 +29,9 @@ const postponedSQL = `WITH retained AS MATERIALIZED (
 	WHERE ` + inQueues + ` AND (SELECT min(list) FROM {s}.selected_trees) IS NOT NULL
 ), expired AS MATERIALIZED (
 	SELECT d.*, count(*) OVER (PARTITION BY d.queue) = r.cap AS capped FROM retained r CROSS JOIN LATERAL (
-		SELECT queue, root_id, bulk_id, failed_at FROM {s}.dead_jobs WHERE NOT kept AND (queue, failed_at) > (r.queue, '-infinity')
-		ORDER BY queue, failed_at, id LIMIT r.cap) d
-	WHERE d.queue = r.queue AND d.failed_at < r.before
+		SELECT queue, root_id, bulk_id, ` + deadletter.RetainedSince + ` AS since FROM {s}.dead_jobs d
+		WHERE NOT kept AND (queue, ` + deadletter.RetainedSince + `) > (r.queue, '-infinity') ORDER BY queue, since, id LIMIT r.cap) d
+	WHERE d.queue = r.queue AND d.since < r.before
 )
 SELECT d.queue, retry.bulk_id, count(*), bool_or(d.capped),
 	coalesce((SELECT state FROM {s}.bulks WHERE id = retry.bulk_id), (SELECT state FROM {s}.rerun_bulks WHERE id = retry.bulk_id), '') = 'paused',

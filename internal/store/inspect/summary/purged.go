@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
@@ -46,6 +47,7 @@ CROSS JOIN LATERAL (SELECT bool_or((SELECT true FROM {s}.jobs WHERE id = later.r
 	FROM {s}.reruns later WHERE later.original_id = coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = p.root_id), p.root_id)
 		AND later.root_id > p.root_id AND later.work_id > p.root_id) again
 WHERE r.state IN ('live', 'completed') AND ` + inQueues + ` AND NOT again.completed
+	AND (SELECT ` + jobsql.LostJobs + ` FROM {s}.audit a WHERE a.root_id = p.root_id AND ` + jobsql.LosesOrReturns + `)
 GROUP BY 1, 2 ORDER BY 1, 2`
 
 func readPurged(db *pgdb.DB, queues []string, limit int, into *[]purgedTrees) pgdb.Step {

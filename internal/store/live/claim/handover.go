@@ -57,9 +57,9 @@ var handOverGroupsSQL = succession{
 	request: `array_agg(v.key), '{}', NULL`,
 }.text()
 
-// handOverLimitsSQL takes the first parked jobs of a limit (jobs_limit_parked). It leaves to claims a limit with a rate, and
-// one that another queue waits for. A job of a better priority that no claim has examined yet (jobs_keyed) may have the
-// same limit, so none is overtaken.
+// handOverLimitsSQL takes the first parked jobs of a limit (jobs_limit_parked). It leaves to claims a limit with a rate,
+// one that another queue waits for, and one that several shares of a fair queue wait for. A job of a better priority that no claim has
+// examined yet (jobs_keyed) may have the same limit, so none is overtaken.
 var handOverLimitsSQL = succession{
 	kind: "limit",
 	next: `SELECT p.id FROM (
@@ -68,7 +68,10 @@ var handOverLimitsSQL = succession{
 			SELECT j.id, j.priority FROM {s}.jobs j WHERE j.limit_key = v.key AND j.queue = $1::text AND ` + jobsql.ParkedForLimit + `
 			` + queueOrder + ` LIMIT least(l.capacity, 1000)) p
 		WHERE NOT EXISTS (SELECT FROM {s}.jobs j WHERE ` + jobsql.EligibleKeyed + ` AND j.state = 'ready' AND j.priority < p.priority
-			` + queueOrder + ` OFFSET 0)`,
+			` + queueOrder + ` OFFSET 0)
+			AND NOT EXISTS (
+				SELECT FROM (SELECT v.key AS limit_key, q.name AS queue, p.priority FROM {s}.queues q WHERE q.name = $1::text AND q.fair OFFSET 0) w
+				WHERE ` + severalSharesWait + `)`,
 	accept:  `j.parked AND j.limit_key = v.key AND j.group_key IS NULL AND j.tree_limit IS NULL`,
 	request: `'{}', array_agg(v.key), NULL`,
 }.text()

@@ -157,7 +157,7 @@ func (c *keyedClaim) finish() {
 func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []pgdb.Step) (jobs []Claim, err error) {
 	lock, waited := claimLockStep(c.db), c.progress.Waited
 	lock.Rows = pgdb.AddDuration(&c.progress.Waited)
-	// Unparking may wait for limit rows, so it comes before the steps that lock jobs.
+	// Unparking may wait for limit rows, so it comes before the other steps that lock jobs.
 	steps := append([]pgdb.Step{lock, unparkStep(c.db, c.Queue, c.capRows(maxUnpark), c.unparked)}, before...)
 	scanJobs := func(rows pgx.Rows) error {
 		jobs = jobs[:0]

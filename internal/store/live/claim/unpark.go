@@ -55,7 +55,8 @@ SELECT DISTINCT queue, false FROM freed UNION ALL SELECT queue, true FROM locked
 
 // unparkSQL consumes the queue's unpark requests and due token timers, and unparks the next jobs. For a group, that is
 // its first job (jobs_group). For a limit, it is as many jobs per queue as there is capacity for, at least one, excluding
-// jobs blocked by their group (jobs_limit_parked). For a tree, see toUnparkOfTree.
+// jobs blocked by their group (jobs_limit_parked). In a fair queue, those of the shares whose turn it is come first. For a tree, see
+// toUnparkOfTree.
 const unparkSQL = `WITH taken AS MATERIALIZED (
 	DELETE FROM {s}.marks m WHERE m.queue = $1::text AND m.id = ANY (array(
 		SELECT id FROM (
@@ -64,9 +65,22 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 		) AS oldest WHERE before < $2::integer))
 	RETURNING m.group_keys, m.limit_keys, m.tree_ids
 ), due_tokens AS MATERIALIZED (
-	UPDATE {s}.limits l SET retry_at = NULL, retry_queue = NULL
-	WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
-	RETURNING l.key
+	SELECT l.key FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
+), waiting AS MATERIALIZED (
+	SELECT k.limit_key, q.queue, least(greatest(coalesce(l.capacity, 1000), 1), 1000) AS jobs, l.capacity > 0 AS has_capacity,
+		(l.last_shares ->> q.queue)::bigint AS last_share
+	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
+	CROSS JOIN LATERAL (
+		` + parkedQueues + `) q
+	LEFT JOIN LATERAL (
+		SELECT ` + jobsql.LimitCapacity + ` AS capacity, l.last_shares FROM {s}.limits l WHERE l.key = k.limit_key AND q.queue IS NOT NULL OFFSET 0) l ON true
+), ` + turnsOfShares + `, noted AS (
+	UPDATE {s}.limits l SET retry_at = CASE WHEN NOT n.was_due THEN l.retry_at END, retry_queue = CASE WHEN NOT n.was_due THEN l.retry_queue END,
+		last_shares = l.last_shares || coalesce(n.shares, '{}')
+	FROM (SELECT key, bool_or(queue IS NULL) AS was_due, jsonb_object_agg(queue, share) FILTER (WHERE queue IS NOT NULL) AS shares
+		FROM (SELECT limit_key AS key, queue, share FROM turns WHERE is_last AND has_capacity UNION ALL SELECT key, NULL, NULL FROM due_tokens) n
+		GROUP BY key) n
+	WHERE l.key = ANY (ARRAY[n.key])
 ), next AS MATERIALIZED (
 	SELECT h.id
 	FROM (SELECT DISTINCT group_key FROM taken, unnest(group_keys) AS group_key WHERE group_key IS NOT NULL) g
@@ -74,15 +88,14 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked ` + jobsql.FromGroupHead + `) f) h
 	WHERE h.parked
 	UNION
-	SELECT p.id
-	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
-	CROSS JOIN LATERAL (
-		` + parkedQueues + `) q
-	CROSS JOIN LATERAL (
-		SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
-			AND ` + jobsql.ParkedForLimit + ` AND ` + jobsql.IsGroupHead + `
-		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce((
-			SELECT ` + jobsql.LimitCapacity + ` FROM {s}.limits l WHERE l.key = k.limit_key), 1000), 1), 1000)) p
+	SELECT p.id FROM waiting l CROSS JOIN LATERAL (
+		SELECT j.id FROM (
+			SELECT j.*, true AS in_turn FROM (` + jobsInTurn + `) j
+			UNION ALL
+			(SELECT j.id, j.priority, j.run_at, false FROM {s}.jobs j WHERE j.limit_key = l.limit_key AND j.queue = l.queue
+				AND ` + jobsql.ParkedForLimit + ` AND ` + jobsql.IsGroupHead + `
+			ORDER BY j.priority, j.run_at, j.id LIMIT l.jobs)) j
+		GROUP BY j.priority, j.run_at, j.id ORDER BY bool_or(j.in_turn) DESC, j.priority, j.run_at, j.id LIMIT l.jobs) p
 	UNION
 	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (` + toUnparkOfTree + `) n
 ), ` + unparkNext

@@ -183,6 +183,66 @@ func TestShareAtItsLimitDelaysNoOther(t *testing.T) {
 	})
 }
 
+func TestSharesTakeTurnsUnderALimit(t *testing.T) {
+	t.Parallel()
+	inBothStates(t, func(r *require.Assertions, w *worker) {
+		w.Exec(`INSERT INTO coppice.limits (key, max_running) VALUES ('api', 6)`)
+		w.MustInsert(jobsOf("large", 200, tree.Limit("api"))...)
+		jobs := w.fill(100)
+		r.Equal(counts{"large": 6}, count(jobs))
+		w.MustInsert(slices.Concat(jobsOf("small", 5, tree.Limit("api")), jobsOf("tiny", 1, tree.Limit("api")))...)
+		w.MustInsert(jobsOf("later", 5, tree.Limit("api"), tree.Priority(1))...)
+		r.Empty(w.fill(94))
+		var started []*claim.Claim
+		for _, job := range jobs[:5] {
+			w.complete(job)
+			started = append(started, w.fill(95)...)
+		}
+		r.Equal(counts{"large": 2, "small": 2, "tiny": 1}, count(started))
+		w.complete(started[:4]...)
+		started = append(started[4:], w.fill(98)...)
+		r.Equal(counts{"large": 2, "small": 2}, count(started[1:]))
+		w.complete(append(started, jobs[5])...)
+		r.Equal(counts{"large": 5, "small": 1}, count(w.fill(100)), "turns that a share cannot use go to others")
+	})
+}
+
+func TestSmallShareDoesNotWaitForABacklogThatNoClaimHasSeen(t *testing.T) {
+	t.Parallel()
+	inBothStates(t, func(r *require.Assertions, w *worker) {
+		w.Exec(`INSERT INTO coppice.limits (key, max_running) VALUES ('api', 2)`)
+		w.MustInsert(jobsOf("large", 2000, tree.Limit("api"))...)
+		started := w.fill(2)
+		w.MustInsert(jobsOf("small", 4, tree.Limit("api"))...)
+		for i := range 10 {
+			w.now += time.Second
+			w.complete(started[i])
+			started = append(started, w.fill(1)...)
+		}
+		r.Equal(counts{"large": 8, "small": 4}, count(started))
+	})
+}
+
+func TestSharesTakeTurnsUnderARate(t *testing.T) {
+	t.Parallel()
+	inBothStates(t, func(r *require.Assertions, w *worker) {
+		w.Exec(`INSERT INTO coppice.limits (key, rate, tokens) VALUES ('api', 0.001, 1)`)
+		w.MustInsert(jobsOf("large", 200, tree.Limit("api"))...)
+		w.complete(w.fill(100)...)
+		w.MustInsert(jobsOf("small", 5, tree.Limit("api"))...)
+		r.Empty(w.fill(100))
+		var started []*claim.Claim
+		for range 6 {
+			w.Exec(`UPDATE coppice.limits SET tokens = 1, retry_at = now() WHERE retry_at IS NOT NULL`)
+			job := w.fill(100)
+			r.Len(job, 1)
+			w.complete(job...)
+			started = append(started, job...)
+		}
+		r.Equal(counts{"large": 3, "small": 3}, count(started))
+	})
+}
+
 // Jobs beyond the quotas may be waiting for the slots that handovers would take.
 func TestShortClaimBySharePermitsNoHandover(t *testing.T) {
 	t.Parallel()

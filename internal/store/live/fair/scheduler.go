@@ -69,6 +69,7 @@ type Scheduler struct {
 	rotation rotation
 	tracking tracking
 	spare    int
+	limited  bool        // a job with a limit has been claimed
 	used     atomic.Bool // a job has started; other queues never take the lock
 	keeping  atomic.Bool // see IsKeepingSlots
 
@@ -108,7 +109,7 @@ type Sender func(context.Context, claim.Request) (*claim.Result, error)
 // After an error, the result lists the queues to wake for the steps that have committed.
 func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, send Sender) (*claim.Result, error) {
 	var promoted claim.Result
-	if s.IsKeepingSlots() { // a survey does not see parked jobs
+	if s.limited || s.IsKeepingSlots() { // a survey does not see parked jobs
 		promoted.Woken, _ = claim.PassOnCapacity(ctx, db, r.Queue) // after an error, the claim does it
 	}
 	lookedAt := s.tracking.lookedAt
@@ -130,6 +131,7 @@ func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, se
 	if err != nil {
 		return &promoted, err
 	}
+	s.limited = s.limited || slices.ContainsFunc(got.Jobs, func(j claim.Claim) bool { return j.Keys.Limit != "" && j.Keys.Limit != jobsql.TreeOnlyKey })
 	if carryOver(got, &promoted); r.Quotas == nil {
 		return got, nil
 	}

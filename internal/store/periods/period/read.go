@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -45,8 +46,8 @@ const (
 
 // isPartial is true if run r completed without some of its jobs. The column does not show the dead letters that were deleted or purged
 // below a step. It uses audit_tree.
-const isPartial = `(r.partial OR CASE WHEN r.state = 'completed' THEN (SELECT true FROM {s}.audit a
-	WHERE a.root_id = r.root_id AND a.action IN ('delete', 'purge') AND a.at <= r.ended_at LIMIT 1) END) IS TRUE`
+const isPartial = `(r.partial OR CASE WHEN r.state = 'completed' THEN (SELECT ` + jobsql.LostJobs + ` FROM {s}.audit a
+	WHERE a.root_id = r.root_id AND ` + jobsql.LosesOrReturns + ` AND a.at <= r.ended_at) END) IS TRUE`
 
 const (
 	// recordColumns reads period p and its run r, either of which may be absent.

@@ -191,7 +191,10 @@ func each(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed b
 func Decrypt(cipher payload.Cipher, out io.Writer, in io.Reader) error {
 	w, decoder := newWriter(out, export.JSONLines), json.NewDecoder(in)
 	for line := 1; ; line++ {
-		fields := map[string]json.RawMessage{"inputs": []byte(`[]`), "version": []byte(`null`), "run": []byte(`null`)} // older records lack these
+		fields := map[string]json.RawMessage{}
+		for _, field := range laterFields() {
+			fields[field.name] = []byte(field.absent)
+		}
 		err := decoder.Decode(&fields)
 		if errors.Is(err, io.EOF) {
 			return w.Finish(nil)

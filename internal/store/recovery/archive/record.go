@@ -1,4 +1,4 @@
-// Package archive writes dead letters with their inputs, attempts and logs, for an export or a purge.
+// Package archive writes dead letters with their inputs, attempts and logs, for an export or a purge, and imports them again.
 package archive
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/export"
 )
 
@@ -39,6 +40,8 @@ type record struct {
 	dismissedBy, dismissedWhy        *string
 	inputs                           []input
 	run                              *run
+	options                          *options
+	purgedAt, importedAt             *time.Time
 }
 
 type attempt struct {
@@ -101,18 +104,27 @@ func (r *record) columns() []column {
 		{"dismissed_at", &r.dismissedAt},
 		{"dismissed_by", &r.dismissedBy},
 		{"dismissed_why", &r.dismissedWhy},
+		{"options", &r.options},
+		{"purged_at", &r.purgedAt},
+		{"imported_at", &r.importedAt},
 	}
 }
 
-// columnsIn lists them in the order of a format. CSV has the inputs, version and run last, because programs may read the other
-// columns by position.
+// laterFields are those that older records lack, with their values there.
+func laterFields() []struct{ name, absent string } {
+	return []struct{ name, absent string }{
+		{"inputs", "[]"}, {"version", "null"}, {"run", "null"}, {"options", "null"}, {"purged_at", "null"}, {"imported_at", "null"},
+	}
+}
+
+// columnsIn lists the fields in the order of a format. CSV has the later ones last, because programs may read the others by position.
 func (r *record) columnsIn(format export.Format) []column {
 	all := r.columns()
 	if format != export.CSV {
 		return all
 	}
-	for _, name := range []string{"inputs", "version", "run"} {
-		i := slices.IndexFunc(all, func(c column) bool { return c.name == name })
+	for _, field := range laterFields() {
+		i := slices.IndexFunc(all, func(c column) bool { return c.name == field.name })
 		all = slices.Concat(all[:i], all[i+1:], all[i:i+1])
 	}
 	return all
@@ -128,7 +140,8 @@ func newWriter(out io.Writer, format export.Format) *export.Writer {
 	return export.NewWriter(out, format, pgdb.Column(new(record).columnsIn(format), func(c column) string { return c.name })...)
 }
 
-// recordsSQL reads those of the entries $1 that died by $2, in array order. It uses the primary keys and job_errors_job, without locks.
+// recordsSQL reads those of the entries $1 that died by $2, in array order. Without that bound, they are being purged. It uses the primary
+// keys, job_errors_job and the indexes of [deadletter.DependentsSQL], without locks.
 func recordsSQL(dismissed bool) string {
 	table, dismissal := "dead_jobs", `NULL::timestamptz, NULL::text, NULL::text`
 	if dismissed {
@@ -136,7 +149,10 @@ func recordsSQL(dismissed bool) string {
 	}
 	text := func(value string) string { return jobsql.RedactText(value, "d.queue") }
 	data := func(value string) string { return jobsql.RedactJSON(value, "d.queue") }
-	return `SELECT d.id, root_id, parent_id, child_key, kind, queue, created_at, failed_at, reason, fingerprint,
+	return `WITH entries AS (
+		SELECT d.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT root_id, parent_id, child_key FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
+	), ` + deadletter.DependentsSQL + `
+	SELECT d.id, root_id, parent_id, child_key, kind, queue, created_at, failed_at, reason, fingerprint,
 		coalesce(` + text("d.error") + `, '') AS error, ` + data("args") + ` AS args, ` + runExpr() + `, ` + inputsExpr() + `,
 		(SELECT coalesce(json_agg(json_build_object('at', e.at, 'attempt', e.attempt, 'round', e.round, 'outcome', e.outcome, 'worker', e.worker_id,
 			'version', e.app_version,
@@ -148,7 +164,7 @@ func recordsSQL(dismissed bool) string {
 			FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded),
 		` + data("checkpoint") + ` AS checkpoint, ` + data("steps") + ` AS steps, ` + jobsql.RedactedMeta + ` AS meta, coalesce(tags, '{}') AS tags,
 		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, kept,
-		d.app_version, ` + dismissal + `
+		d.app_version, ` + dismissal + `, ` + optionsExpr() + `, CASE WHEN $2::timestamptz IS NULL THEN now() END, imported_at
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
 	WHERE (d.failed_at > $2::timestamptz) IS NOT TRUE`
 }
@@ -206,8 +222,10 @@ func (r *record) scan(rows pgx.Rows) error {
 		return err
 	}
 	r.createdAt, r.failedAt = r.createdAt.UTC(), r.failedAt.UTC()
-	if r.dismissedAt != nil {
-		*r.dismissedAt = r.dismissedAt.UTC()
+	for _, at := range append(r.options.times(), r.dismissedAt, r.purgedAt, r.importedAt) {
+		if at != nil {
+			*at = at.UTC()
+		}
 	}
 	for i, a := range r.attempts {
 		r.attempts[i].At = a.At.UTC()

@@ -80,7 +80,7 @@ func lockParentsSQL(lock string) string {
 // true if that is NULL. In a queue that requires archiving, none has expired unless $3 is true. It uses dead_jobs_pkey and queues_pkey.
 func lockRemovedSQL(lock string) string {
 	return `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, ` + endstate.OfDeadRow + `,
-		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + ` AND d.failed_at < now() - (
+		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + ` AND ` + RetainedSince + ` < now() - (
 			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text AND (q.archive IS NOT TRUE OR $3::boolean)))
 	FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`

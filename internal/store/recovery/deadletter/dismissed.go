@@ -7,13 +7,13 @@ import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 
 // The columns of a dead letter besides jobsql.JobColumns, and those of a result.
 const (
-	DeadColumns   = `worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error`
+	DeadColumns   = `worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error, imported_at`
 	ResultColumns = `parent_id, child_id, round, kind, child_key, value, outcome, used`
 )
 
 // isProtected is true if the queue of dead letter d requires an archive, or has a floor that d has not passed. The history obeys
 // neither, but the purge of dismissed jobs obeys both. It uses queues_pkey.
-const isProtected = `(SELECT q.archive OR d.failed_at >= now() - q.dead_floor FROM {s}.queues q WHERE q.name = d.queue) IS TRUE`
+const isProtected = `(SELECT q.archive OR ` + RetainedSince + ` >= now() - q.dead_floor FROM {s}.queues q WHERE q.name = d.queue) IS TRUE`
 
 // DependentsSQL defines dependents, which counts the blocked children of the parents of the rows in entries, by the keys that they
 // depend on. It is one JSON object, because a join could become quadratic. It uses jobs_blocked, dead_jobs_tree and dismissed_jobs_tree.

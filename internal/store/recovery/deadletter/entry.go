@@ -31,7 +31,7 @@ type Standing struct {
 
 // standingsSQL reads dead letters using dead_jobs_pkey, and their retention using queues_pkey. It takes no locks.
 const standingsSQL = `SELECT d.id, ` + isOrphan + `,
-	CASE WHEN NOT ` + isSpared + ` THEN (SELECT greatest(d.failed_at + (` + DeadRetention + `), ` + SparedUntil + `)
+	CASE WHEN NOT ` + isSpared + ` THEN (SELECT greatest(` + RetainedSince + ` + (` + DeadRetention + `), ` + SparedUntil + `)
 		FROM {s}.queues q WHERE q.name = d.queue AND q.dead_retention IS NOT NULL) END
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 

@@ -18,8 +18,12 @@ import (
 // DeadRetention is how long queue q keeps its dead letters; NULL means forever.
 const DeadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END`
 
-// PastRetention is true if job d died longer ago than its queue keeps dead letters. It uses queues_pkey.
-const PastRetention = `d.failed_at < now() - (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue)`
+// RetainedSince is when the retention of dead letter d began: at its death, or when it was imported from an archive. dead_jobs_due is
+// ordered by it.
+const RetainedSince = `coalesce(d.imported_at, d.failed_at)`
+
+// PastRetention is true if dead letter d has been stored for longer than its queue keeps it. It uses queues_pkey.
+const PastRetention = RetainedSince + ` < now() - (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue)`
 
 // Bounds of the retention of dead letters.
 const (

@@ -26,7 +26,7 @@ const (
 
 	// Protection names the setting that preserves the job as evidence, or is NULL. It uses queues_pkey.
 	Protection = `CASE WHEN d.kept THEN 'kept' ELSE (SELECT CASE WHEN q.archive THEN 'export'
-		WHEN d.failed_at >= now() - q.dead_floor THEN 'floor' END FROM {s}.queues q WHERE q.name = d.queue) END`
+		WHEN ` + deadletter.RetainedSince + ` >= now() - q.dead_floor THEN 'floor' END FROM {s}.queues q WHERE q.name = d.queue) END`
 
 	// due is true if nothing but its tree can hold the job back.
 	due = Expired + ` AND ` + Protection + ` IS NULL`

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -45,26 +44,6 @@ var returnSQL = `WITH entries AS (
 	)
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, ` + deadletter.DeadColumns + `)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{"root_id": currentRoot, "bulk_id": `NULL`}) + `, ` + deadletter.DeadColumns + ` FROM entries p`
-
-// recountSQL makes the parents $2 count $3 children each as dead again, and forget that the dead letters $1 had left. It uses the
-// primary keys; all jobs are locked.
-var recountSQL = `WITH m AS (SELECT * FROM unnest($2::bigint[], $3::integer[]) AS u(id, dead)), keys AS (
-		DELETE FROM {s}.results WHERE ctid = ANY (ARRAY(
-			SELECT (SELECT ctid FROM {s}.results WHERE parent_id = d.parent_id AND child_id = d.id)` + each(deadTable) + `))
-	), dead_parents AS (
-		UPDATE {s}.dead_jobs p SET dead = p.dead + m.dead, cancelled = p.cancelled - m.dead,
-			meta = CASE WHEN p.cancelled + p.removed > m.dead THEN p.meta
-				ELSE ` + jobsql.MetaWithoutMissing + ` END
-		FROM m WHERE p.id = ANY (ARRAY[m.id])
-	)
-	UPDATE {s}.jobs p SET dead = p.dead + m.dead, cancelled = p.cancelled - m.dead,
-		stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN p.stalled_at ELSE coalesce(p.stalled_at, now()) END
-	FROM m WHERE p.id = ANY (ARRAY[m.id])`
-
-// suspendSQL returns those of the locked parents $1 to waiting that no longer tolerate their dead children. It uses jobs_pkey.
-const suspendSQL = `UPDATE {s}.jobs p SET ` + deadletter.SuspendFinalizer + ` FROM (SELECT unnest($1::bigint[]) AS id, 0 AS dead) m
-	WHERE p.id = ANY (ARRAY[m.id]) AND (p.state <> 'waiting' AND NOT ` + jobsql.Tolerated + `) IS TRUE
-	RETURNING p.id, p.queue, coalesce(p.group_key, ''), coalesce(p.limit_key, '')`
 
 // expiredSQL counts the dismissed jobs $1 that a purge may remove as soon as they are dead letters again. It takes no locks.
 var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND NOT ` + deadletter.Undecided + ` AND ` + deadletter.PastRetention
@@ -112,18 +91,5 @@ func applyUndismiss(ctx context.Context, b *batch) error {
 	if err := b.db.ExecTx(ctx, b.tx, returnSQL, b.ids()); err != nil {
 		return err
 	}
-	if err := b.db.ExecTx(ctx, b.tx, recountSQL, b.ids(), b.parents, b.counts); err != nil {
-		return err
-	}
-	var o settle.Outcome
-	var left []*settle.Outcome // their places in a group or limit
-	err := b.query(ctx, suspendSQL, pgdb.ScanEach([]any{&o.ID, &o.Queue, &o.Keys.Group, &o.Keys.Limit}, func() {
-		if jobsql.HasKeys(o.Keys) {
-			left = append(left, new(o))
-		}
-	}), b.parents)
-	if err != nil {
-		return err
-	}
-	return pgdb.ExecSteps(ctx, b.tx, append(settle.UnparkSteps(b.db, left), settle.UnparkTreeSteps(b.db, left)...))
+	return deadletter.ReturnToParents(ctx, b.db, b.tx, "cancelled", b.ids(), b.parents, b.counts)
 }

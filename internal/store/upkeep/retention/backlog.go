@@ -88,20 +88,22 @@ const (
 
 	// deadBacklogSQL reads dead_jobs_due, and dead_jobs_queue for the held ones. The queues with a retention share twice the limit. It
 	// does not take $2.
-	deadBacklogSQL = `SELECT r.before - d.failed_at,
+	deadBacklogSQL = `SELECT r.before - d.since,
 			coalesce(d.held_by, CASE WHEN r.archive THEN 'archive' END), d.n = r.cap
 		FROM (SELECT name, archive, now() - (` + deadletter.DeadRetention + `) AS before,
 				least($1::integer, 2 * $1::integer / count(*) OVER () + 1) AS cap
 			FROM {s}.queues q WHERE dead_retention IS NOT NULL) r
 		CROSS JOIN LATERAL (
-			SELECT *, row_number() OVER () AS n FROM (` + deadOfQueue + ` AND NOT kept
-				AND (` + deadHeldBy + ` IS NULL OR queue <> r.name OR failed_at >= r.before) ORDER BY queue, failed_at, id LIMIT r.cap) due
+			SELECT *, row_number() OVER () AS n FROM (` + deadWithHolder + `
+				WHERE NOT kept AND (queue, ` + deadletter.RetainedSince + `) > (r.name, '-infinity')
+					AND (` + deadHeldBy + ` IS NULL OR queue <> r.name OR ` + deadletter.RetainedSince + ` >= r.before) ORDER BY queue, since, id LIMIT r.cap) due
 			UNION ALL SELECT * FROM (
-				SELECT *, row_number() OVER () FROM (` + deadOfQueue + ` ORDER BY queue, failed_at, id LIMIT r.cap) oldest
+				SELECT *, row_number() OVER () FROM (` + deadWithHolder + `
+					WHERE (queue, failed_at) > (r.name, '-infinity') ORDER BY queue, failed_at, id LIMIT r.cap) oldest
 			) numbered WHERE held_by IS NOT NULL
 		) d WHERE d.queue = r.name`
-	deadOfQueue = `SELECT queue, failed_at, ` + deadHeldBy + ` AS held_by FROM {s}.dead_jobs d WHERE (queue, failed_at) > (r.name, '-infinity')`
-	deadHeldBy  = `CASE WHEN d.kept THEN 'kept' WHEN ` + deadletter.Undecided + ` THEN 'undecided'
+	deadWithHolder = `SELECT queue, ` + deadletter.RetainedSince + ` AS since, ` + deadHeldBy + ` AS held_by FROM {s}.dead_jobs d`
+	deadHeldBy     = `CASE WHEN d.kept THEN 'kept' WHEN ` + deadletter.Undecided + ` THEN 'undecided'
 		WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' WHEN d.pending + d.dead > 0 THEN 'children' END`
 
 	// dismissedBacklogSQL uses dismissed_jobs_failed and the primary key.

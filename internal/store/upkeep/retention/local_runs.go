@@ -34,14 +34,14 @@ const expiredRunsSQL = `WITH unserved AS MATERIALIZED (
 			AND queue IN (SELECT name FROM unserved) AND created_at < ` + cutoff + `
 		UNION SELECT root_id, queue FROM (
 			SELECT DISTINCT d.root_id, d.queue FROM unserved q JOIN {s}.dead_jobs d ON d.queue = q.name
-			WHERE NOT q.has_policy AND d.failed_at < ` + cutoff + ` OFFSET 0
+			WHERE NOT q.has_policy AND ` + deadletter.RetainedSince + ` < ` + cutoff + ` OFFSET 0
 		) d WHERE (SELECT state = 'completed' FROM {s}.history WHERE id = d.root_id LIMIT 1) IS NOT TRUE
 	)
 	SELECT r.id, r.queue, t.since, t.held_by FROM runs r CROSS JOIN LATERAL (
 		SELECT max(at) AS since, min(held_by) AS held_by FROM (
 			SELECT greatest(run_at, started_at) AS at, CASE WHEN held THEN 'on_hold' END AS held_by FROM {s}.jobs
 			WHERE id = r.id OR root_id = r.id AND parent_id IS NOT NULL
-			UNION ALL SELECT failed_at, CASE WHEN kept THEN 'kept' WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' END
+			UNION ALL SELECT ` + deadletter.RetainedSince + `, CASE WHEN kept THEN 'kept' WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' END
 				FROM {s}.dead_jobs d WHERE root_id = r.id
 			UNION ALL SELECT finished_at, NULL FROM {s}.history WHERE root_id = r.id AND parent_id IS NOT NULL AND state = 'completed') j
 	) t WHERE t.since < ` + cutoff

@@ -114,6 +114,7 @@ func kindsOfData(periods map[Records]Period, history, dead []queuePeriod) []Usag
 		data("jobs", "until they end", "jobs results"),
 		data(historyData, byQueue(human.Duration(tree.DefaultHistoryRetention), history), "history history_parts"),
 		data(deadData, byQueue("forever", dead), "dead_jobs dead_tallies dead_changes archive_batches selected_trees"),
+		data("imported", "forever", "imported_records"),
 		records(Dismissed, "", "dismissed_jobs dismissed_results"),
 		records(Errors, "", "job_errors"),
 		data(logData, "as long as the job", "job_logs expected_logs"),

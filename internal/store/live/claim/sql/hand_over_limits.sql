@@ -17,7 +17,16 @@ WITH vacated AS MATERIALIZED (
 			 ORDER BY j.priority, j.run_at, j.id LIMIT least(l.capacity, 1000)) p
 		WHERE NOT EXISTS (SELECT FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL) AND j.state = 'ready' AND j.priority < p.priority
-			 ORDER BY j.priority, j.run_at, j.id OFFSET 0) OFFSET 0) n
+			 ORDER BY j.priority, j.run_at, j.id OFFSET 0)
+			AND NOT EXISTS (
+				SELECT FROM (SELECT v.key AS limit_key, q.name AS queue, p.priority FROM "coppice".queues q WHERE q.name = $1::text AND q.fair OFFSET 0) w
+				WHERE ((SELECT coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
+			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL ORDER BY 1 LIMIT 1) <> (SELECT coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
+			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL ORDER BY 1 DESC LIMIT 1))) OFFSET 0) n
 		CROSS JOIN LATERAL (
 			SELECT j.id FROM "coppice".jobs j WHERE j.id = ANY (ARRAY[n.id]) AND (j.state = 'ready' AND j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))

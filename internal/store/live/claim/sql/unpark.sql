@@ -6,9 +6,52 @@ WITH taken AS MATERIALIZED (
 		) AS oldest WHERE before < $2::integer))
 	RETURNING m.group_keys, m.limit_keys, m.tree_ids
 ), due_tokens AS MATERIALIZED (
-	UPDATE "coppice".limits l SET retry_at = NULL, retry_queue = NULL
-	WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
-	RETURNING l.key
+	SELECT l.key FROM "coppice".limits l WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
+), waiting AS MATERIALIZED (
+	SELECT k.limit_key, q.queue, least(greatest(coalesce(l.capacity, 1000), 1), 1000) AS jobs, l.capacity > 0 AS has_capacity,
+		(l.last_shares ->> q.queue)::bigint AS last_share
+	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
+	CROSS JOIN LATERAL (
+		WITH RECURSIVE queues AS (
+			(SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed ORDER BY j.queue LIMIT 1)
+			UNION ALL
+			SELECT (SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed AND j.queue > q.queue
+				ORDER BY j.queue LIMIT 1)
+			FROM queues q WHERE q.queue IS NOT NULL
+		) SELECT queue FROM queues WHERE queue IS NOT NULL) q
+	LEFT JOIN LATERAL (
+		SELECT greatest(0, least(
+		CASE WHEN l.max_running IS NULL THEN 2147483647
+			ELSE l.max_running - (SELECT count(*) FROM (
+				SELECT FROM "coppice".jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
+		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity, l.last_shares FROM "coppice".limits l WHERE l.key = k.limit_key AND q.queue IS NOT NULL OFFSET 0) l ON true
+), turns AS MATERIALIZED (
+	SELECT w.limit_key, w.queue, w.priority, w.has_capacity, t.share, t.jobs, t.last = w.jobs AS is_last
+	FROM (SELECT w.*, (SELECT j.priority FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.parked AND NOT j.held AND NOT j.followed
+			ORDER BY j.priority LIMIT 1) AS priority
+		FROM waiting w WHERE (SELECT q.fair FROM "coppice".queues q WHERE q.name = w.queue) OFFSET 0) w
+	CROSS JOIN LATERAL (
+		WITH RECURSIVE dealt AS (
+			SELECT 0 AS turn, w.last_share AS share
+			UNION ALL
+			SELECT d.turn + 1, coalesce(
+				(SELECT coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
+			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) > d.share ORDER BY 1 LIMIT 1), (SELECT coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
+			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL ORDER BY 1 LIMIT 1))
+			FROM dealt d WHERE d.turn < w.jobs
+		) SELECT share, count(*) AS jobs, max(turn) AS last FROM dealt WHERE turn > 0 GROUP BY share) t
+), noted AS (
+	UPDATE "coppice".limits l SET retry_at = CASE WHEN NOT n.was_due THEN l.retry_at END, retry_queue = CASE WHEN NOT n.was_due THEN l.retry_queue END,
+		last_shares = l.last_shares || coalesce(n.shares, '{}')
+	FROM (SELECT key, bool_or(queue IS NULL) AS was_due, jsonb_object_agg(queue, share) FILTER (WHERE queue IS NOT NULL) AS shares
+		FROM (SELECT limit_key AS key, queue, share FROM turns WHERE is_last AND has_capacity UNION ALL SELECT key, NULL, NULL FROM due_tokens) n
+		GROUP BY key) n
+	WHERE l.key = ANY (ARRAY[n.key])
 ), next AS MATERIALIZED (
 	SELECT h.id
 	FROM (SELECT DISTINCT group_key FROM taken, unnest(group_keys) AS group_key WHERE group_key IS NOT NULL) g
@@ -20,29 +63,28 @@ WITH taken AS MATERIALIZED (
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f) h
 	WHERE h.parked
 	UNION
-	SELECT p.id
-	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
-	CROSS JOIN LATERAL (
-		WITH RECURSIVE queues AS (
-			(SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed ORDER BY j.queue LIMIT 1)
-			UNION ALL
-			SELECT (SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed AND j.queue > q.queue
-				ORDER BY j.queue LIMIT 1)
-			FROM queues q WHERE q.queue IS NOT NULL
-		) SELECT queue FROM queues WHERE queue IS NOT NULL) q
-	CROSS JOIN LATERAL (
-		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
-			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
+	SELECT p.id FROM waiting l CROSS JOIN LATERAL (
+		SELECT j.id FROM (
+			SELECT j.*, true AS in_turn FROM (SELECT j.* FROM turns w CROSS JOIN LATERAL (
+			SELECT j.id, j.priority, j.run_at FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
+			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) = w.share AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
 			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1))
-		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce((
-			SELECT greatest(0, least(
-		CASE WHEN l.max_running IS NULL THEN 2147483647
-			ELSE l.max_running - (SELECT count(*) FROM (
-				SELECT FROM "coppice".jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
-		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint FROM "coppice".limits l WHERE l.key = k.limit_key), 1000), 1), 1000)) p
+			ORDER BY j.run_at, j.id LIMIT w.jobs) j
+		WHERE w.limit_key = l.limit_key AND w.queue = l.queue) j
+			UNION ALL
+			(SELECT j.id, j.priority, j.run_at, false FROM "coppice".jobs j WHERE j.limit_key = l.limit_key AND j.queue = l.queue
+				AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
+				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
+			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
+			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1))
+			ORDER BY j.priority, j.run_at, j.id LIMIT l.jobs)) j
+		GROUP BY j.priority, j.run_at, j.id ORDER BY bool_or(j.in_turn) DESC, j.priority, j.run_at, j.id LIMIT l.jobs) p
 	UNION
 	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (SELECT n.id FROM (SELECT j.id, j.parked FROM (
 		SELECT greatest(0, least(nullif(coalesce((SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = t.root_id),

@@ -163,6 +163,15 @@ func TestHandoverKeepsLimitsAndOrder(t *testing.T) { //nolint:tparallel // the s
 		l.Exec(`UPDATE coppice.limits SET rate = 100, burst = 100, tokens = 100 WHERE key = $1`, l.name)
 		l.requireHanded()
 	})
+	t.Run("a fair queue", func(t *testing.T) {
+		l := newLimited(t, k, "limit")
+		l.Exec(`INSERT INTO coppice.queues (name, fair) VALUES ($1, true) ON CONFLICT (name) DO UPDATE SET fair = true`, l.name)
+		l.requireHanded(l.behind[:2]...)
+		other := l.add(tree.Share("other"))
+		l.requireClaimed()
+		l.requireHanded()
+		l.requireClaimed(l.behind[2], other)
+	})
 	t.Run("deepest first", func(t *testing.T) {
 		l := newLimited(t, k, "tree")
 		l.MustAddChildren(l.root, storetest.Tree(storetest.Tasks(1, tree.Queue(l.name))...))

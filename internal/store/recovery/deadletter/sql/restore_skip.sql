@@ -3,7 +3,7 @@ WITH removed AS (
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
 		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
-		RETURNING d.*, u.note, u.successor, (SELECT q.archive OR d.failed_at >= now() - q.dead_floor FROM "coppice".queues q WHERE q.name = d.queue) IS TRUE AS protected
+		RETURNING d.*, u.note, u.successor, (SELECT q.archive OR coalesce(d.imported_at, d.failed_at) >= now() - q.dead_floor FROM "coppice".queues q WHERE q.name = d.queue) IS TRUE AS protected
 	), entries AS (
 		SELECT *, (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE AS counted FROM removed WHERE protected
 	), dependents AS MATERIALIZED (SELECT jsonb_object_agg(key, n) AS counts FROM (
@@ -23,7 +23,7 @@ WITH removed AS (
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, fanned_out_in_tx, more_pages, page_ratio,
-	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error,
+	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error, imported_at,
 			dismissed_by, dismissed_why, counted_in_round, parent_started_at, dependents)
 		SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
@@ -31,7 +31,7 @@ WITH removed AS (
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, blocked_on, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, fanned_out_in_tx, more_pages, page_ratio,
-	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error, $7::text, d.note, p.in_round, p.started, coalesce(((SELECT counts FROM dependents) ->> (d.parent_id || ' ' || d.child_key))::integer, 0)
+	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, dedup_ms, error, imported_at, $7::text, d.note, p.in_round, p.started, coalesce(((SELECT counts FROM dependents) ->> (d.parent_id || ' ' || d.child_key))::integer, 0)
 		FROM entries d LEFT JOIN LATERAL (SELECT round, started_at FROM "coppice".jobs p WHERE id = d.parent_id AND NOT CASE WHEN p.parent_id = p.root_id AND p.dead > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE
 			AND (p.dead <= p.tolerate_count OR (p.dead::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)
 		THEN starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
