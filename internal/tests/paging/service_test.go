@@ -61,8 +61,9 @@ func runService(url string) error {
 		return call(atMail, job.Args.Row, job.ID)
 	}))
 	registerInvoices(handlers)
+	registerStatements(handlers)
 	svc, err := service.New(service.Config{URL: url, Handlers: handlers, Worker: engine.WorkerConfig{
-		Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: slots}},
+		Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: slots}, singlesQueue: {MaxRunning: slots}},
 		Backoff: &tree.Backoff{Base: time.Millisecond, Cap: time.Millisecond},
 	}})
 	if err != nil {
