@@ -148,7 +148,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice cluster drain", "coppice cluster init", "coppice cluster status", "coppice db status",
 		"coppice demo", "coppice dlq causes", "coppice dlq compare",
 		"coppice dlq complete", "coppice dlq delete", "coppice dlq dismiss",
-		"coppice dlq edit", "coppice dlq export", "coppice dlq keep", "coppice dlq list", "coppice dlq move", "coppice dlq retry",
+		"coppice dlq edit", "coppice dlq export", "coppice dlq import", "coppice dlq keep", "coppice dlq list", "coppice dlq move", "coppice dlq retry",
 		"coppice dlq show", "coppice dlq undismiss", "coppice dlq unkeep", "coppice doctor",
 		"coppice encryption decrypt", "coppice encryption reencrypt", "coppice encryption status",
 		"coppice impact delete", "coppice impact list", "coppice impact set", "coppice impact show",

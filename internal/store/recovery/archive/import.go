@@ -64,7 +64,7 @@ type Source struct {
 
 // ImportOptions configures an [Import].
 type ImportOptions struct {
-	DryRun   bool
+	DryRun   bool                              // only count
 	Progress func(soFar Imported, lines int64) // called after each batch; nil: none
 	// CheckPlaintext is called once for each queue that has a record whose args are not encrypted. An error ends the import. It may be nil.
 	CheckPlaintext func(queue string) error
