@@ -104,6 +104,23 @@ func (p parent) takesBack(r *incoming) bool {
 // lastEvent returns when the job of a record last became a dead letter.
 func (r *incoming) lastEvent() time.Time { return *cmp.Or(r.ImportedAt, &r.FailedAt) }
 
+// job identifies the job of a record.
+type job struct{ id, createdAt int64 }
+
+func (r *incoming) job() job { return job{r.ID, r.CreatedAt.UnixMicro()} }
+
+// newestRecords returns the last record that was written of each job. It has the edits that an operator has made since the others.
+func newestRecords(records []*incoming) map[job]*incoming {
+	written := func(r *incoming) time.Time { return *cmp.Or(r.PurgedAt, r.ImportedAt, &r.FailedAt) }
+	newest := make(map[job]*incoming, len(records))
+	for _, r := range records {
+		if other := newest[r.job()]; other == nil || written(r).After(written(other)) {
+			newest[r.job()] = r
+		}
+	}
+	return newest
+}
+
 // mayHaveCompleted reports whether the job may have run after its record was written. Only a purge takes the job as it writes the record.
 func (r *incoming) mayHaveCompleted() bool { return r.PurgedAt == nil }
 

@@ -152,6 +152,21 @@ func TestRetentionStartsAgainAndASecondPurgeCanBeTakenBack(t *testing.T) {
 	require.Equal(t, dlq.Imported{Records: 3, Jobs: 1, ImportedBefore: 2}, k.mustImport(first+second+k.purge()))
 }
 
+func TestTheNewestRecordOfAJobCounts(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	k.InsertDead(k.w, 1)
+	first := k.purge()
+	k.mustImport(first)
+	k.Exec(`UPDATE coppice.dead_jobs SET args = '{"edited":true}'`)
+	second := k.purge()
+	for _, records := range []string{first + second, second + first} {
+		other := newFixture(t)
+		require.Equal(t, dlq.Imported{Records: 2, Jobs: 1, NewRoots: 1, Stored: 1}, other.mustImport(records))
+		require.JSONEq(t, `{"edited":true}`, other.QueryText(`SELECT args::text FROM coppice.dead_jobs`))
+	}
+}
+
 func TestARecordWhoseIDIsTakenOrNotIssuedBecomesANewRoot(t *testing.T) {
 	t.Parallel()
 	k, other := newFixture(t), newFixture(t)

@@ -209,10 +209,10 @@ func (m *importer) decideAll(ctx context.Context, records []*incoming) error {
 			}
 		}
 	}
-	type job struct{ id, createdAt int64 }
+	newest := newestRecords(records)
 	taken, takenIDs := map[job]bool{}, map[int64]bool{} // by earlier records of the batch
 	for i, r := range records {
-		f, key := known[i], job{r.ID, r.CreatedAt.UnixMicro()}
+		f, key := known[i], r.job()
 		f.issued = r.ID <= m.lastID && cluster.NumberOf(r.ID) == cluster.NumberOf(m.lastID)
 		if takenIDs[r.ID] && !f.isSameJob {
 			f.place, f.isSameJob = inDead, taken[key]
@@ -225,6 +225,9 @@ func (m *importer) decideAll(ctx context.Context, records []*incoming) error {
 			f.dependents = m.dependents[r.siblingKey(*r.Key)]
 		}
 		fate := decide(r, f, *p)
+		if !fate.isSkipped() && newest[key] != r {
+			fate = skipStored
+		}
 		if m.counts.count(r, fate); fate.isSkipped() {
 			continue
 		}
