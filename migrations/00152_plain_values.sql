@@ -281,6 +281,13 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_holds (
   CONSTRAINT bulk_holds_pkey PRIMARY KEY (job_id, bulk_id)
 );
 
+-- The trees of which such a retry has restored some parts, but not the last. They are still in progress, even if none of their jobs can run.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_trees (
+  root_id bigint NOT NULL,
+  bulk_id bigint NOT NULL,
+  CONSTRAINT bulk_trees_pkey PRIMARY KEY (root_id, bulk_id)
+);
+
 -- A dead letter can return from an archive. The primary key is built again, so that it remains newer than dead_jobs_due.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD imported_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD imported_at timestamptz;
@@ -362,7 +369,7 @@ BEGIN
     SELECT a.privilege_type, t.oid::regclass AS added, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
     FROM pg_class p CROSS JOIN LATERAL aclexplode(p.relacl) a JOIN pg_class t ON t.relnamespace = p.relnamespace
     WHERE p.oid = current_setting('coppice.dead_jobs')::regclass AND a.grantee <> t.relowner
-      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds', 'imported_records')
+      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds', 'bulk_trees', 'imported_records')
   LOOP
     EXECUTE format('GRANT %s ON %s TO %s', g.privilege_type, g.added, g.grantee);
   END LOOP;
@@ -1319,7 +1326,8 @@ BEGIN
       ORDER BY 1
     LOOP
       PERFORM refuse_undone(schema_name, t.root_id);
-      UPDATE failures SET retried = true WHERE root_id = t.root_id;
+      UPDATE failures SET retried = true WHERE root_id = t.root_id -- all the parts of a tree are one retry
+        AND current_setting('coppice.later_part', true) IS DISTINCT FROM 'true';
       IF NOT t.undoes AND current_setting('coppice.whole_trees', true) = 'true' THEN -- another branch may have stalled meanwhile
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
       END IF;

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -98,6 +99,12 @@ func (x *explainer) held() {
 		WHERE h.action = 'hold' AND (h.job_id = $2::bigint
 			OR h.detail->>'scope' = 'tree' OR h.detail->>'scope' = 'branch' AND h.job_id IN (SELECT id FROM ancestors))
 		ORDER BY h.id DESC LIMIT 1`, int64(x.job.RootID), int64(x.job.ID))
+	var bulk int64
+	x.queryRow([]any{&bulk}, `SELECT h.bulk_id FROM {s}.bulk_holds h
+		WHERE h.job_id = $1::bigint AND (SELECT NOT hold_below FROM {s}.jobs WHERE id = $1::bigint) LIMIT 1`, int64(x.job.ID))
+	if bulk != 0 {
+		o = Obstacle{Because: BecauseHeld, Actor: "coppice", Why: fmt.Sprintf("bulk retry %d releases it after the last part of its tree", bulk)}
+	}
 	x.add(o)
 }
 

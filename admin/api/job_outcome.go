@@ -65,7 +65,7 @@ func (c *call) jobOutcome(ctx context.Context, id tree.ID) (out view.JobOutcome,
 	case !c.allows(job.Queue):
 		return out, errOutsideQueues(id)
 	case job.State == tree.Waiting:
-		stalledBy, err = c.store.StalledJobs(ctx, job.RootID)
+		stalledBy, err = view.StallsForWait(ctx, c.store, job.RootID)
 	case payload.IsEncrypted(job.Result):
 		return out, problemEncrypted.errorf("job %d has completed, but its result is encrypted", id)
 	case string(job.Result) == jobsql.HiddenJSON:

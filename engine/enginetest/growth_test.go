@@ -49,6 +49,7 @@ func unusedTables() map[string]string {
 		"need_repeats":     "its rows are deleted when their bulk operation ends",
 		"bulk_parts":       "its rows are deleted when their tree has returned, or their bulk operation ends",
 		"bulk_holds":       "its rows are deleted when their tree has returned, or their bulk operation ends",
+		"bulk_trees":       "its rows are deleted when their tree has returned, or their bulk operation ends",
 		"archive_batches":  "a queue is not purged until the archive has accepted its rows",
 	}
 }

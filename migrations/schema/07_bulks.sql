@@ -160,6 +160,13 @@ CREATE TABLE coppice.bulk_holds (
   CONSTRAINT bulk_holds_pkey PRIMARY KEY (job_id, bulk_id)
 );
 
+-- The trees of which such a retry has restored some parts, but not the last. They are still in progress, even if none of their jobs can run.
+CREATE TABLE coppice.bulk_trees (
+  root_id bigint NOT NULL,
+  bulk_id bigint NOT NULL,
+  CONSTRAINT bulk_trees_pkey PRIMARY KEY (root_id, bulk_id)
+);
+
 -- A retry with the option superseded_by skips a dead letter if a newer job has the same value in that field. These are the results of the
 -- comparison. They are written when the operation starts, and purged after it.
 CREATE TABLE coppice.bulk_superseded (

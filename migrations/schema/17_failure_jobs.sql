@@ -407,7 +407,8 @@ BEGIN
       ORDER BY 1
     LOOP
       PERFORM refuse_undone(schema_name, t.root_id);
-      UPDATE failures SET retried = true WHERE root_id = t.root_id;
+      UPDATE failures SET retried = true WHERE root_id = t.root_id -- all the parts of a tree are one retry
+        AND current_setting('coppice.later_part', true) IS DISTINCT FROM 'true';
       IF NOT t.undoes AND current_setting('coppice.whole_trees', true) = 'true' THEN -- another branch may have stalled meanwhile
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
       END IF;

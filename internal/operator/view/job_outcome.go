@@ -49,3 +49,11 @@ func NewJobOutcome(j *store.JobRow, stalledBy tree.ID) JobOutcome {
 	}
 	return JobOutcome{ID: j.ID, Outcome: OutcomePending}
 }
+
+// StallsForWait is [store.Store.StalledJobs] for a caller that waits for an outcome. A tree that is returning in parts has none yet.
+func StallsForWait(ctx context.Context, st *store.Store, root tree.ID) (map[tree.ID]tree.ID, error) {
+	if returning, err := control.IsReturning(ctx, pgdb.Of(st), root); err != nil || returning {
+		return nil, err
+	}
+	return st.StalledJobs(ctx, root)
+}

@@ -65,10 +65,11 @@ const (
 	claimOrder = `priority, run_at, id`
 	// unindexed is true of the jobs that no index lists. They are looked for among the oldest and the newest.
 	unindexed = `closing IS NULL AND CASE WHEN held THEN NOT ` + awaitsTurn + ` ELSE parked AND followed AND group_key IS NULL END`
-	// awaitsTurn is true of a held job whose run has needs, and is held only until another run of its schedule ends. That happens
-	// without any operator, so it is no problem. It uses the primary keys.
-	awaitsTurn = `(NOT hold_below AND (SELECT (SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.root_id)
-		FROM {s}.period_runs r WHERE r.root_id = jobs.root_id AND r.has_needs) IS TRUE)`
+	// awaitsTurn is true of a held job whose run has needs, and is held only until another run of its schedule ends, and of a finalizer that
+	// is held until the last part of a retry. Those holds end without any operator, so they are no problem. It uses the primary keys.
+	awaitsTurn = `(NOT hold_below AND ((SELECT (SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.root_id)
+		FROM {s}.period_runs r WHERE r.root_id = jobs.root_id AND r.has_needs) IS TRUE
+		OR (SELECT true FROM {s}.bulk_holds h WHERE h.job_id = jobs.id LIMIT 1) IS TRUE))`
 	// moreJobsSQL reports whether jobs_pkey has more than $1 entries.
 	moreJobsSQL = `SELECT (SELECT id FROM {s}.jobs ORDER BY id OFFSET $1::integer LIMIT 1) IS NOT NULL`
 )

@@ -31,10 +31,10 @@ func OnlyAwaitsNeeds(root string) string {
 }
 
 // HasStopped returns an expression that is true for a tree that has stalled and has nothing left to do: all of its live jobs wait for
-// other jobs. It uses jobs_stalled, jobs_pkey and jobs_tree.
+// other jobs, and no bulk retry has parts of it left. It uses jobs_stalled, jobs_tree and the primary keys.
 func HasStopped(root string) string {
 	return `CASE WHEN (SELECT true FROM {s}.jobs WHERE root_id = ` + root + ` AND ` + jobsql.Stalled + ` LIMIT 1)
-		THEN ` + lacksWork(root) + ` ELSE false END`
+		THEN NOT ` + isReturning(root) + ` AND ` + lacksWork(root) + ` ELSE false END`
 }
 
 // WasResumed returns an expression that is true for a tree in which a dead letter has been retried or otherwise resolved. It uses

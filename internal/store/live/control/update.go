@@ -63,7 +63,7 @@ func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope storetype.Scope
 
 // releaseUpdate lifts holds. A run that waits its turn starts early only if it is named, and not matched by a filter.
 func releaseUpdate(scope storetype.Scope, byFilter bool) update {
-	stays := AwaitsRepair
+	stays := `(` + AwaitsRepair + ` OR ` + awaitsParts + `)`
 	if byFilter {
 		stays = hasOtherHolder
 	}

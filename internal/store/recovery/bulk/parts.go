@@ -175,9 +175,13 @@ func stepPart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 
 // restorePart changes b only if it succeeds.
 func restorePart(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, p *part, after *deadletter.Restored) error {
-	result, err := b.request().RestorePart(ctx, db, tx, p.jobs, p.isLast)
+	divided := b.carried.Divided
+	result, err := b.request().RestorePart(ctx, db, tx, p.jobs, divided.Changed, p.isLast)
 	if err == nil && !p.isLast {
 		err = control.HoldForParts(ctx, db, tx, int64(b.ID), p.jobs)
+	}
+	if err == nil && !p.isLast && result.Jobs > 0 {
+		err = control.MarkReturning(ctx, db, tx, int64(b.ID), divided.Root)
 	}
 	if err != nil {
 		return err
@@ -186,7 +190,6 @@ func restorePart(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, p *pa
 	if err != nil {
 		return err
 	}
-	divided := b.carried.Divided
 	stays := pgdb.SetOf(left)
 	result.Along = int64(divided.Ancestors + len(pgdb.Without(p.jobs, func(id int64) bool { return stays[id] || !p.selected[id] })))
 	if err := followRestored(ctx, db, tx, b, result, p.jobs); err != nil {

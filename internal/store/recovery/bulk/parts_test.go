@@ -1,6 +1,7 @@
 package bulk_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
@@ -62,7 +64,8 @@ func (k largeTree) readyChildren() int {
 
 func (k largeTree) requireNothingLeft() {
 	k.T.Helper()
-	require.Zero(k.T, k.QueryInt(`SELECT (SELECT count(*) FROM coppice.bulk_parts) + (SELECT count(*) FROM coppice.bulk_holds)`))
+	require.Zero(k.T, k.QueryInt(`SELECT (SELECT count(*) FROM coppice.bulk_parts) + (SELECT count(*) FROM coppice.bulk_holds)
+		+ (SELECT count(*) FROM coppice.bulk_trees)`))
 }
 
 func TestALargeTreeReturnsInPartsAndItsFinalizerWaits(t *testing.T) {
@@ -203,6 +206,63 @@ func TestTheRestOfATreeStaysDeadIfItsRetryEnds(t *testing.T) {
 		k.CompleteNext(k.w, "parents", 1)
 		k.requireNothingLeft()
 	}
+}
+
+func TestAllPartsTogetherStartOneFailureJob(t *testing.T) {
+	t.Parallel()
+	k := newLargeTree(t, tree.OnFailure(tree.New(storetest.Rare{}, tree.Queue("alerts"))))
+	spec := carefully()
+	spec.Canary = nil
+	for retries := 1; retries <= 2; retries++ {
+		for id, ended := k.MustStartBulk(spec).ID, false; !ended; {
+			if ended = k.second(id).State.Ended(); k.readyChildren() > 0 {
+				k.Kill(k.w, tree.DefaultQueue, k.readyChildren())
+			}
+		}
+		require.Equal(t, 1+retries, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'alerts'`))
+	}
+}
+
+func TestATreeHasNotStoppedBetweenItsParts(t *testing.T) {
+	t.Parallel()
+	k := newLargeTree(t)
+	hasStopped := func() bool {
+		stopped := k.QueryInt(pgdb.Of(k).SQL(`SELECT (`+control.HasStopped("$1::bigint")+`)::integer`), k.root) == 1
+		stalls, err := view.StallsForWait(t.Context(), k.Store, k.root)
+		require.NoError(t, err)
+		require.Equal(t, stopped, stalls[k.root] != 0)
+		return stopped
+	}
+	id := k.MustStartBulk(carefully()).ID
+	require.True(t, hasStopped())
+	k.second(id)
+	k.FinishAll(k.w, tree.DefaultQueue)
+	require.False(t, hasStopped())
+	require.NoError(t, storetest.ErrorOf(bulk.Cancel(t.Context(), pgdb.Of(k), id, storetest.Actor())))
+	require.True(t, hasStopped())
+}
+
+func TestATreeWithAnUndoJobReturnsAtOnce(t *testing.T) {
+	t.Parallel()
+	k := newLargeTree(t, tree.OnDead(tree.Proceed), tree.UndoOnFailure(tree.New(storetest.Rare{}, tree.Queue("undo"))))
+	k.second(k.MustStartBulk(carefully()).ID)
+	require.Equal(t, 45, k.readyChildren())
+}
+
+func TestAnOperatorsReleaseKeepsTheHoldForTheParts(t *testing.T) {
+	t.Parallel()
+	k := newLargeTree(t, tree.OnDead(tree.Proceed))
+	id := k.MustStartBulk(carefully()).ID
+	k.second(id)
+	k.FinishAll(k.w, tree.DefaultQueue)
+	require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), k.root, store.ScopeTree, storetest.Actor())))
+	require.NoError(t, storetest.ErrorOf(k.Release(t.Context(), k.root, store.ScopeTree, storetest.Actor())))
+	require.Empty(t, k.MustClaim(k.w, "parents", 1))
+	explained, err := k.Explain(t.Context(), k.root)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(explained.Reasons), "bulk retry 1 releases it after the last part")
+	require.Equal(t, dlq.BulkDone, runToEnd(k.Fixture, id).State)
+	require.False(t, k.MustJob(k.root).Held)
 }
 
 func TestAnOperatorsHoldOutlastsTheParts(t *testing.T) {

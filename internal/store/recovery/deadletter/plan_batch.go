@@ -273,7 +273,7 @@ func (p *batchPlanner) addDivided(ctx context.Context) error {
 	if len(p.large) == 0 {
 		return nil
 	}
-	together, err := findOptionalWithDependents(ctx, p.db, p.tx, p.picked, pgdb.SortedKeys(p.large))
+	together, err := findIndivisible(ctx, p.db, p.tx, p.picked, pgdb.SortedKeys(p.large))
 	for root, n := range p.large {
 		switch limits := p.o.limits; {
 		case n <= limits.Least():

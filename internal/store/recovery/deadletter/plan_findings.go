@@ -288,7 +288,7 @@ func (l *noteList) addDivided() {
 	l.count(NoteInParts, s.DividedInCanary, "large tree returns in parts if the canary reaches it",
 		"large trees return in parts if the canary reaches them", finalizersWait).Expected = true
 	l.count(FindingAtOnce, s.Undivided, "large tree returns", "large trees return",
-		" at once, whatever the canary or the rate, because later steps must return together with an optional step")
+		" at once, whatever the canary or the rate, because of an undo job, or an optional step that must return with later steps")
 }
 
 func (l *noteList) addRefusals() {

@@ -125,7 +125,7 @@ func divide(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, root int64
 	if err != nil || len(jobs)-len(rs.skip.jobs) <= limit {
 		return nil, err
 	}
-	if together, err := findOptionalWithDependents(ctx, db, tx, picked, []int64{root}); err != nil || together[root] {
+	if together, err := findIndivisible(ctx, db, tx, picked, []int64{root}); err != nil || together[root] {
 		return nil, err
 	}
 	selected, err := matchingIDs(ctx, db, tx, o.filter, pgdb.Column(jobs, func(j listedJob) int64 { return j.id }))
@@ -147,6 +147,22 @@ func divide(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, root int64
 	}
 	d.Parents = slices.Sorted(maps.Keys(parents))
 	return d, nil
+}
+
+// withUndoSQL lists those of the trees $1 that have an undo job. It uses the primary keys and history_id, without locks.
+const withUndoSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (SELECT ` + jobsql.HasUndoJob + ` FROM (
+	SELECT meta FROM {s}.jobs WHERE id = u.id UNION ALL SELECT meta FROM {s}.dead_jobs WHERE id = u.id
+	UNION ALL SELECT meta FROM {s}.history WHERE id = u.id LIMIT 1) r)`
+
+// findIndivisible returns the trees that must return at once. Those with an undo job are among them, since a death in one part would undo the
+// tree while the next parts add to its work.
+func findIndivisible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, picked params, trees []int64) (map[int64]bool, error) {
+	found, err := findOptionalWithDependents(ctx, db, tx, picked, trees)
+	if err != nil {
+		return nil, err
+	}
+	var root int64
+	return found, pgdb.QueryTx(ctx, tx, db.SQL(withUndoSQL), []any{trees}, pgdb.ScanEach([]any{&root}, func() { found[root] = true }))
 }
 
 // foreseeTree decides about a tree as its restore would, but without locks. It returns nil if nothing would return.
@@ -181,11 +197,11 @@ func (r *Request) Untried(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []in
 	return untried, err
 }
 
-// RestorePart restores some jobs of a [Division]. Its refusals must not be reported, because an entry that stays dead is processed again
-// when the operation reaches it. Locks: as [Restore].
-func (r *Request) RestorePart(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, isLast bool) (out BatchResult, err error) {
+// RestorePart restores some jobs of a [Division]. isLater says that an earlier part has changed the tree. The refusals must not be reported,
+// because an entry that stays dead is processed again when the operation reaches it. Locks: as [Restore].
+func (r *Request) RestorePart(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, isLater, isLast bool) (out BatchResult, err error) {
 	o := r.options()
-	o.part = &part{endsTree: isLast && !o.Only}
+	o.part = &part{isLater: isLater, endsTree: isLast && !o.Only}
 	o.Only, o.Again = true, true // the division has applied the restore limit
 	if ids, err = r.Untried(ctx, db, tx, ids); err != nil {
 		return out, err
@@ -199,6 +215,7 @@ func (r *Request) RestorePart(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids 
 
 // part marks the options with which a part is restored. Its entries need not be selected.
 type part struct {
+	isLater  bool
 	endsTree bool // with it, the whole tree has returned
 }
 

@@ -14,7 +14,8 @@ import (
 )
 
 // declareOptionsSQL passes options to the trigger failed_tree_restored and to refuse_undone, until the transaction ends.
-const declareOptionsSQL = `SELECT set_config('coppice.allow_undone', $1::text, true), set_config('coppice.whole_trees', $2::text, true)`
+const declareOptionsSQL = `SELECT set_config('coppice.allow_undone', $1::text, true), set_config('coppice.whole_trees', $2::text, true),
+	set_config('coppice.later_part', $3::text, true)`
 
 // namesEntries reports whether a filter is a list of ids. With All, ids only bound its matches.
 func (f *DeadFilter) namesEntries() bool { return f.namedByBulk != 0 || f.IDs != nil && !f.All }
@@ -127,7 +128,8 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 			refused = append(refused, RefusalFor(tree.ID(id), obstacles[root], c.o.AllowUndone))
 		}
 	}
-	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(c.o.restoresWholeTrees()))
+	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(c.o.restoresWholeTrees()),
+		strconv.FormatBool(c.o.part != nil && c.o.part.isLater))
 }
 
 // admitReplaced lets a retry that cancels superseded dead letters reach a run whose period a trigger or an insert has run again.

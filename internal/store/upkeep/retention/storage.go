@@ -119,7 +119,7 @@ func kindsOfData(periods map[Records]Period, history, dead []queuePeriod) []Usag
 		records(Errors, "", "job_errors"),
 		data(logData, "as long as the job", "job_logs expected_logs"),
 		records(Audit, "", "audit bulks bulk_children bulk_deaths bulk_finalizers bulk_holds bulk_outcomes bulk_parts bulk_superseded "+
-			"job_bulks job_bulk_entries rerun_bulks rerun_outcomes"),
+			"bulk_trees job_bulks job_bulk_entries rerun_bulks rerun_outcomes"),
 		records(Idle, " after last use", "queues"),
 		records(Tokens, " after they expire or are revoked", "api_tokens"),
 		records(LocalRuns, "", ""), // their jobs are counted with all others

@@ -116,7 +116,7 @@ func (f *follower) poll(ctx context.Context, timeout time.Duration) (none view.J
 
 // stalled returns the outcome of a job that a dead letter blocks, if one does.
 func (f *follower) stalled(ctx context.Context, root tree.ID, dead int64) (none view.JobOutcome, _ error) {
-	blockers, err := f.store.StalledJobs(ctx, root)
+	blockers, err := view.StallsForWait(ctx, f.store, root)
 	if err != nil || blockers[f.id] == 0 {
 		return none, err
 	}
