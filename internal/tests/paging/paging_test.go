@@ -47,12 +47,12 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 	}
 	require.NoError(t, client.Close(ctx))
 
-	// The outage reaches each campaign in its fourth page, of which 40 mails die.
+	// The outage reaches each campaign in its fourth page, of which 20 mails die. With more, a canary would take only part of a tree.
 	p := newProvider(t)
-	p.begin(func(row int) bool { return row <= 3_600 })
+	p.begin(func(row int) bool { return row <= 3_800 })
 	supervise(t, db.URL, p.url)
 	require.Eventually(t, func() bool { return count(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting'`) == 0 }, timeout, 50*time.Millisecond)
-	require.Equal(t, 400, count(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 200, count(`SELECT count(*) FROM coppice.dead_jobs`))
 
 	// retry leaves a bulk retry to the service's reapers, which are killed too, and compares its outcomes with the ledger.
 	letters := dlq.New(client.Store())
@@ -76,11 +76,11 @@ func TestEachRowGetsOneJobThroughKillsAndAnOutage(t *testing.T) {
 		require.Equal(t, want, *bulk.Outcomes)
 		return bulk
 	}
-	require.Error(t, retry(func(int) bool { return false }, dlq.BulkStopped, dlq.BulkOutcomes{Died: 40, Final: true}).Err())
+	require.Error(t, retry(func(int) bool { return false }, dlq.BulkStopped, dlq.BulkOutcomes{Died: 20, Final: true}).Err())
 	// The provider comes back only briefly: the canary's restored jobs complete, but its next page dies and stalls the finalizer.
 	require.Error(t, retry(func(row int) bool { return row <= 4_000 }, dlq.BulkStopped,
-		dlq.BulkOutcomes{Completed: 40, Died: pageSize, Live: 1, Stalled: 1}).Err())
-	require.NoError(t, retry(func(int) bool { return true }, dlq.BulkDone, dlq.BulkOutcomes{Completed: recipients - 3_640, Final: true}).Err())
+		dlq.BulkOutcomes{Completed: 20, Died: pageSize, Live: 1, Stalled: 1}).Err())
+	require.NoError(t, retry(func(int) bool { return true }, dlq.BulkDone, dlq.BulkOutcomes{Completed: recipients - 3_820, Final: true}).Err())
 
 	require.Zero(t, count(`SELECT (SELECT count(*) FROM coppice.jobs) + (SELECT count(*) FROM coppice.dead_jobs)`))
 	require.Equal(t, recipients, count(`SELECT count(*) FROM coppice.history WHERE kind = 'mail'`))

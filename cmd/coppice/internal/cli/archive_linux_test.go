@@ -94,7 +94,7 @@ func TestAnArchiveGetsEachPurgedDeadLetterOnceDespiteAFailure(t *testing.T) {
 			f.run("work", "--kind", "k", "--until-idle", "--archive-dir", dir, "true").ok()
 			require.Empty(t, f.run("dlq", "export").ok())
 			require.Equal(t, "0", f.text(`SELECT count(*)::text FROM coppice.archive_batches`))
-			require.ElementsMatch(t, want, slices.Collect(strings.Lines(readArchive(t, dir))))
+			require.ElementsMatch(t, want, slices.Collect(strings.Lines(asExported(readArchive(t, dir)))))
 			f.run("doctor").ok()
 		})
 	}
@@ -130,6 +130,6 @@ func TestAPacedRetryBesideAReaperLosesNoExpiredDeadLetter(t *testing.T) {
 	require.NoError(t, worker.Process.Signal(os.Interrupt))
 	require.NoError(t, worker.Wait())
 	require.Equal(t, fmt.Sprint(selected), f.text(`SELECT count(*)::text FROM coppice.history WHERE state = 'completed'`), out.String())
-	require.ElementsMatch(t, slices.Collect(strings.Lines(want)), slices.Collect(strings.Lines(readArchive(t, dir))))
+	require.ElementsMatch(t, slices.Collect(strings.Lines(want)), slices.Collect(strings.Lines(asExported(readArchive(t, dir)))))
 	f.run("doctor").ok()
 }

@@ -85,9 +85,14 @@ func TestArchiveHasHiddenDataAndStaysEncrypted(t *testing.T) {
 	f.env[app.ArchiveEnv] = dir
 	f.run("reaper", "run").ok()
 	require.Empty(t, f.run("dlq", "export").ok())
-	f.stdin = regexp.MustCompile(`"purged_at":"[^"]+"`).ReplaceAllString(readArchive(t, dir), `"purged_at":null`)
+	f.stdin = asExported(readArchive(t, dir))
 	require.Equal(t, stored, f.stdin)
 	require.Equal(t, plain, f.run("encryption", "decrypt-export").ok())
 	f.stdin += "{}"
 	f.run("encryption", "decrypt-export").fails(exitFailed, "line 2: not an exported dead letter")
+}
+
+// asExported removes the time of the purge, in which alone an archive's records differ from an export's.
+func asExported(records string) string {
+	return regexp.MustCompile(`"purged_at":"[^"]+"`).ReplaceAllString(records, `"purged_at":null`)
 }

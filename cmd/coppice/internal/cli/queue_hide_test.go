@@ -58,7 +58,7 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 	// These commands make changes, or run as long as a job is live.
 	actions := strings.Fields(`bench cluster db migrate demo version run cancel rescue seal hold release priority run-now
 		dead-letter delete edit keep unkeep pause resume retention limit hide unhide set watch bulk retry create revoke reencrypt preview
-		update trigger backfill give-up waive send reject insert wait rerun move dismiss undismiss complete fair`)
+		update trigger backfill give-up waive send reject insert wait rerun move dismiss undismiss complete fair import`)
 	queries := [][]string{
 		{"dlq", "retry", "--queue", "vault", "--dry-run"},
 		{"dlq", "show", "2", "--stacks"},

@@ -77,6 +77,8 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 			want = `invalid impact "surplus"`
 		} else if strings.Contains(cmd.Use, "[failed|") {
 			want = `invalid setting "surplus"`
+		} else if strings.Contains(cmd.Use, "import FILE...") {
+			want = "stat 1: no such file"
 		} else if strings.Contains(cmd.Use, "...") {
 			want = `invalid ID "surplus"`
 		}
