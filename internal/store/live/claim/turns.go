@@ -29,8 +29,10 @@ const turnsOfShares = `turns AS MATERIALIZED (
 		) SELECT share, count(*) AS jobs, max(turn) AS last FROM dealt WHERE turn > 0 GROUP BY share) t
 )`
 
-// jobsInTurn selects the first jobs of the shares that have a turn for the limit and the queue of a row l.
+// jobsInTurn selects the first jobs of the shares that have a turn for the limit and the queue of a row l. The ordered range rules out
+// jobs_limit_parked, in which it would pass the jobs of other shares.
 const jobsInTurn = `SELECT j.* FROM turns w CROSS JOIN LATERAL (
-			SELECT j.id, j.priority, j.run_at ` + fromParkedShares + ` AND ` + jobsql.Share + ` = w.share AND ` + jobsql.IsGroupHead + `
-			ORDER BY j.run_at, j.id LIMIT w.jobs) j
+			SELECT j.id, j.priority, j.run_at ` + fromParkedShares + ` AND ` + jobsql.Share + ` BETWEEN w.share AND w.share
+				AND ` + jobsql.IsGroupHead + `
+			ORDER BY ` + jobsql.Share + `, j.run_at, j.id LIMIT w.jobs) j
 		WHERE w.limit_key = l.limit_key AND w.queue = l.queue`

@@ -3,6 +3,7 @@ package fair_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -221,6 +222,27 @@ func TestSmallShareDoesNotWaitForABacklogThatNoClaimHasSeen(t *testing.T) {
 		}
 		r.Equal(counts{"large": 8, "small": 4}, count(started))
 	})
+}
+
+func TestTurnsUnderALimitAreFoundByShare(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, false)
+	w.Exec(`INSERT INTO coppice.limits (key, max_running) VALUES ('api', 1)`)
+	w.MustInsert(jobsOf("large", 300, tree.Limit("api"))...)
+	for _, statement := range []string{`SELECT`, `ANALYZE`} {
+		w.complete(w.fill(100)...)
+		w.Exec(statement)
+		s, recorder := w.WithRecorder()
+		require.NoError(t, storetest.ErrorOf(claim.PassOnCapacity(t.Context(), pgdb.Of(s), w.queue)))
+		w.Exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys) VALUES ('default', '{}', '{api}')`)
+		searches := 0 // the plan shows those of a recursion only if it has run
+		w.MustExplain(recorder.Sent, "force_generic_plan", true)["unpark"].Walk(func(n *storetest.Node) {
+			if n.Index == "jobs_limit_shares" && strings.Contains(n.Cond, "priority") {
+				searches++
+			}
+		})
+		require.Equal(t, 3, searches, "the next share, the first share, and the jobs of a share")
+	}
 }
 
 func TestSharesTakeTurnsUnderARate(t *testing.T) {

@@ -69,12 +69,14 @@ WITH taken AS MATERIALIZED (
 			SELECT j.id, j.priority, j.run_at FROM "coppice".jobs j WHERE j.limit_key = w.limit_key AND j.queue = w.queue AND j.priority = w.priority
 			AND j.parked AND NOT j.held AND NOT j.followed AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
 		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) IS NOT NULL AND coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
-		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) = w.share AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END) BETWEEN w.share AND w.share
+				AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
 			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0
 				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
 			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
 			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1))
-			ORDER BY j.run_at, j.id LIMIT w.jobs) j
+			ORDER BY coalesce(coalesce(-j.bulk_id, -1 - (hashtextextended(CASE WHEN strpos(j.meta::text, '"coppice.share"') > 0 THEN CASE WHEN strpos(j.meta::text, 'u202') = 0 THEN j.meta
+		ELSE regexp_replace(j.meta::text, E'(\\\\u)202[89]', E'\\10020', 'g')::json END ->> 'coppice.share' END, 0) & 4611686018427387903)), CASE WHEN j.parent_id IS NULL AND j.round = 0 THEN 0 ELSE j.root_id END), j.run_at, j.id LIMIT w.jobs) j
 		WHERE w.limit_key = l.limit_key AND w.queue = l.queue) j
 			UNION ALL
 			(SELECT j.id, j.priority, j.run_at, false FROM "coppice".jobs j WHERE j.limit_key = l.limit_key AND j.queue = l.queue

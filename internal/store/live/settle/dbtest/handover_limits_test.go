@@ -228,7 +228,7 @@ func TestLimitedHandoverPlansIgnoreStatistics(t *testing.T) {
 	} {
 		change()
 		for kind, indexes := range map[string][]string{
-			"limit": {"jobs_keyed", "jobs_limit_parked", "jobs_limit_running", "jobs_pkey"},
+			"limit": {"jobs_keyed", "jobs_limit_parked", "jobs_limit_running", "jobs_limit_shares", "jobs_pkey"},
 			"tree":  {"jobs_pkey", "jobs_tree_limit"},
 		} {
 			l := newLimited(t, k, kind)
