@@ -68,7 +68,7 @@ func (k largeTree) requireNothingLeft() {
 		+ (SELECT count(*) FROM coppice.bulk_trees)`))
 }
 
-func TestALargeTreeReturnsInPartsAndItsFinalizerWaits(t *testing.T) {
+func TestALargeTreeReturnsInPartsAndItsFinalizerWaits(t *testing.T) { //nolint:tparallel // it takes the functions of the map for subtests
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *bulk.Spec) largeTree{
 		"stalled":  func(t *testing.T, _ *bulk.Spec) largeTree { t.Helper(); return newLargeTree(t) },
