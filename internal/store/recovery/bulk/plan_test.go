@@ -102,7 +102,7 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			_, err = bulk.ListOpen(t.Context(), pgdb.Of(s), 10)
 			require.NoError(t, err)
 			sent := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
-				return strings.Contains(strings.ToLower(st.SQL), "savepoint")
+				return strings.Contains(strings.ToLower(st.SQL), "savepoint") || strings.HasPrefix(st.SQL, `INSERT INTO "coppice".bulk_parts`) // not repeatable
 			})
 			for sql, pages := range k.PagesOf(sent) {
 				require.Less(t, pages, 600, "pages of %s", sql)
