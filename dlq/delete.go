@@ -44,5 +44,6 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
 func (l *Letters) PlanDelete(ctx context.Context, f Filter) (dlqtype.DeletePlan, error) {
-	return deadletter.PlanDelete(ctx, l.db, f.internal())
+	plan, err := deadletter.PlanDelete(ctx, l.db, f.internal())
+	return plan.DeletePlan, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
@@ -32,7 +33,7 @@ func (s *server) calendarRoutes() {
 	}, listRunNeeds)
 	register(s, operation{
 		ID: "getRepairProgress", Method: http.MethodGet, Path: "/bulks/{id}/schedules", Nodes: homeNode, Roles: readers, Scoped: true,
-		Summary: "Count the runs of a bulk rerun by schedule and state",
+		Summary: "List the runs of a bulk rerun by schedule",
 	}, getRepairProgress)
 }
 
@@ -40,6 +41,7 @@ type calendarInput struct {
 	Schedule param.Strings `query:"schedule,explode" doc:"Only these schedules; by default, all that have not been removed."`
 	Last     string        `query:"last" doc:"The last day, such as 2026-03-02; by default, today."`
 	Days     int           `query:"days" minimum:"1" maximum:"400" default:"14"`
+	Problems bool          `query:"problems" doc:"Add the problems of the status about waiting or outdated steps, with their days."`
 }
 
 func getCalendar(ctx context.Context, c *call, in *calendarInput) (out view.Calendar, err error) {
@@ -49,8 +51,7 @@ func getCalendar(ctx context.Context, c *call, in *calendarInput) (out view.Cale
 			return out, invalidAt("query.last", errors.New("expected a date that exists, from 1970 on, written as YYYY-MM-DD"))
 		}
 	}
-	calendar, err := schedules.ReadCalendar(ctx, c.db, options)
-	return view.NewCalendar(calendar), err
+	return ops.ReadCalendar(ctx, c.db, options, in.Problems)
 }
 
 type scheduleLinks struct {

@@ -122,6 +122,21 @@ func TestCalendarMarksEveryDayOfAWeeklyPeriod(t *testing.T) {
 	}, days)
 }
 
+func TestCalendarGivesATriggeredPeriodNoMoreThanItsOwnTime(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	var records []period.Record
+	for name, cron := range map[string]string{"daily": "0 0 * * *", "weekly": "0 0 * * 1", "monthly": "0 0 1 * *"} {
+		decode[object](f.post("/schedules", newSchedule(name, object{"kind": "task"}, object{"cron": cron, "params": []object{{"name": "day", "date": "0d"}}})))
+		record := storetest.Day(name, "2025-03-03", period.Completed) // a Monday
+		record.Cause, record.Tick = "trigger", record.Start.AddDate(0, 0, 15).Add(time.Hour)
+		records = append(records, record)
+	}
+	storetest.SeedPeriods(t, pgdb.Of(f.Store), records)
+	days := f.calendar("last=2025-03-31&days=31")
+	assert.Equal(t, []int{1, 7, 1}, []int{len(days["daily"]), len(days["weekly"]), len(days["monthly"])})
+}
+
 // dailyInHalfADay returns a schedule whose tick does not pass during a test.
 func dailyInHalfADay(name string) object {
 	cron := fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24)
@@ -181,6 +196,13 @@ func TestLinkedPipelinesShowTheirNeedsAndTheirRepair(t *testing.T) {
 	assert.Equal(t, map[string]string{"source": "failed", "report": "waiting"}, marks(ends))
 	assert.Empty(t, ends.calendar("schedule=middle"))
 
+	problems := decode[view.Calendar](f.get("/calendar?problems=true&schedule=report")).Problems
+	require.Len(t, problems, 1)
+	assert.Equal(t, []any{"source", []string{"2025-03-05"}}, []any{problems[0].Origin, problems[0].Days})
+	assert.Equal(t, []view.ScheduleDay{{Schedule: "middle", Day: "2025-03-05"}, {Schedule: "report", Day: "2025-03-05"}}, problems[0].Affects)
+	assert.Contains(t, f.get("/status").body, problems[0].Text)
+	assert.NotContains(t, ends.get("/calendar?problems=true").body, "middle")
+
 	type links struct{ Needs map[string][]string }
 	assert.Equal(t, map[string][]string{"middle": {"source"}, "report": {"middle"}}, decode[links](f.get("/needs")).Needs)
 	assert.Equal(t, map[string][]string{"report": {"middle"}}, decode[links](f.as(api.RoleViewer, "middle", "report").get("/needs")).Needs)
@@ -219,15 +241,18 @@ func TestLinkedPipelinesShowTheirNeedsAndTheirRepair(t *testing.T) {
 	require.NotNil(t, repair)
 	path := fmt.Sprint("/bulks/", repair.ID, "/schedules")
 	for _, s := range decode[progress](f.get(path)).Schedules {
-		assert.EqualValues(t, 1, s.Planned+s.Live, "%s is counted once, however far the operation has come", s.Schedule)
+		assert.EqualValues(t, 1, s.Counts["planned"]+s.Counts["running"]+s.Counts["waiting"], "%s is counted once, however far the operation has come", s.Schedule)
 	}
 	f.RunBulk(repair.ID)
 	f.runSchedulerOnce()
 	f.FinishAll(w, "middle")
-	assert.Equal(t, []bulk.ScheduleProgress{{Schedule: "middle", Completed: 1}, {Schedule: "report", Live: 1}}, decode[progress](f.get(path)).Schedules)
+	describe := func(s bulk.ScheduleProgress) string { return s.Schedule + " " + s.Runs[0].Period + " " + s.State }
+	assert.Equal(t, []string{"middle 2025-03-05 completed", "report 2025-03-05 waiting"}, view.List(decode[progress](f.get(path)).Schedules, describe))
+	assert.Equal(t, view.Progress{State: "waiting", Parts: []view.ProgressPart{{Name: "completed", Count: 1}, {Name: "waiting", Count: 1}}},
+		decode[view.Bulk](f.get(fmt.Sprint("/bulks/", repair.ID))).Progress)
 	own, err := bulk.ProgressBySchedule(t.Context(), pgdb.Of(f.Store), repair.ID, []string{"report"})
 	require.NoError(t, err)
-	assert.Equal(t, []bulk.ScheduleProgress{{Schedule: "report", Live: 1}}, own)
+	assert.Equal(t, []string{"report 2025-03-05 waiting"}, view.List(own, describe))
 	ends.get(path).requireProblem(403, "outside-queues")
 	f.get("/bulks/999/schedules").requireProblem(404, "not-found")
 	assert.Equal(t, 422, f.get("/bulks/0/schedules").status)

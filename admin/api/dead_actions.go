@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
@@ -13,6 +14,8 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) deadActionRoutes() {
@@ -59,7 +62,7 @@ func (in *canaryRequest) parse() (*bulk.Canary, error) {
 	if in == nil {
 		return nil, nil
 	}
-	within, err := in.Within.Duration()
+	within, err := parseWait(in.Within)
 	if err != nil {
 		return nil, invalidAt("body.canary.within", err)
 	}
@@ -102,13 +105,22 @@ func retryOptions(in param.RetryOptions) (o deadletter.RestoreOptions, err error
 	if err := o.Allow.Check(); err != nil {
 		return o, invalidAt("body.allow", err)
 	}
-	if o.Delay, err = in.Delay.Duration(); err != nil {
+	if o.Delay, err = parseWait(in.Delay); err != nil {
 		return o, invalidAt("body.delay", err)
 	}
-	if o.Spread, err = in.Spread.Duration(); err != nil {
+	if o.Spread, err = parseWait(in.Spread); err != nil {
 		return o, invalidAt("body.spread", err)
 	}
 	return o, ops.CheckBulk(bulk.Spec{Kind: dlq.BulkRetry, Options: o})
+}
+
+// parseWait parses a time from now.
+func parseWait(q param.Quantity) (time.Duration, error) {
+	d, err := q.Duration()
+	if d < 0 || d > tree.MaxDuration {
+		err = errors.New("must be from 0 to " + human.Duration(tree.MaxDuration))
+	}
+	return d, err
 }
 
 // parseRate rejects zero, which may come from a script's arithmetic.

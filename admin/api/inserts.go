@@ -201,7 +201,7 @@ func planDocument(data []byte, isTree bool) (*tree.Plan, error) {
 
 func documentProblem(err error) error {
 	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
-		return problemInvalidJob.at(bodyPath(invalid.Path), invalid.Problem)
+		return problemInvalidJob.at(bodyPath(invalid.Path), plainWords(invalid.Problem))
 	}
 	return err
 }

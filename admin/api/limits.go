@@ -48,12 +48,17 @@ type limitInput[Body any] struct {
 
 type limitRequest struct {
 	param.Action
-	MaxRunning int            `json:"max_running,omitempty" doc:"The maximum number of running jobs."`
+	MaxRunning int            `json:"max_running,omitempty" minimum:"0" maximum:"1000000" doc:"The maximum number of running jobs."`
 	Rate       param.Quantity `json:"rate,omitempty" doc:"The maximum starts per second, or a rate such as 30/min."`
 	Burst      float64        `json:"burst,omitempty" doc:"The maximum starts at once; by default, one second's worth."`
 }
 
-func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out view.Limit, err error) {
+type limitChange struct {
+	view.Limit
+	Replaces *view.Limit `json:"replaces,omitempty" doc:"The settings that the key had before, if any."`
+}
+
+func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out limitChange, err error) {
 	by, err := c.by(in.Body.Reason)
 	if err := cmp.Or(err, invalidAt("path.key", validate.Key(in.Key))); err != nil {
 		return out, err
@@ -65,14 +70,26 @@ func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out v
 	if l.Burst != 0 && l.Rate == 0 {
 		return out, invalidAt("body.burst", errors.New("requires rate"))
 	}
-	if err := l.Check(); err != nil {
-		return out, invalid(err)
+	if err := checkLimit(l); err != nil {
+		return out, err
 	}
-	out = view.NewLimitSettings(in.Key, l.WithDefaults())
+	out.Limit = view.NewLimitSettings(in.Key, l.WithDefaults())
+	switch old, err := c.ops.LimitOf(ctx, in.Key); {
+	case err != nil:
+		return out, err
+	case old != claim.Limit{}:
+		out.Replaces = new(view.NewLimitSettings(in.Key, old))
+	}
 	if out.Running, out.Parked, err = c.ops.LimitUse(ctx, in.Key); err != nil || in.Body.DryRun {
 		return out, err
 	}
 	return out, c.ops.SetLimit(ctx, in.Key, l, by)
+}
+
+// checkLimit checks the rate and then the burst alone, so that an error names its field.
+func checkLimit(l claim.Limit) error {
+	return cmp.Or(invalidAt("body.rate", claim.Limit{MaxRunning: 1, Rate: l.Rate}.Check()),
+		invalidAt("body.burst", claim.Limit{MaxRunning: 1, Burst: l.Burst}.Check()), invalid(l.Check()))
 }
 
 func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (out view.LimitRemoval, err error) {

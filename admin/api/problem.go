@@ -23,6 +23,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -149,6 +151,14 @@ func (t problemType) at(location, message string) *problem {
 	return p
 }
 
+// locate adds the field of the body that an error names, if it does.
+func (p *problem) locate(err error) *problem {
+	if about, ok := errors.AsType[*validate.AboutError](err); ok {
+		p.Errors = []fieldError{{Location: "body." + about.Field, Message: clipDetail(about.Error())}}
+	}
+	return p
+}
+
 func clipDetail(text string) string {
 	return tree.CleanText(strings.TrimPrefix(text, "coppice: "), maxDetailBytes)
 }
@@ -175,7 +185,7 @@ func invalid(err error) error {
 	if err == nil {
 		return nil
 	}
-	return problemInvalid.errorf("%v", err)
+	return problemInvalid.errorf("%v", err).locate(err)
 }
 
 // invalidAt is invalid for one part of the request, such as "query.after" or "body.rate".
@@ -232,7 +242,7 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return problemHidden.errorf("%v; leave that queue out, or export it with the coppice command and --reveal", hidden)
 	}
 	if t := libraryProblem(err); t != "" {
-		return t.errorf("%v", pgdb.ExplainEncoding(err))
+		return t.errorf("%v", pgdb.ExplainEncoding(err)).locate(err)
 	}
 	switch {
 	case isType[*cluster.DownError](err):
@@ -334,10 +344,7 @@ func replaceValidationError(_ huma.Context, _ string, v any) (any, error) {
 	}
 	p := t.errorf("%s", model.Detail)
 	for i, e := range model.Errors[:min(len(model.Errors), maxFieldErrors)] {
-		if e.Message == validation.MsgExpectedMatchExactlyOneSchema {
-			e.Message = "empty, or of the wrong type"
-		}
-		if one := t.at(e.Location, e.Message); i == 0 {
+		if one := t.at(e.Location, plainWords(e.Message)); i == 0 {
 			p = one
 		} else {
 			p.Errors = append(p.Errors, one.Errors...)
@@ -345,6 +352,16 @@ func replaceValidationError(_ huma.Context, _ string, v any) (any, error) {
 	}
 	p.Status = model.Status
 	return p, nil
+}
+
+// plainWords rewords the messages of huma and of package tree that a person can cause in a form.
+func plainWords(message string) string {
+	return strings.NewReplacer(
+		validation.MsgExpectedMatchExactlyOneSchema, "empty, or of the wrong type", validation.MsgExpectedInteger, "must be a whole number",
+		"expected number >= ", "must be at least ", "expected number <= ", "must be at most ",
+		"expected number > ", "must be more than ", "expected number < ", "must be less than ",
+		tree.MaxDuration.String(), human.Duration(tree.MaxDuration),
+	).Replace(message)
 }
 
 // problemResponse describes the errors of an operation.

@@ -59,7 +59,7 @@ func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]
 	}
 	p, err := c.ops.PlanRetention(ctx, in.Name, values)
 	if floor, ok := errors.AsType[*dlqtype.FloorError](err); ok {
-		return out, problemFloor.errorf("the queue must keep dead letters for at least %s", human.Retention(floor.Floor))
+		return out, problemFloor.at("body.dead", "the queue must keep dead letters for at least "+human.Retention(floor.Floor))
 	} else if err != nil {
 		return out, bodyProblem(err)
 	}

@@ -85,7 +85,7 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 		return out, invalidAt("body.overlap", err)
 	}
 	if err := schedules.CheckGiven(s.Params, in.Body.Params); err != nil {
-		return out, invalidAt("body.params", err)
+		return out, problemInvalid.at("body.params", err.Error()).locate(err)
 	}
 	if s.State == schedule.Removed {
 		return out, problemScheduleState.errorf("the schedule was removed from the program that declared it")

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -82,7 +83,11 @@ func listSchedules(ctx context.Context, c *call, in *listSchedulesInput) (schedu
 	rows, next, err := c.scheduler().List(ctx, schedule.ListOptions{
 		After: in.Cursor, Limit: in.Size(), Queues: c.Queues, Search: in.Search, Missing: in.Missing,
 	})
-	return scheduleList{view.List(rows, view.NewSchedule), next}, err
+	if err != nil {
+		return scheduleList{}, err
+	}
+	list, err := ops.DescribeSchedules(ctx, c.db, rows...)
+	return scheduleList{list, next}, err
 }
 
 type getScheduleInput struct {
@@ -96,7 +101,10 @@ func getSchedule(ctx context.Context, c *call, in *getScheduleInput) (view.Sched
 		return view.ScheduleDetail{}, err
 	}
 	runs, err := c.scheduler().Runs(ctx, in.Name, in.Runs)
-	detail := view.NewScheduleDetail(s, runs)
+	var detail view.ScheduleDetail
+	if err == nil {
+		detail, err = ops.DescribeSchedule(ctx, c.db, s, runs)
+	}
 	if err == nil {
 		detail.Needs, detail.NeededBy, err = c.ops.Waits().Declared(ctx, in.Name)
 	}

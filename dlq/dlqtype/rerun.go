@@ -39,4 +39,5 @@ type RerunOutcomes struct {
 	Cancelled int64 `json:"cancelled"` // the root was cancelled
 	Live      int64 `json:"live"`      // in progress, or waiting for its turn
 	Unknown   int64 `json:"unknown"`   // not recorded, as for trees that were inserted before the schema had outcomes
+	Waiting   int64 `json:"waiting"`   // of Live, those that have nothing to do until a need is met
 }

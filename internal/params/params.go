@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // The limits keep the parameters of a run small enough for the environment of a program.
@@ -143,7 +144,7 @@ func resolve(declared []scheduletype.Param, given map[string]string, at time.Tim
 			missing = append(missing, p.Name)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("invalid param %q: %w", p.Name, err)
+			return nil, validate.About("params."+p.Name, fmt.Errorf("invalid param %q: %w", p.Name, err))
 		}
 		values[p.Name] = value
 	}

@@ -45,6 +45,7 @@ type Backfill struct {
 	// These count its runs when the schedule is read.
 	Completed int64 `json:"-"` // those that have completed, or that a later run has made up
 	Live      int64 `json:"-"` // those in progress
+	Waiting   int64 `json:"-"` // of Live, those that have nothing to do until a need is met
 	Failed    int64 `json:"-"` // those that have failed or were cancelled, unless their periods were given up
 
 	// These lists of periods are only part of a plan.

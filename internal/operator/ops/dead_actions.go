@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -175,7 +174,7 @@ func (s *Session) PlanDelete(ctx context.Context, sel DeadSelection, pace float6
 }
 
 func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float64, quick bool) (*Plan[view.Delete], error) {
-	var plan dlqtype.DeletePlan
+	var plan deadletter.DeletePlan
 	var lowerBound bool
 	refused, err := s.refuseNotDead(ctx, sel)
 	if err == nil && quick {
@@ -210,7 +209,7 @@ func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float6
 const QuickMatches = 2_000
 
 // quickDeletePlan plans the delete of a sample. lowerBound reports whether even Matched is a lower bound.
-func (s *Session) quickDeletePlan(ctx context.Context, f deadletter.DeadFilter) (plan dlqtype.DeletePlan, lowerBound bool, err error) {
+func (s *Session) quickDeletePlan(ctx context.Context, f deadletter.DeadFilter) (plan deadletter.DeletePlan, lowerBound bool, err error) {
 	if err := deadletter.Prepare(ctx, s.db(), &f); err != nil {
 		return plan, false, err
 	}
@@ -241,7 +240,7 @@ func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 }
 
 func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*Plan[view.Keep], error) {
-	var expired dlqtype.DeletePlan
+	var expired deadletter.DeletePlan
 	refused, err := s.refuseNotDead(ctx, sel)
 	if err == nil && !keep {
 		expired, err = deadletter.PlanUnkeep(ctx, s.db(), sel.Filter)

@@ -85,6 +85,8 @@ func (p *Plan[R]) asBulkParts(dead bulk.Spec, live *bulk.JobBulkSpec) []bulk.Par
 // InvalidError is a request that is wrong whatever the database holds. That of a single field is an *input.FieldError instead.
 type InvalidError struct{ error }
 
+func (e *InvalidError) Unwrap() error { return e.error }
+
 func invalid(err error) error {
 	if err == nil {
 		return nil

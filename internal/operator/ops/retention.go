@@ -22,7 +22,7 @@ import (
 )
 
 // ErrTooShort is wrapped by the error for a retention such as zero, which could mean keeping all or none.
-var ErrTooShort = errors.New("less than " + deadletter.MinDeadRetention.String())
+var ErrTooShort = errors.New("must be at least " + deadletter.MinDeadRetention.String())
 
 // RetentionFields lists the retention settings of a queue.
 func RetentionFields() []Field { return retentionFields(&storetype.Retention{}) }
@@ -60,7 +60,7 @@ func period(to **time.Duration, forever *time.Duration, words map[string]*time.D
 		case err != nil:
 			return err
 		case d < deadletter.MinDeadRetention:
-			return fmt.Errorf("%v is %w", d, ErrTooShort)
+			return ErrTooShort
 		case d > tree.MaxDuration:
 			return fmt.Errorf("must be at most %s", human.Duration(tree.MaxDuration))
 		default:

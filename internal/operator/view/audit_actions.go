@@ -18,8 +18,9 @@ type AuditAction struct {
 	Key    string         `json:"key"`            // the same on every page that has rows of this bulk operation
 	Row    AuditRow       `json:"row"`            // the one that describes it best
 	Counts map[string]int `json:"counts"`         // of its rows, by their action
+	Actors []string       `json:"actors"`         // of its rows: a person, and coppice for what followed by itself
 	Bulk   dlqtype.BulkID `json:"bulk,omitempty"` // its bulk operation
-	Since  time.Time      `json:"since"`          // its rows are those of the actor from this time
+	Since  time.Time      `json:"since"`          // its rows are those of the actors from this time
 	Until  time.Time      `json:"until"`          // and before this one
 	More   bool           `json:"more,omitempty"` // it may have older rows, which the page did not reach
 }
@@ -51,7 +52,7 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 		case !isOfOperation && last >= 0 && groups[last].isLaterBatchOf(r):
 			byKey[key] = groups[last]
 		default:
-			byKey[key] = &auditGroup{AuditAction: AuditAction{Bulk: op.bulk, Counts: map[string]int{}, Since: r.At}}
+			byKey[key] = &auditGroup{AuditAction: AuditAction{Bulk: op.bulk, Counts: map[string]int{}, Since: r.At}, isControl: op.control != 0}
 			groups = append(groups, byKey[key])
 		}
 		byKey[key].add(r)
@@ -60,7 +61,7 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 		g.Row = NewAudit([]store.AuditRow{g.lead}, 0).Rows[0]
 		g.Key = fmt.Sprint("row ", g.oldest)
 		isCut := g.oldest == rows[len(rows)-1].ID
-		if g.Bulk != 0 {
+		if g.Bulk != 0 && !g.isControl {
 			g.Key = fmt.Sprint("bulk ", g.Bulk)
 			isCut = g.Counts["bulk_start"] == 0
 		}
@@ -73,6 +74,7 @@ func GroupAudit(rows []store.AuditRow, hasOlder bool) []AuditAction {
 type operation struct {
 	bulk     dlqtype.BulkID
 	backfill int64 // the ID of the row of its start
+	control  int64 // that of a pause, resume or cancellation, each of which is an action of its own
 }
 
 // auditDetail is what grouping reads of a row's detail.
@@ -112,7 +114,10 @@ func operationsOf(rows []store.AuditRow) map[transaction]operation {
 		var d auditDetail
 		_ = json.Unmarshal(r.Detail, &d) // many rows have no detail
 		tx := transaction{r.At, r.Actor}
-		if d.Bulk != 0 {
+		switch {
+		case r.Action == "bulk_pause", r.Action == "bulk_resume", r.Action == "bulk_cancel":
+			found[tx] = operation{bulk: d.Bulk, control: r.ID}
+		case d.Bulk != 0 && found[tx].control == 0:
 			found[tx] = operation{bulk: d.Bulk}
 		}
 		switch r.Action {
@@ -137,6 +142,8 @@ type auditGroup struct {
 	AuditAction
 	lead   store.AuditRow
 	oldest int64 // the ID of its last row so far
+
+	isControl bool // it pauses, resumes or cancels its bulk operation
 }
 
 // isLaterBatchOf reports whether the group goes on to do to other jobs what an earlier row did.
@@ -149,6 +156,9 @@ func (g *auditGroup) isLaterBatchOf(r store.AuditRow) bool {
 func (g *auditGroup) add(r store.AuditRow) {
 	g.Counts[r.Action]++
 	g.oldest = r.ID
+	if !slices.Contains(g.Actors, r.Actor) {
+		g.Actors = append(g.Actors, r.Actor)
+	}
 	if r.At.Before(g.Since) {
 		g.Since = r.At
 	}
@@ -163,7 +173,7 @@ func (g *auditGroup) add(r store.AuditRow) {
 // leadRank is higher for the rows that say what a person asked for, and lower for those that record a side effect.
 func leadRank(r store.AuditRow) int {
 	switch {
-	case r.Action == "bulk_start", r.Action == "schedule_backfill":
+	case r.Action == "bulk_start", r.Action == "bulk_cancel", r.Action == "schedule_backfill":
 		return 4
 	case r.Actor == "coppice":
 		return 0

@@ -115,6 +115,11 @@ func describeMember(m member, depth int) (parts []string) {
 		return parts
 	case m.key == "where" && json.Unmarshal(m.value, &conditions) == nil: // all of them, and without JSON's escapes for < and >
 		return List(conditions, func(text string) string { return "where " + human.OneLine(text, summaryValue) })
+	case m.key == "jobs" && json.Unmarshal(m.value, &list) == nil && len(list) > 0: // "jobs 107" would read as a count
+		if len(list) == 1 {
+			return []string{"job " + describeList(list, depth)}
+		}
+		return []string{human.Plural(len(list), "job") + " (" + describeList(list, depth) + ")"}
 	case json.Unmarshal(m.value, &list) == nil && len(list) > 0:
 		return []string{name + " " + describeList(list, depth)}
 	}

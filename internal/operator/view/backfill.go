@@ -31,6 +31,8 @@ type ScheduleBackfill struct {
 	Failed    int64  `json:"failed"`              // those that have failed, were cancelled or could not start, unless they were given up
 	Shortfall string `json:"shortfall,omitempty"` // the selected work that it leaves undone; if set, it has failed
 
+	Progress Progress `json:"progress"`
+
 	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: runs are cancelled, or steps are skipped
 	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
 	Outdates    int64  `json:"outdates,omitempty"`     // likewise: the steps that needed these periods; omitted for limited credentials
@@ -75,7 +77,7 @@ func backfillState(b scheduletype.Backfill) string {
 func NewScheduleBackfill(b scheduletype.Backfill) ScheduleBackfill {
 	return ScheduleBackfill{
 		State: backfillState(b), From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
-		Completed: b.Completed, Live: b.Live, Failed: b.Failed + b.Dropped, Shortfall: b.Shortfall(),
+		Completed: b.Completed, Live: b.Live, Failed: b.Failed + b.Dropped, Shortfall: b.Shortfall(), Progress: backfillProgress(b),
 		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
 		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
 		Skip: schedule.SplitList(b.Skip), Repeat: schedule.SplitList(b.Repeat), Omitted: b.Omitted, Outdates: b.Outdates,

@@ -52,6 +52,8 @@ type Bulk struct {
 
 	Shortfall string `json:"shortfall,omitempty"` // the selected work that it has left undone so far; if set, it has failed
 
+	Progress Progress `json:"progress"`
+
 	Rerun *dlqtype.RerunBulk `json:"rerun,omitempty"` // the selection and options of a bulk rerun
 }
 
@@ -151,6 +153,7 @@ func NewBulk(b bulk.Bulk) Bulk {
 		Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
 		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
 		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes, Rerun: b.Rerun, Shortfall: bulk.Shortfall(&b),
+		Progress: BulkProgress(&b),
 	}
 	if l := b.Live; l != nil {
 		out.Live = &LiveBulk{Scope: l.Scope, Filter: l.Filter}

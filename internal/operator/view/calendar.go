@@ -13,6 +13,8 @@ type Calendar struct {
 	Last      string             `json:"last"`  // likewise, and included
 	Schedules []CalendarSchedule `json:"schedules"`
 	More      bool               `json:"more,omitempty"` // further schedules are left out
+
+	Problems []CalendarProblem `json:"problems,omitempty"` // on request: up to 50, the most urgent first
 }
 
 // CalendarSchedule is a row of a [Calendar].
@@ -30,8 +32,8 @@ type CalendarSpan struct {
 	Day  string `json:"day"`
 	From int    `json:"from"` // in minutes since that day's midnight
 	To   int    `json:"to"`   // likewise, up to 1440
-	// Mark is the first that applies of given_up, failed, late, waiting, running, missing, outdated, incomplete, waived and completed,
-	// or else other. A period is late if its tick's run has not ended by the next tick, and an hour has passed.
+	// Mark is the first that applies of given_up, failed, late, waiting, running, missing, outdated, incomplete and waived, or else the state
+	// of the period: completed, cancelled, skipped or unknown. A period is late if its tick's run has not ended by the next tick, and an hour has passed.
 	Mark    string `json:"mark"`
 	First   string `json:"first"` // a period
 	Last    string `json:"last"`
@@ -100,7 +102,7 @@ func markOf(p schedule.PlacedPeriod) string {
 	case p.Missing:
 		return "missing"
 	case state != "completed":
-		return "other"
+		return state
 	case p.Outdated > 0:
 		return "outdated"
 	case p.Partial:

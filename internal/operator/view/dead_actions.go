@@ -204,6 +204,8 @@ type Delete struct {
 	Requiring int64 `json:"requiring"` // jobs that require the matches, directly or not, and would be cancelled
 	Cancelled int   `json:"cancelled"` // parents that were cancelled
 
+	Affected deadletter.Affected `json:"affected,omitzero"` // as planned
+
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
 	Undos       int64                `json:"undos,omitempty"`        // undo jobs that can no longer complete without the matches
 
@@ -218,11 +220,11 @@ type Delete struct {
 
 // NewDelete returns the plan of a delete, given the refusals that are known in advance. SetResult or SetBulk adds the
 // result.
-func NewDelete(plan dlqtype.DeletePlan, refused []deadletter.Refusal, dryRun bool) Delete {
+func NewDelete(plan deadletter.DeletePlan, refused []deadletter.Refusal, dryRun bool) Delete {
 	return Delete{
 		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
 		Requiring: plan.Cancelled, Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
-		FailureJobs: plan.FailureJobs, Undos: plan.Undos,
+		FailureJobs: plan.FailureJobs, Undos: plan.Undos, Affected: plan.Affected,
 	}
 }
 
@@ -249,7 +251,7 @@ type Keep struct {
 }
 
 // NewKeep returns the plan of a keep or unkeep.
-func NewKeep(expired dlqtype.DeletePlan, refused []deadletter.Refusal, dryRun bool) Keep {
+func NewKeep(expired deadletter.DeletePlan, refused []deadletter.Refusal, dryRun bool) Keep {
 	return Keep{DryRun: dryRun, Expiry: NewExpiry(expired), RefusalSummary: summarizeRefusals(refused)}
 }
 
@@ -261,11 +263,12 @@ type Expiry struct {
 	AtLeast   bool  `json:"at_least,omitempty"` // the counts of finalizers are lower bounds
 
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that the purge starts
+	Affected    deadletter.Affected  `json:"affected,omitzero"`      // by the purge
 }
 
 // NewExpiry returns the view of a planned purge.
-func NewExpiry(p dlqtype.DeletePlan) Expiry {
-	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast, p.FailureJobs}
+func NewExpiry(p deadletter.DeletePlan) Expiry {
+	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast, p.FailureJobs, p.Affected}
 }
 
 // RefusalSummary describes the dead letters that an action was not applied to.

@@ -28,6 +28,9 @@ type Decision struct {
 
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
 
+	Affected deadletter.Affected `json:"affected,omitzero"` // in a plan
+	Final    bool                `json:"final,omitempty"`   // likewise: a tree acts on it at once, after which no undismiss is possible there
+
 	RefusalSummary
 
 	Blocks *tree.Blocks `json:"blocks,omitempty"` // steps that wait for them through needs
@@ -38,7 +41,7 @@ func NewDecision(d decision.Result, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
-		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided,
+		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided, Affected: d.Affected, Final: d.Affected.IsFinal(),
 		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{gate.Merge(d.Outlook.Findings), d.Outlook.Releases},
 	}
 }

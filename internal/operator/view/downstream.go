@@ -19,6 +19,8 @@ type Downstream struct {
 	Notes     []BackfillNote      `json:"notes,omitempty" doc:"About the periods that a backfill selects."`
 	Warnings  []string            `json:"warnings" doc:"For people. Their wording may change."`
 
+	StaysOutdated []tree.StepRef `json:"stays_outdated,omitempty" doc:"Once-only steps that are not repeated, and so are outdated until they are accepted."`
+
 	PlanDigest string `json:"plan_digest" doc:"Identifies the runs and their steps. Send it with the request that confirms a dry run."`
 
 	Shortfall string `json:"shortfall,omitempty" doc:"The selected work that it leaves undone. If set, it has failed."`
@@ -61,6 +63,7 @@ func NewDownstream(name string, p *bulk.DownstreamPlan) Downstream {
 		Steps: p.Steps(), Runs: List(p.Runs, newDownstreamRun), Warnings: orEmpty(p.Warnings), Notes: NewBackfillPlan(name, p.Backfill).Notes,
 		LeftOut:    List(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
 		PlanDigest: p.Digest(), RerunFindings: RerunFindings(p.Findings), Shortfall: p.Part.Rerun.Shortfall(), LeavesOut: p.LeavesOut,
+		StaysOutdated: p.StaysOutdated,
 	}
 	for i, r := range p.Runs {
 		if i == 0 || r.Schedule != p.Runs[i-1].Schedule {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -34,6 +35,7 @@ func (g *RunGrid) AddNeeds(marks map[tree.ID]needs.Marks, notes map[tree.ID]need
 	}
 	for i, r := range g.Runs {
 		g.Runs[i].Waiting = r.State == string(schedule.RunRunning) && marks[r.Job].Waiting
+		g.Runs[i].Outcome = outcomeOf(scheduletype.RunState(r.State), g.Runs[i].Waiting)
 		g.Runs[i].Outdated = marks[r.Job].Outdated
 		g.Runs[i].PossiblyOutdated = notes[r.Job].PossiblyOutdated
 		g.Runs[i].Waived = notes[r.Job].Waived

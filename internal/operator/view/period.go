@@ -46,19 +46,24 @@ type ScheduleGiveUp struct {
 	Blocks *tree.Blocks `json:"blocks,omitempty"` // steps that wait for them through needs
 }
 
+// outcomeOf names the state of a run for people, who need not tell a dead root from a dead step.
+func outcomeOf(state scheduletype.RunState, waitsForNeeds bool) string {
+	switch {
+	case waitsForNeeds, state == schedule.RunQueued:
+		return "waiting"
+	case state == schedule.RunStalled, state == schedule.RunDead:
+		return "failed"
+	case state == schedule.RunEnded:
+		return "unknown"
+	}
+	return string(state)
+}
+
 // NewSchedulePeriod returns the view of a period.
 func NewSchedulePeriod(p scheduletype.Period) SchedulePeriod {
 	out := SchedulePeriod{
-		Period: p.Value, Position: p.Position, Tick: p.Tick, State: string(p.State), Reason: string(p.Reason), Job: p.JobID,
+		Period: p.Value, Position: p.Position, Tick: p.Tick, State: outcomeOf(p.State, p.Waiting), Reason: string(p.Reason), Job: p.JobID,
 		Missing: p.Missing, Partial: p.Partial, Explanation: explainRun(scheduletype.Run{State: p.State, Reason: p.Reason}),
-	}
-	switch p.State {
-	case schedule.RunQueued:
-		out.State = "waiting"
-	case schedule.RunStalled, schedule.RunDead:
-		out.State = "failed"
-	case schedule.RunEnded:
-		out.State = "unknown"
 	}
 	if out.Outdated = p.Outdated; p.Outdated > 0 && out.Explanation == "" {
 		out.Explanation = human.Inflect(p.Outdated, "step is", "steps are") + " outdated"
@@ -72,7 +77,6 @@ func NewSchedulePeriod(p scheduletype.Period) SchedulePeriod {
 		out.Explanation = human.Inflect(p.Waived, "step has", "steps have") + " a waived need"
 	}
 	if p.Waiting {
-		out.State = "waiting"
 		out.Explanation = "waiting for steps of other runs"
 	}
 	if p.GivenUpAt.IsZero() {

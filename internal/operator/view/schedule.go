@@ -65,6 +65,8 @@ type Schedule struct {
 	DefaultDates   map[string]string `json:"default_dates,omitempty"` // the date and time params of a run that is triggered now
 
 	OutdatedSteps int64 `json:"outdated_steps,omitempty"` // in all periods: steps whose needs have run again since
+
+	Blocked *StatusProblem `json:"blocked,omitempty"` // why it starts nothing although it is active; not in the result of a change
 }
 
 // ScheduleParam declares a param. One that has no default, date or time is required.
@@ -92,6 +94,8 @@ type ScheduleRun struct {
 	Explanation string     `json:"explanation,omitempty"` // of the state, for people
 
 	Waiting bool `json:"waiting,omitempty"` // its state is running, but it has nothing to do until a need is met
+
+	Outcome string `json:"outcome"` // its state as that of a period is named, such as failed for stalled or dead
 }
 
 // ScheduleDetail is a schedule with its recent runs.
@@ -163,16 +167,12 @@ func NewSchedule(s scheduletype.Schedule) Schedule {
 	return out
 }
 
-// NewScheduleDetail returns the view of a schedule with its runs.
-func NewScheduleDetail(s scheduletype.Schedule, runs []scheduletype.Run) ScheduleDetail {
-	return ScheduleDetail{Schedule: NewSchedule(s), Runs: List(runs, NewScheduleRun)}
-}
-
 // NewScheduleRun returns the view of a run.
 func NewScheduleRun(r scheduletype.Run) ScheduleRun {
 	out := ScheduleRun{
 		ID: r.ID, ScheduledAt: r.ScheduledAt, Through: r.Through, Ticks: r.Ticks, Cause: string(r.Cause), State: string(r.State),
 		Reason: string(r.Reason), Job: r.JobID, StartedAt: orNil(r.StartedAt), Explanation: explainRun(r), Waiting: r.Waiting,
+		Outcome: outcomeOf(r.State, r.Waiting),
 	}
 	if r.State == schedule.RunSkipped {
 		out.Job, out.BlockedBy = 0, r.JobID

@@ -75,6 +75,7 @@ func (d *Delete) Add(o Delete) {
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Matched, d.Children, d.Stalled, d.Kept = d.Matched+o.Matched, d.Children+o.Children, d.Stalled+o.Stalled, d.Kept+o.Kept
 	d.Undos += o.Undos
+	d.Affected = d.Affected.Plus(o.Affected)
 	d.Orphans, d.Deleted, d.Resumed, d.Requiring = d.Orphans+o.Orphans, d.Deleted+o.Deleted, d.Resumed+o.Resumed, d.Requiring+o.Requiring
 	d.Cancelled, d.AtLeast, d.Partial = d.Cancelled+o.Cancelled, d.AtLeast || o.AtLeast, d.Partial || o.Partial
 	d.addRefusals(o.RefusalSummary)
@@ -90,7 +91,7 @@ func (k *Keep) Add(o Keep) {
 // Add adds what expires on another node.
 func (e *Expiry) Add(o Expiry) {
 	e.FailureJobs = onfailure.Sum(e.FailureJobs, o.FailureJobs)
-	*e = Expiry{e.Expired + o.Expired, e.Stalled + o.Stalled, e.Requiring + o.Requiring, e.AtLeast || o.AtLeast, e.FailureJobs}
+	*e = Expiry{e.Expired + o.Expired, e.Stalled + o.Stalled, e.Requiring + o.Requiring, e.AtLeast || o.AtLeast, e.FailureJobs, e.Affected.Plus(o.Affected)}
 }
 
 // Add adds the decision of another node.
@@ -99,6 +100,8 @@ func (d *Decision) Add(o Decision) {
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Outlook = d.plus(o.Outlook)
 	d.Expired += o.Expired
+	d.Final = d.Final || o.Final
+	d.Affected = d.Affected.Plus(o.Affected)
 	d.Undecided += o.Undecided
 	d.LeftUndecided += o.LeftUndecided
 	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers

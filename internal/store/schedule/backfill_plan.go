@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/needs"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -112,7 +113,7 @@ func (s *locked) checkBackfill(b *backfillState, limit int64) error {
 	case (b.From.IsZero() || b.To.IsZero()) && !b.Plan.ByPeriod:
 		return invalidf("the range needs a start and an end")
 	case b.To.Before(b.From) && !b.To.IsZero():
-		return invalidf("the range ends at %s, before its start at %s", s.inZone(b.To), s.inZone(b.From))
+		return validate.About("to", invalidf("the range ends at %s, before its start at %s", s.inZone(b.To), s.inZone(b.From)))
 	case b.From.After(s.now):
 		return invalidf("the range starts in the future, at %s", s.inZone(b.From))
 	case b.Missing:
@@ -203,8 +204,8 @@ func checkAllFound(list periodList, found map[period.Key]period.Period) error {
 		used[i] = true
 	}
 	if i := slices.Index(used, false); i >= 0 {
-		return invalidf("it has had no tick for the period %q; a range selects the periods within it, and a trigger with params runs any other",
-			list.ranges[i].text)
+		return validate.About("periods", invalidf("it has had no tick for the period %q; a range selects the periods within it, and a trigger with params runs any other",
+			list.ranges[i].text))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -147,7 +148,7 @@ func (r *backfillRules) checkSkip(ctx context.Context, steps []string) error {
 		return err
 	}
 	if err := skipstep.Check(root, steps); err != nil {
-		return invalidf("%w", err)
+		return validate.About("skip", invalidf("%w", err))
 	}
 	return nil
 }

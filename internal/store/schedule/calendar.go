@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -185,12 +186,10 @@ func (s *locked) place(r period.Record, calendar *period.Calendar) PlacedPeriod 
 	p := PlacedPeriod{Period: newPeriod(r, s.zone()), Start: onAxis(r.Start)}
 	p.End = endOfDay(p.Start)
 	var next time.Time
+	following := r.Start.Add(time.Hour)
 	if calendar != nil {
 		next = s.timing.cron.Next(r.Tick)
-	}
-	following := r.Start.Add(time.Hour)
-	if !next.IsZero() && calendar.At(next).Start.After(r.Start) {
-		following = calendar.At(next).Start
+		following = cmp.Or(s.followingPeriod(r, calendar), following)
 	}
 	switch {
 	case onAxis(following).Sub(p.Start) >= longPeriod:
@@ -203,6 +202,25 @@ func (s *locked) place(r period.Record, calendar *period.Calendar) PlacedPeriod 
 		p.Late = p.Unfinished >= minLateness && !next.IsZero() && !next.After(s.now)
 	}
 	return p
+}
+
+// followingPeriod returns the start of the period after r, or zero if r is not that of a tick. A trigger can name any day, and its record
+// may have the time of the trigger as its tick. Neither makes it last until the schedule's next run.
+func (s *locked) followingPeriod(r period.Record, calendar *period.Calendar) time.Time {
+	tick := r.Tick
+	if r.Cause != "" && r.Cause != string(CauseTick) {
+		isOwnTick := calendar.At(tick).Start.Equal(r.Start) && s.timing.cron.Next(tick.Add(-time.Nanosecond)).Equal(tick)
+		if !isOwnTick {
+			tick, isOwnTick = calendar.TickOf(r.Key)
+		}
+		if !isOwnTick {
+			return time.Time{}
+		}
+	}
+	if next := s.timing.cron.Next(tick); !next.IsZero() && calendar.At(next).Start.After(r.Start) {
+		return calendar.At(next).Start
+	}
+	return time.Time{}
 }
 
 // markCalendar says which periods wait for needs, are outdated or have waivers.

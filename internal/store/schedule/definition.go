@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -116,15 +117,15 @@ func Prepare(def scheduletype.Definition, cipher payload.Cipher, declared bool) 
 func checkSettings(def scheduletype.Definition) error {
 	switch {
 	case !validName().MatchString(def.Name):
-		return invalidf(`invalid name: expected 1 to 128 letters, digits and characters of "._:@-", beginning with a letter or digit`)
+		return validate.About("name", invalidf(`invalid name: expected 1 to 128 letters, digits and characters of "._:@-", beginning with a letter or digit`))
 	case def.Job == nil && len(def.Document) == 0:
 		return invalidf("a job is required")
 	case def.Jitter < 0 || def.Jitter > tree.MaxDuration:
-		return invalidf("invalid jitter %v: expected a duration from 0 to 10 years", def.Jitter)
+		return validate.About("jitter", invalidf("invalid jitter %v: expected a duration from 0 to 10 years", def.Jitter))
 	case def.Window < 0 || def.Window > tree.MaxDuration:
-		return invalidf("invalid window %v: expected a duration from 0 to 10 years", def.Window)
+		return validate.About("window", invalidf("invalid window %v: expected a duration from 0 to 10 years", def.Window))
 	case !def.End.IsZero() && def.End.Before(def.Start):
-		return invalidf("the end, %s, is before the start, %s", def.End.Format(time.RFC3339), def.Start.Format(time.RFC3339))
+		return validate.About("end", invalidf("the end, %s, is before the start, %s", def.End.Format(time.RFC3339), def.Start.Format(time.RFC3339)))
 	case !slices.Contains([]scheduletype.MissedPolicy{MissedSkip, MissedLatest, MissedAll}, def.Missed):
 		return invalidf("invalid policy for missed ticks %q: expected skip, latest or all", clip.String(string(def.Missed), 60))
 	}
@@ -142,7 +143,7 @@ func checkPace(pace float64) error {
 	if pace >= minPace && pace <= maxPace {
 		return nil
 	}
-	return invalidf("invalid pace %v: expected %v to %v ticks per second", pace, minPace, maxPace)
+	return validate.About("pace", invalidf("invalid pace %v: expected %v to %v ticks per second", pace, minPace, maxPace))
 }
 
 func checkTime(what string, at time.Time) error {

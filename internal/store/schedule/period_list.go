@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // A list of periods is text with single values and ranges: "2026-03-02,2026-03-05..2026-03-07".
@@ -48,10 +49,10 @@ func (t timeline) parseList(text string) (periodList, error) {
 		first, errFirst := t.parseStart(strings.TrimSpace(from), false)
 		last, errLast := t.parseStart(strings.TrimSpace(to), true)
 		if err := cmp.Or(errFirst, errLast); err != nil {
-			return list, invalidf("invalid period %q: %w; write a range as FIRST..LAST", clip.String(item, 80), err)
+			return list, validate.About("periods", invalidf("invalid period %q: %w; write a range as FIRST..LAST", clip.String(item, 80), err))
 		}
 		if last.Before(first) {
-			return list, invalidf("the range of periods %q ends before its start", clip.String(item, 80))
+			return list, validate.About("periods", invalidf("the range of periods %q ends before its start", clip.String(item, 80)))
 		}
 		if first.Equal(last) {
 			list.single[first] = true

@@ -163,7 +163,7 @@ func TestADeleteTellsFinalizersThatRunFromThoseThatAreCancelled(t *testing.T) {
 	deadLetterJob(t, k, ids[3])
 	plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k.Store), deadletter.DeadFilter{All: true})
 	require.NoError(t, err)
-	assert.Equal(t, dlqtype.DeletePlan{Matched: 2, Finalizers: 1, Cancelled: 1}, plan)
+	assert.Equal(t, dlqtype.DeletePlan{Matched: 2, Finalizers: 1, Cancelled: 1}, plan.DeletePlan)
 	got := k.MustDeleteDead(ids[1], ids[3])
 	assert.Equal(t, []int{1, 1}, []int{got.Resumed, got.Cancelled})
 }

@@ -36,7 +36,7 @@ func (f *needFindings) problems() (problems []Problem) {
 		problems = append(problems, Problem{
 			Type: problemType, NeedsAttention: w.Failed, Text: w.Fact + w.Options, Command: w.Command(), Cause: w.Because,
 			Queue: w.Queue, Schedule: w.Schedule, Job: w.Job, Tree: w.Tree, Count: Count{N: int64(w.Steps.Steps), AtLeast: w.Steps.AtLeast},
-			details: Details{Summary: w.Fact, Periods: w.Periods, Remedies: w.Remedies(), trees: w.Trees},
+			details: Details{Summary: w.Fact, Periods: w.Periods, Remedies: w.Remedies(), Origin: w.Origin, Steps: w.Affected, trees: w.Trees},
 		})
 	}
 	for _, w := range f.blockers {

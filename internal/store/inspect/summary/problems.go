@@ -118,11 +118,12 @@ type findings struct {
 
 // steps returns the statements that fill f. Nil queues means all.
 func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
+	const inQueues = `$1::text[] IS NULL OR queues <@ $1::text[]`
 	args := []any{queues, int32(limit)}
 	return slices.Concat([]pgdb.Step{
 		{SQL: db.SQL(jobGroupsSQL()), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
-		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
+		{SQL: db.SQL(lateSchedulesSQL(inQueues)), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},
 		{SQL: db.SQL(unfinishedRunsSQL), Args: args, Rows: pgdb.ScanRows(&f.runs, pgx.RowToStructByPos[unfinishedRun])},
 		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},

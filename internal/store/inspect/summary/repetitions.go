@@ -31,6 +31,9 @@ type Details struct {
 	Repeats  bool          // another problem says the same, and more
 	Also     []string      // the texts of the problems that it stands for, if they add to its own
 
+	Origin string         // of a problem with needs: the schedule of its periods
+	Steps  []tree.StepRef // likewise: those that it blocks or has outdated
+
 	trees  []tree.ID // the failed runs that its remedy retries
 	failed []tree.ID // the runs of its missing periods that a retry can finish
 }

@@ -40,9 +40,10 @@ type lateSchedule struct {
 	Now         time.Time // less its jitter
 }
 
-// lateSchedulesSQL reads the first entries of schedules_pkey, the newest runs of each (schedule_runs_pkey), and the tree that is
+// lateSchedulesSQL reads the first selected entries of schedules_pkey, the newest runs of each (schedule_runs_pkey), and the tree that is
 // in the way (jobs_pkey, jobs_stalled, failures_pkey). It scans workers for a schedule that is waiting.
-var lateSchedulesSQL = `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
+func lateSchedulesSQL(selected string) string {
+	return `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
 	` + age("CASE WHEN s.overdue THEN s.due_at WHEN r.behind THEN r.scheduled_at END") + `,
 	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false),
 	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond'
@@ -52,7 +53,7 @@ FROM (
 		CASE WHEN watching AND owner IS NOT NULL THEN (SELECT bool_and(w.stopping) FROM {s}.workers w
 			WHERE w.expires_at > now() AND schedules.kind = ANY (w.kinds || w.finalizes)) END AS draining,
 		CASE WHEN watching AND on_missed = 'all' THEN greatest(cursor_at, start_at) END AS cursor_at
-	FROM {s}.schedules WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
+	FROM {s}.schedules WHERE removed_at IS NULL AND (` + selected + `) ORDER BY name LIMIT $2::integer) s
 LEFT JOIN LATERAL (
 	SELECT min(scheduled_at) AS scheduled_at, count(*) AS ticks, true AS behind FROM {s}.schedule_runs
 	WHERE (s.on_overlap = 'wait' OR s.draining) AND schedule = s.name AND state = 'queued' HAVING count(*) > 0
@@ -69,6 +70,7 @@ LEFT JOIN LATERAL (
 	ORDER BY started.id DESC LIMIT 1) j ON true
 WHERE s.overdue OR s.paused_at IS NULL AND (j.id IS NOT NULL OR (s.draining AND r.behind))
 	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue', 'wait'))`
+}
 
 func scheduleProblems(schedules []lateSchedule) (problems []Problem) {
 	for _, l := range schedules {

@@ -27,6 +27,9 @@ type Finding struct {
 	Periods []string  // all those of the cause
 	Trees   []tree.ID // its runs, if a retry finishes them
 
+	Origin   string         // the schedule of those periods
+	Affected []tree.StepRef // what Steps counts
+
 	Fact        string      // what has happened, and what follows from it
 	Options     string      // continues that sentence with the choices, and may quote commands
 	Alternative tree.Remedy // the other action among those, if there is one
@@ -64,8 +67,10 @@ func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting Waiting,
 		}
 	}
 	for _, group := range groups {
-		if blocks := g.blocks(group...); blocks != nil {
-			found = append(found, r.newFinding(ctx, group, *blocks))
+		if steps := g.waitingFor(group...); steps != nil {
+			f := r.newFinding(ctx, group, count(steps, g.partial))
+			f.Origin, f.Affected = f.Schedule, steps
+			found = append(found, f)
 		}
 	}
 	return found, waiting, nil

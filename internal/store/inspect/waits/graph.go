@@ -185,8 +185,16 @@ func findCause(n *node) {
 	n.first = first
 }
 
-// blocks counts the steps that wait for any of the nodes, directly or not. It returns nil if no need is among those waits.
+// blocks counts the steps that [graph.waitingFor] finds, or returns nil.
 func (g *graph) blocks(from ...*node) *tree.Blocks {
+	if steps := g.waitingFor(from...); steps != nil {
+		return new(count(steps, g.partial))
+	}
+	return nil
+}
+
+// waitingFor returns the steps that wait for any of the nodes, directly or not. It returns nil if no need is among those waits.
+func (g *graph) waitingFor(from ...*node) []tree.StepRef {
 	seen := map[*node]bool{}
 	var steps []tree.StepRef
 	var needed bool
@@ -203,10 +211,10 @@ func (g *graph) blocks(from ...*node) *tree.Blocks {
 			}
 		}
 	}
-	if !needed || steps == nil {
+	if !needed {
 		return nil
 	}
-	return new(count(steps, g.partial))
+	return steps
 }
 
 // count sums up distinct steps.

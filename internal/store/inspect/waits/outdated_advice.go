@@ -62,6 +62,7 @@ func (r Reader) Outdated(ctx context.Context) (found []Finding, err error) {
 		}
 		f.Advice = p.Advice
 		f.Periods = p.Periods()
+		f.Origin, f.Affected = cmp.Or(p.Upstream, f.Schedule), p.Steps
 		found = append(found, f)
 	}
 	return found, nil

@@ -113,7 +113,7 @@ type Assessed struct {
 }
 
 // Assess compares intents with the work that stands. They are judged as one action: an outdated step that one of them repeats is no
-// finding for another. The number of statements does not depend on theirs, and none takes a lock. A tree that is no run of a schedule
+// finding for another. The number of statements does not depend on theirs, since a trigger comes alone, and none takes a lock. A tree that is no run of a schedule
 // has no findings, and a caller that knows this saves a statement by leaving it out.
 func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (Assessed, error) {
 	a := Accepted(intents...)
@@ -125,6 +125,11 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 		a.findings[c.index] = c.findings()
 		a.overruled[c.index] = c.overruled
 		a.unchanged[c.index] = c.unchanged()
+		outdates, err := c.outdatedByTrigger(ctx, db, tx)
+		if err != nil {
+			return Assessed{}, fmt.Errorf("read what was built on the period: %w", err)
+		}
+		a.findings[c.index] = append(a.findings[c.index], outdates...)
 	}
 	return a, nil
 }

@@ -93,24 +93,6 @@ func resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, asked Reque
 	return outlook, nil
 }
 
-// findingOutdates is the code of the note that steps have gone on without a result which an operator now supplies.
-const findingOutdates tree.FindingCode = "outdates"
-
-func (r *reader) addOutdated(ctx context.Context, o *Outlook, completed []stepKey) error {
-	byTree := map[tree.ID][]string{}
-	for _, s := range completed {
-		byTree[s.tree] = append(byTree[s.tree], s.name, "")
-	}
-	steps, err := standing.NewlyOutdated(ctx, r.db, r.tx, byTree)
-	if len(steps) > 0 {
-		o.Add(tree.Finding{
-			Code: findingOutdates, Steps: steps[:min(len(steps), MaxReleases)], Count: len(steps),
-			Text: "this outdates the steps that have completed without that result: " + list(pgdb.Column(steps, tree.StepRef.String)),
-		})
-	}
-	return err
-}
-
 // stepsOfJobsSQL names the steps in which the jobs $2 of the trees $1 lie. It uses the primary keys, without locks.
 var stepsOfJobsSQL = sync.OnceValue(func() string {
 	return `SELECT DISTINCT u.root, ` + standing.StepOfJob("u.root", "u.job") + ` FROM unnest($1::bigint[], $2::bigint[]) AS u(root, job)

@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -144,7 +146,7 @@ func checkSelection(ids []tree.ID, noFilter bool, errAll error) error {
 func checkPace(pace float64) error {
 	const minPace = 1.0 / 86_400
 	if pace != 0 && !(pace >= minPace && pace <= MaxPace) { // written so that NaN fails
-		return fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", pace, MaxPace)
+		return validate.About("rate", fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", pace, MaxPace))
 	}
 	return nil
 }
@@ -160,7 +162,7 @@ func (c Canary) check() error {
 	case !(c.Share > 0 && c.Share <= 1):
 		return fmt.Errorf("coppice: the canary's success share %v is outside 0 to 1 (80%% is 0.8)", c.Share)
 	case c.Within < MinCanaryWithin || c.Within > MaxCanaryWithin:
-		return fmt.Errorf("coppice: the canary's timeout %v is outside %v to %v", c.Within, MinCanaryWithin, MaxCanaryWithin)
+		return validate.About("canary.within", fmt.Errorf("coppice: the canary's timeout %v is outside %v to %v", c.Within, MinCanaryWithin, human.Duration(MaxCanaryWithin)))
 	}
 	return nil
 }

@@ -195,7 +195,8 @@ func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by storetype.By, acti
 		return rows.setState(ctx, to, by)
 	}
 	text := `WITH changed AS (
-			UPDATE {s}.bulks SET why = NULL, ` + set + ` WHERE id = $1::bigint AND ` + where + ` RETURNING id, done, filter ->> 'queue' AS queue
+			UPDATE {s}.bulks SET why = NULL, ` + set + ` WHERE id = $1::bigint AND ` + where + `
+			RETURNING id, least(matched, done + coalesce((sums ->> 'along')::bigint, 0)) AS done, filter ->> 'queue' AS queue
 		), audited AS (
 			INSERT INTO {s}.audit (action, queue, actor, reason, detail)
 			SELECT $2::text, queue, $3::text, $4::text,

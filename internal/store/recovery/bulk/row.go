@@ -289,7 +289,7 @@ const saveBulkSQL = `WITH saved AS (
 	), audited AS (
 		INSERT INTO {s}.audit (action, queue, actor, reason, detail)
 		SELECT $22::text, queue, 'coppice', $3::text,
-			json_build_object('bulk', $1::bigint, 'done', $12::bigint, 'jobs', $15::bigint, 'refused', $17::bigint, 'failed', $18::bigint)
+			json_build_object('bulk', $1::bigint, 'done', $25::bigint, 'jobs', $15::bigint, 'refused', $17::bigint, 'failed', $18::bigint)
 		FROM saved WHERE $22::text IS NOT NULL
 	)
 	SELECT finished_at FROM saved`
@@ -329,7 +329,7 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 	var finished *time.Time
 	err = tx.QueryRow(ctx, db.SQL(text), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
 		b.canaryAt, append([]int64{}, b.canary...), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,
-		refusedBy, refusals, failures, pgdb.OrNull(action), string(sums), b.idle).Scan(&finished)
+		refusedBy, refusals, failures, pgdb.OrNull(action), string(sums), b.idle, b.Matched-b.Left()).Scan(&finished)
 	if finished != nil {
 		b.FinishedAt, b.Took = *finished, max(finished.Sub(b.StartedAt), 0)
 	}

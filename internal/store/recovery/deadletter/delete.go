@@ -65,10 +65,16 @@ var finalizersAboveSQL = sync.OnceValue(func() string {
 	return `f AS MATERIALIZED (` + jobsql.AffectedWithout(`SELECT * FROM d WHERE d.pending = 0`) + `)`
 })
 
+// DeletePlan is the public plan, with the jobs that its counts stand for.
+type DeletePlan struct {
+	dlqtype.DeletePlan
+	Affected Affected
+}
+
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
 // takes no locks. Errors: [jobsql.ErrBadFilter].
-func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan dlqtype.DeletePlan, err error) {
+func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan, err error) {
 	if plan.Matched, err = CountDead(ctx, db, f); err != nil || plan.Matched == 0 {
 		return plan, err
 	}
@@ -81,11 +87,11 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan dlqtype.De
 				jobsql.IsProducer+" AS producer, "+jobsql.IsOptional+" AS optional")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
-			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr,
+			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr, removalExpr(),
 			"array_agg(d.id) FILTER (WHERE d.pending = 0 AND d.parent_id IS NOT NULL AND "+onfailure.DefinedFor("d.root_id")+")").
 			From("d").PlaceholderFormat(sq.Dollar).
 			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL()))
-	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans, &plan.Undos, &mayFail))
+	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans, &plan.Undos, &plan.Affected, &mayFail))
 	if err == nil {
 		plan.FailureJobs, err = onfailure.AfterRemoval(ctx, db, db.Autocommit(), mayFail)
 	}

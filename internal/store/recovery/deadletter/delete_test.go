@@ -138,7 +138,7 @@ func TestDeletePlanOfManyEntriesInspectsOnlySome(t *testing.T) {
 	plan := func(f deadletter.DeadFilter) dlqtype.DeletePlan {
 		plan, err := deadletter.PlanDelete(t.Context(), pgdb.Of(k), f)
 		require.NoError(t, err)
-		return plan
+		return plan.DeletePlan
 	}
 	every := deadletter.DeadFilter{All: true}
 	require.Equal(t, dlqtype.DeletePlan{Matched: 1, Finalizers: 1}, plan(every))

@@ -68,7 +68,7 @@ func (e *Edit) patchOps() (ops []jsonedit.Op, err error) {
 			err = check(f.Value)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("coppice: field %q: %w", clip.String(f.Path, 80), err)
+			return nil, validate.About("fields", fmt.Errorf("coppice: field %q: %w", clip.String(f.Path, 80), err))
 		}
 		ops = append(ops, jsonedit.Op{Path: path, Value: f.Value, KeepString: f.KeepString})
 	}

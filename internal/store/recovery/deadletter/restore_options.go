@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -58,7 +59,7 @@ func (o *RestoreOptions) skips() bool { return o.SkipSuperseded || o.SupersededB
 func CheckOptions(o RestoreOptions) error {
 	if o.SupersededBy != "" {
 		if _, err := where.ParseField(o.SupersededBy); err != nil {
-			return err
+			return validate.About("superseded_by", err)
 		}
 	}
 	return cmp.Or(o.Allow.Check(), checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))

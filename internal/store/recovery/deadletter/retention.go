@@ -133,7 +133,7 @@ const lockForKeepSQL = `SELECT count(*) FROM (
 
 // PlanUnkeep is [PlanDelete] for the matches that are kept past their queue's retention, and so would be purged
 // once no longer kept. It also uses queues_pkey.
-func PlanUnkeep(ctx context.Context, db *pgdb.DB, f DeadFilter) (dlqtype.DeletePlan, error) {
+func PlanUnkeep(ctx context.Context, db *pgdb.DB, f DeadFilter) (DeletePlan, error) {
 	f.overdue = true
 	return PlanDelete(ctx, db, f)
 }

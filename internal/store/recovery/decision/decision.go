@@ -41,10 +41,12 @@ type Result struct {
 	Expired     int
 	FailureJobs *tree.FailurePreview
 	Outlook     gate.Outlook
+	Affected    deadletter.Affected // only in a dry run
 }
 
 func (r *Result) add(more Result) {
 	r.Outlook = r.Outlook.Plus(more.Outlook)
+	r.Affected = r.Affected.Plus(more.Affected)
 	r.Changed += more.Changed
 	r.Finalizers += more.Finalizers
 	r.Cancelled += more.Cancelled
@@ -63,6 +65,8 @@ type operation struct {
 	table  string             // that holds the entries
 	decide func(context.Context, *batch) error
 	apply  func(context.Context, *batch) error
+
+	predict func(context.Context, *pgdb.DB, pgdb.Tx, []int64) (deadletter.Affected, error) // nil: it lets no job go on
 }
 
 // Tables with entries.
@@ -165,6 +169,9 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by stor
 		}
 		if err == nil {
 			err = o.decide(ctx, b)
+		}
+		if err == nil && r.DryRun && o.predict != nil {
+			b.Affected, err = o.predict(ctx, db, b.tx, b.ids())
 		}
 		if b.Changed = len(b.entries); err != nil || r.DryRun || b.Changed == 0 {
 			return err

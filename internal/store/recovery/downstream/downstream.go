@@ -49,6 +49,8 @@ type Plan struct {
 	Warnings []string
 	Findings rerun.Findings
 
+	StaysOutdated []tree.StepRef // the once-only steps that it does not repeat, although their inputs have changed or will
+
 	PassedOver string // a run whose selected steps do not run, although it is not refused; "": none
 }
 

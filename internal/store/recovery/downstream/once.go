@@ -1,6 +1,7 @@
 package downstream
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -76,8 +77,28 @@ func (p *planner) checkRepeats() error {
 // onceFindings names the once-only steps at which the repair stops.
 func (p *planner) onceFindings() []tree.Finding {
 	return pgdb.Column(pgdb.Without(p.passedOnce, (*step).Runs), func(s *step) tree.Finding {
-		ref := tree.StepRef{Schedule: s.run.schedule, Period: s.run.name(), Step: s.Name, Job: s.Job, Tree: s.run.root}
+		ref := s.ref()
 		text := fmt.Sprintf("%v is once-only, and will not be repeated, nor what only follows from it; the option repeat overrides that", ref)
 		return tree.Finding{Code: tree.FindingOnceOnly, Steps: []tree.StepRef{ref}, Text: text}
 	})
+}
+
+func (s *step) ref() tree.StepRef {
+	return tree.StepRef{Schedule: s.run.schedule, Period: s.run.name(), Step: s.Name, Job: s.Job, Tree: s.run.root}
+}
+
+// staysOutdated lists the once-only steps that the search has reached from another run, or that follow a repeated step of their own.
+func (p *planner) staysOutdated() []tree.StepRef {
+	left := slices.Clone(p.passedOnce)
+	changes := func(s *step) bool { return s.Runs() && !s.staysOnce() }
+	for _, r := range p.reached {
+		for _, s := range r.steps {
+			if r.repeats && s.staysOnce() && slices.ContainsFunc(r.named(s.After...), changes) {
+				left = append(left, s)
+			}
+		}
+	}
+	refs := pgdb.Column(left, (*step).ref)
+	slices.SortFunc(refs, func(a, b tree.StepRef) int { return cmp.Compare(a.Job, b.Job) })
+	return slices.Compact(refs)
 }

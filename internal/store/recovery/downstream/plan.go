@@ -331,6 +331,7 @@ func (p *planner) describe(ctx context.Context) error {
 		p.Warnings = append(p.Warnings, text+" ("+listSome(pgdb.SortedUnique(p.warnings[text]), 3)+")")
 	}
 	p.Warnings = append(p.Warnings, summary.Lines()...)
+	p.StaysOutdated = p.staysOutdated()
 	p.Findings.All = gate.Merge(p.Findings.All, p.onceFindings())
 	p.Findings.Untold = gate.Merge(p.Findings.Untold, p.onceFindings())
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/validate"
 )
 
 // skips reports whether an item of the option names a step of a schedule. Either name may contain a colon, so the item is not split.
@@ -86,5 +87,5 @@ func (p *planner) checkUnreached(ctx context.Context, item string) error {
 			problem = name + " has no such step; " + listSteps(steps) + "; for a step of another pipeline, write PIPELINE:STEP"
 		}
 	}
-	return fmt.Errorf("%w: cannot skip %q: %s", jobsql.ErrBadFilter, clip.String(item, 200), problem)
+	return fmt.Errorf("%w: %w", jobsql.ErrBadFilter, validate.About("skip", fmt.Errorf("cannot skip %q: %s", clip.String(item, 200), problem)))
 }

@@ -72,7 +72,7 @@ func (a *App) ConfirmReversible(cmd *cobra.Command, change string) error {
 // ConfirmPurge is Confirm for a change that lets reapers delete something. A dry run only prints the description.
 func (a *App) ConfirmPurge(cmd *cobra.Command, s *ops.Session, what string, e view.Expiry) error {
 	change := what + " would be permanently deleted, starting with the next reaper pass" +
-		DescribeUnblocked(e.Stalled, e.AtLeast) + DescribeRequiring(e.Requiring) + DescribeFailureJobs(e.FailureJobs) + "."
+		DescribeUnblocked(e.Stalled, e.AtLeast) + DescribeStarts(e.Affected) + DescribeRequiring(e.Requiring) + DescribeFailureJobs(e.FailureJobs) + "."
 	if s.DryRun {
 		fmt.Fprintln(a.Err, change)
 		return nil

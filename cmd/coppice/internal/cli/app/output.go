@@ -2,6 +2,7 @@ package app
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/clip"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -107,6 +109,18 @@ func TextIf(condition bool, text string) string {
 		return text
 	}
 	return ""
+}
+
+// DescribeStarts returns a clause that names the jobs which an action lets start at once.
+func DescribeStarts(a deadletter.Affected) string {
+	var names []string
+	for _, job := range a.First {
+		if job.Fate == deadletter.FateStarts {
+			names = append(names, fmt.Sprintf("job %d (%s)", job.ID, human.OneLine(cmp.Or(job.Key, job.Kind), 60)))
+		}
+	}
+	more := a.Starts - int64(len(names))
+	return TextIf(a.Starts > 0, "; this starts "+strings.Join(names, ", ")+TextIf(more > 0, " and "+human.Count(more)+" more")+" at once")
 }
 
 // DescribeUnblocked returns a clause about the finalizers that would run without the deleted jobs.

@@ -162,7 +162,8 @@ func (d verdict) describe(r view.Decision, verb string) string {
 		app.TextIf(r.Expired > 0, "; "+human.Inflect(r.Expired, "dead letter is past its queue's", "dead letters are past their queues'")+
 			" retention, and will be permanently deleted, starting with the next reaper pass") +
 		app.TextIf(r.DeadParents > 0, "; "+human.Inflect(r.DeadParents, "parent stays", "parents stay")+" dead until retried") +
-		app.TextIf(r.Orphans > 0, "; "+human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans"))
+		app.TextIf(r.Orphans > 0, "; "+human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans")) +
+		app.DescribeStarts(r.Affected) + app.TextIf(d.verb == "dismiss" && r.Final, "; an undismiss will then be refused")
 }
 
 func listDismissed(ctx context.Context, a *app.App, s *ops.Session, fields *jobcmd.ListFields, f deadletter.DeadFilter, page deadletter.Page) error {

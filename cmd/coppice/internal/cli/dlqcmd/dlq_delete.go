@@ -120,7 +120,7 @@ func describeDelete(r view.Delete, verb string) string {
 	}
 	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.TextIf(r.Stalled > 0, ", and their trees would be reported as incomplete")
 	text += app.DescribeRequiring(r.Requiring) + app.DescribeFailureJobs(r.FailureJobs)
-	text += describeLostUndos(r) + app.DescribeBlocks(r.Blocks)
+	text += describeLostUndos(r) + app.DescribeBlocks(r.Blocks) + app.DescribeStarts(r.Affected)
 	if r.Children > 0 {
 		text += fmt.Sprintf("; %s%s refused because of live children", atLeast, human.Count(r.Children))
 	}

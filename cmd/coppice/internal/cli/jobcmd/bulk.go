@@ -125,7 +125,7 @@ func writeBulks(a *app.App, rows []bulk.Bulk) error {
 	t := term.NewTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
 	for _, b := range rows {
 		t.AddRow(
-			b.ID, bulkKind(&b), a.Paint(bulkColor(b.State), string(b.State)), human.Count(b.Matched), human.Count(b.Left()), human.Count(b.Jobs),
+			b.ID, bulkKind(&b), bulkState(a, &b), human.Count(b.Matched), human.Count(b.Left()), human.Count(b.Jobs),
 			human.Count(b.Refused+b.Failed), bulkDeaths(&b), human.Duration(b.Took), human.OneLine(b.By.Actor, 60),
 		)
 	}

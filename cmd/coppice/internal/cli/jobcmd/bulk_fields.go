@@ -10,23 +10,25 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/dlq/dlqtype"
+	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
 
-func bulkColor(s dlqtype.BulkState) term.Color {
-	switch s {
-	case dlq.BulkDone:
-		return term.Green
-	case dlq.BulkStopped:
-		return term.Red
-	case dlq.BulkPaused, dlq.BulkCancelled:
-		return term.Yellow
+// bulkState names what has become of the operation's work, so a rerun is not done before its trees are.
+func bulkState(a *app.App, b *bulk.Bulk) string {
+	state := view.BulkProgress(b).State
+	switch state {
+	case "done":
+		return a.Paint(term.Green, state)
+	case "stopped", "failed":
+		return a.Paint(term.Red, state)
+	case "paused", "cancelled", "waiting":
+		return a.Paint(term.Yellow, state)
 	}
-	return term.Blue
+	return a.Paint(term.Blue, state)
 }
 
 // bulkKind names what an operation does. On live jobs, that is its command, such as "tree release".
@@ -98,7 +100,7 @@ func bulkFields(a *app.App, b *bulk.Bulk) []term.Field {
 	}
 	fields := []term.Field{
 		{"bulk", fmt.Sprintf("%d (%s)", b.ID, bulkKind(b))},
-		{"state", a.Paint(bulkColor(b.State), string(b.State))},
+		{"state", bulkState(a, b)},
 		{"detail", human.OneLine(b.Why, 1000)},
 		{"filter", what},
 		{"options", options},

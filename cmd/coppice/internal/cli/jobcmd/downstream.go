@@ -95,6 +95,10 @@ func describeDownstream(d view.Downstream, short bool) string {
 	list(view.List(d.LeftOut, func(l view.DownstreamRefusal) string {
 		return cmp.Or(strings.TrimSpace(l.Schedule+" "+l.Period), "tree "+l.Tree.String()) + ": " + l.Detail
 	}))
+	if n := len(d.StaysOutdated); n > 0 {
+		lines = append(lines, human.Inflect(n, "once-only step stays", "once-only steps stay")+" outdated until you accept that:")
+	}
+	list(view.List(d.StaysOutdated, tree.StepRef.String))
 	for _, note := range d.Notes {
 		lines = append(lines, "note: "+note.Text+app.TextIf(note.Command != "", "\n  "+note.Command))
 	}

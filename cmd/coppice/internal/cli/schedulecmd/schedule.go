@@ -118,6 +118,8 @@ func scheduleState(a *app.App, s view.Schedule) string {
 		return a.Paint(term.Red, s.State+" (failing)")
 	case s.Overdue:
 		return a.Paint(term.Red, s.State+" (overdue)")
+	case s.Blocked != nil:
+		return a.Paint(term.Red, s.State+" (blocked)")
 	case s.LagSeconds > app.ScheduleBehind.Seconds():
 		return a.Paint(term.Yellow, s.State+" (behind)")
 	case s.State == string(schedule.Paused):

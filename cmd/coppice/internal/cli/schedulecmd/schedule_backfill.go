@@ -209,7 +209,7 @@ func describePlan(b view.ScheduleBackfill, withRange bool) string {
 
 // describeProgress describes the backfill of a schedule.
 func describeProgress(b view.ScheduleBackfill, zone string) string {
-	return fmt.Sprintf("%s: %s of %s", b.State, human.Count(b.Done), human.Plural(b.Ticks, "tick")) +
+	return fmt.Sprintf("%s: %s of %s", b.Progress.State, human.Count(b.Done), human.Plural(b.Ticks, "tick")) +
 		app.TextIf(len(b.Periods) == 0, describeRange(b, zone)) + describeWork(b, false) +
 		app.TextIf(b.Live+b.Failed > 0, fmt.Sprintf("; %s completed, %s failed, %s in progress",
 			human.Count(b.Completed), human.Count(b.Failed), human.Count(b.Live))) +

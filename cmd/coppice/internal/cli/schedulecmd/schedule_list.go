@@ -11,7 +11,9 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -49,10 +51,14 @@ periods, and they include its failed ones.`,
 			if err != nil {
 				return scheduleUsage(cmd, err)
 			}
+			views, err := ops.DescribeSchedules(cmd.Context(), pgdb.Of(st), rows...)
+			if err != nil {
+				return err
+			}
 			if next != "" {
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --after "+shell.Quote(next))
 			}
-			return app.WriteList(a, rows, "schedules", view.NewSchedule, writeSchedules)
+			return app.WriteList(a, views, "schedules", func(s view.Schedule) view.Schedule { return s }, writeSchedules)
 		}),
 	}
 	app.AddLimitFlag(cmd, &options.Limit, 100)
@@ -63,16 +69,16 @@ periods, and they include its failed ones.`,
 	return cmd
 }
 
-func writeSchedules(a *app.App, rows []schedule.Schedule) error {
+func writeSchedules(a *app.App, rows []view.Schedule) error {
 	headings := []string{"name~", "state", "cron~?", "zone~?", "kind~?", "last run?", "next tick", "recent", "failed>", "missing>"}
 	// A terminal has no room for another column, and a script expects one line for each schedule.
-	inColumn := a.Width() == 0 && slices.ContainsFunc(rows, func(s schedule.Schedule) bool { return s.Description != "" })
+	inColumn := a.Width() == 0 && slices.ContainsFunc(rows, func(s view.Schedule) bool { return s.Description != "" })
 	if inColumn {
 		headings = append(headings, "description")
 	}
 	t := term.NewTable(headings...)
 	var explain bool
-	for _, s := range view.List(rows, view.NewSchedule) {
+	for _, s := range rows {
 		last := "-"
 		if s.Last != nil {
 			last = a.PaintState(tree.State(cmp.Or(app.TextIf(s.Last.Waiting, "waiting"), s.Last.State)))

@@ -55,8 +55,10 @@ For the definition of a tree, add --json.`,
 			} else if err != nil {
 				return err
 			}
-			detail := view.NewScheduleDetail(target.Schedule, runs)
-			detail.Needs, detail.NeededBy, err = target.scheduler.Needs(cmd.Context(), target.Name)
+			detail, err := ops.DescribeSchedule(cmd.Context(), pgdb.Of(target.store), target.Schedule, runs)
+			if err == nil {
+				detail.Needs, detail.NeededBy, err = target.scheduler.Needs(cmd.Context(), target.Name)
+			}
 			if err != nil {
 				return err
 			}
@@ -99,6 +101,7 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 		{"schedule", s.Name},
 		{"description", human.Sanitize(s.Description)},
 		{"state", scheduleState(a, s)},
+		{"blocked", human.OneLine(cmp.Or(s.Blocked, &view.StatusProblem{}).Text, 1000)},
 		{"paused", app.TextIf(s.PausedAt != nil, inZone(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
 		{"pause note", human.OneLine(s.PauseNote, 2000)},
 		{"error", app.TextIf(s.Error != "", human.OneLine(s.Error, 2000)+" ("+inZone(s.ErrorAt)+")")},

@@ -12,7 +12,7 @@ WITH saved AS (
 	), audited AS (
 		INSERT INTO "coppice".audit (action, queue, actor, reason, detail)
 		SELECT $22::text, queue, 'coppice', $3::text,
-			json_build_object('bulk', $1::bigint, 'done', $12::bigint, 'jobs', $15::bigint, 'refused', $17::bigint, 'failed', $18::bigint)
+			json_build_object('bulk', $1::bigint, 'done', $25::bigint, 'jobs', $15::bigint, 'refused', $17::bigint, 'failed', $18::bigint)
 		FROM saved WHERE $22::text IS NOT NULL
 	)
 	SELECT finished_at FROM saved
