@@ -221,7 +221,7 @@ func testBadInput(t *testing.T, _ *site, b *tab) {
 	b.fill("Kind", "typed")
 	b.fill("Args", "{to: 1}")
 	b.click("Insert")
-	b.see("Args must be valid JSON")
+	b.seeError("Args", "Must be valid JSON")
 	b.fill("Args", "{}")
 	b.fill("Delay", "soon")
 	b.click("Insert")

@@ -60,7 +60,7 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 	b.see("No dead letters")
 	require.NoError(t, s.Drain(t.Context()))
 	b.see(": passed")
-	b.see(fmt.Sprintf("%[1]s of %[1]s processed", human.Count(size.DeadLetters()-size.Imports.Dead)))
+	b.see(fmt.Sprintf("%[1]s of %[1]s dead letters processed", human.Count(size.DeadLetters()-size.Imports.Dead)))
 	b.click("Go to the overview")
 	b.see("Nothing needs attention")
 

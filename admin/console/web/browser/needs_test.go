@@ -195,7 +195,7 @@ func repeatOutdatedSteps(t *testing.T, s nightlySite, b *tab) {
 	b.seeIn("dialog", "The plan has changed")
 	b.click("Run 3 steps")
 	b.seeIn("h1", "Downstream rerun")
-	b.seeIn(".page-header", "2 runs in progress")
+	b.seeIn(".page-header", "Running")
 	s.drain(t, "")
 	b.seeIn(".legend", "completed")
 	b.screenshot("needs-bulk")

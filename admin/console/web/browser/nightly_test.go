@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"testing"
 	"time"
 
@@ -48,6 +49,7 @@ func TestTheFailedNightAndTheWrongDayAreFoundAndRepaired(t *testing.T) {
 	require.False(t, pipelines.IsRight(pipelines.WrongDay))
 	repairWrongDay(b, pipelines.WrongDay)
 	assert.True(t, pipelines.IsRight(pipelines.WrongDay), "the revenue is corrected, and the transfer has not been repeated")
+	triggerEarlierDay(b, time.Now().AddDate(0, 0, -14).Format(time.DateOnly))
 
 	s.identity.Store(&api.Identity{Actor: "partner", Role: api.RoleOperator, Queues: []string{"other"}})
 	b.load("/pipelines")
@@ -107,6 +109,7 @@ func repairWrongDay(b *tab, day string) {
 	b.seeCount("dialog [data-node]", 4)
 	b.seeIn("dialog .plan-findings", "payouts:transfer for "+day+" is once-only, and will not be repeated")
 	b.seeIn("dialog td", "transfer (once-only, not repeated)")
+	b.seeIn("dialog .plan-findings", "1 once-only step stays outdated")
 	b.review("nightly-plan")
 	b.activate("Repeat once-only work")
 	b.tabTo(control("input", "", "Repeat payouts:transfer"))
@@ -116,8 +119,32 @@ func repairWrongDay(b *tab, day string) {
 	b.seeIn("dialog .plan-headline", "1 is once-only, and will be skipped")
 	b.activate("Run 6 steps")
 	b.seeIn("h1", "Downstream")
-	b.seeStates("1 of 1 run", "orders", "revenue", "payouts", "dashboard")
+	b.seeStates("Completed", "orders", "revenue", "dashboard")
+	b.seeStates("Outdated", "payouts")
 	b.review("nightly-progress")
+
+	b.activate(day + ": outdated")
+	b.seeCount(".notice .code", 2)
+	results := evaluate[[]string](b, `[...document.querySelectorAll(".notice .code")].map((code) => code.innerText)`)
+	assert.NotEqual(b.t, results[0], results[1], "what was paid, and what is due")
+	assert.NotContains(b.t, evaluate[string](b, textOf("main")), "Repeat outdated steps")
+	b.review("nightly-once-only")
+	b.activate("Accept")
+	b.fill("Reason", "the rest is paid by hand")
+	b.activate("Accept 1 step")
+	b.seeStates("Completed", "payouts")
+}
+
+func triggerEarlierDay(b *tab, day string) {
+	b.t.Helper()
+	b.visit("/schedules/orders")
+	b.click("Trigger")
+	b.fill("day", day)
+	b.click("Trigger")
+	b.seeIn(".toasts", "Started job")
+	b.seeCount(js(`.weeks [title=%s]`, day+": completed"), 1)
+	b.visit("/jobs?tab=search&where=" + url.QueryEscape("log~orders-"+day+".csv"))
+	b.seeCount("tbody tr", 1)
 }
 
 func TestTheGraphOfAWarehouseShowsOnePipelineAndItsNeighbors(t *testing.T) {

@@ -114,7 +114,7 @@ func TestPublishingOutageIsCleanedUpFromTheOverview(t *testing.T) {
 	b.solve("the license has lapsed", func() {
 		b.click("Rejected")
 		b.click("Dismiss all matching")
-		b.seeIn("dialog", "cannot run without them")
+		b.seeIn("dialog", "2 jobs are cancelled")
 		b.fill("Reason", "withdrawn")
 		b.click("Dismiss 1 dead letter")
 	})
@@ -135,7 +135,7 @@ func TestPublishingOutageIsCleanedUpFromTheOverview(t *testing.T) {
 		b.click("Complete")
 		b.fill("Result", "{pages")
 		b.click("Complete 1 dead letter")
-		b.seeIn("dialog", "Result must be valid JSON")
+		b.seeError("Result", "Must be valid JSON")
 		b.fill("Result", `{"pages":312}`)
 		b.review("publishing-complete")
 		b.click("Complete 1 dead letter")

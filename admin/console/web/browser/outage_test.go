@@ -141,5 +141,5 @@ func (b *tab) solve(problem string, steps func()) {
 func (b *tab) retry(jobs string) {
 	b.t.Helper()
 	b.click("Retry " + jobs)
-	b.seeIn(".page-header", "Done")
+	b.seeIn(".facts", "Took") // all is restored
 }

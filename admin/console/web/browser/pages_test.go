@@ -84,7 +84,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "limits", view: "/limits", text: "payment-provider"},
 		{name: "workers", view: "/workers", text: "421 try again later"},
 		{name: "bulks", view: "/bulks", text: "Bulk retry"},
-		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "died again"},
+		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "4 failed"},
 		{name: "audit", view: "/audit", text: by.Reason},
 		{name: "empty", view: "/dead-letters?kind=none", text: "No dead letter matches"},
 		{name: "missing", view: "/jobs/999999999", text: "Not found"},

@@ -130,7 +130,7 @@ func findMissingDays(s nightlySite, b *tab) {
 	b.seeExactly("[data-label=Period]", "2080-03-27", "2080-03-24", "2080-03-19", "2080-03-15", "2080-03-14", "2080-03-13")
 	b.seeCount(".missing-periods :is(button, input)", 0)
 	b.seeCount(".outcome .badge.warn", 6)
-	b.seeExactly(".outcome .badge.bad", "Stalled")
+	b.seeExactly(".outcome .badge.bad", "Failed")
 	const oldest = ".run-grid tbody tr:last-child"
 	b.seeExactly(oldest+" th strong", "2080-03-10")
 	b.seeIn(oldest, "2080-03-11 04:00:00 GMT+9")
@@ -160,7 +160,7 @@ func makeUpMissingDays(t *testing.T, s nightlySite, b *tab) {
 	b.seeIn("dialog .notice", "2080-03-24")
 	b.assertAccessible("backfill of periods")
 	b.click("Run 4 periods")
-	b.see("0 of 4 periods")
+	b.see("4 not started")
 	for range 4 {
 		s.runAfter(t, time.Minute)
 		s.runPipeline(t, "orders", "")
@@ -217,11 +217,11 @@ func replaceStalledRuns(t *testing.T, s nightlySite, b *tab) {
 	b.screenshot("periods-rerun-all")
 	b.click("Rerun 1 tree")
 	b.seeIn(".facts", "mail")
-	b.seeExactly(".legend li", "1 in progress")
+	b.seeExactly(".legend li", "1 running")
 	s.runPipeline(t, "orders", "extract")
 	b.seeExactly(".legend li", "1 failed")
 	b.visit("/bulks")
-	b.see("1 of 1: 1 failed")
+	b.seeIn("tbody tr:first-child", "1 failed")
 }
 
 func declareTimeParam(t *testing.T, s nightlySite, b *tab) {

@@ -144,7 +144,7 @@ func (s *site) pipelineScreens(t *testing.T) []screen {
 		{name: "graph-finished", view: page(done), text: "Show its children", clicks: []string{"transform"}},
 		{name: "graph-large", view: page(s.insertLayers(t, 1, 4, 3, 300)), text: "100 of 308", clicks: []string{"Graph"}},
 		{name: "step-cancel", view: fmt.Sprint("/jobs/", root+6), text: "2 other jobs", clicks: []string{"Cancel"}},
-		{name: "step-delete", view: fees, text: "3 other jobs", clicks: []string{"Delete"}},
+		{name: "step-delete", view: fees, text: "3 jobs are cancelled", clicks: []string{"Delete"}},
 		{name: "logs", view: fees, text: "Log of attempt 2"},
 		{name: "logs-setting", view: "/queues", text: "All attempts", clicks: []string{"Settings of mail", "Change logs"}},
 		{name: "results", view: page(root), text: "JSON Lines", clicks: []string{"Results"}},

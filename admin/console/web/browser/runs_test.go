@@ -82,7 +82,7 @@ func TestOperatingAPipelineFromItsGrid(t *testing.T) {
 	b.seeExactly("dialog button:disabled", "Trigger")
 	b.fill("region", "us")
 	b.fill("day", "soon")
-	b.seeIn("dialog", `invalid param "day"`)
+	b.seeError("day", "YYYY-MM-DD")
 	b.fill("day", "2026-03-10")
 	b.click("Trigger")
 	b.seeIn(".run-grid", "day=2026-03-10 region=us")

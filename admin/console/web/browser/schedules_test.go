@@ -70,7 +70,7 @@ func TestOperatingASchedule(t *testing.T) {
 	b.click("Start, end")
 	b.fill("End", "2025-12-31")
 	b.click("Create")
-	b.seeIn(".dialog-error", "job.kind")
+	b.seeError("Job", `"kind" is empty`)
 	const job = `{"kind":"digest","queue":"digests","args":{"list":12345678901234567890}}`
 	b.fill("Job", job)
 	b.assertAccessible("new schedule")
@@ -85,10 +85,10 @@ func TestOperatingASchedule(t *testing.T) {
 	b.seeIn("dialog", "Each run waits")
 	b.assertAccessible("backfill")
 	b.click("Run 28 ticks")
-	b.see("0 of 28 ticks")
+	b.see("28 not started")
 	_, err := scheduler.RunDue(t.Context())
 	require.NoError(t, err)
-	b.see("1 of 28 ticks") // without a reload
+	b.see("27 not started") // without a reload
 	b.click("Cancel")
 	b.click("Cancel the backfill")
 	b.seeIn(".card-header", "Cancelled")

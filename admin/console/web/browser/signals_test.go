@@ -24,7 +24,7 @@ func testSignals(t *testing.T, s *site, b *tab) {
 	b.click("Approve")
 	b.fill("Payload", "{")
 	b.click("Approve")
-	b.seeIn("dialog", "Payload must be valid JSON")
+	b.seeError("Payload", "Must be valid JSON")
 	b.fill("Payload", `{"cents":12345678901234567890}`)
 	b.assertAccessible("approve")
 	b.click("Approve")

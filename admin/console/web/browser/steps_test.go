@@ -80,7 +80,7 @@ func testGraph(t *testing.T, s *site, b *tab) {
 	b.seeIn("dialog", "1 other job cannot run without them")
 	b.visit(fmt.Sprint("/dead-letters/", root+2))
 	b.click("Delete")
-	b.seeIn("dialog", "2 other jobs cannot run without them")
+	b.seeIn("dialog", "2 jobs are cancelled")
 }
 
 func testGraphKeys(t *testing.T, s *site, b *tab) {

@@ -36,7 +36,7 @@ func retryPausedRun(t *testing.T, s nightlySite, b *tab) {
 	b.review("stop-retry")
 	b.click("Retry 1 job")
 	b.seeIn(".toasts", "1 dead letter left out: the schedule is paused.")
-	b.seeIn(".page-header", "Done")
+	b.see("2 of 2 dead letters processed")
 	b.screenshot("stop-retry-result")
 	s.runPipeline(t, "report", "")
 

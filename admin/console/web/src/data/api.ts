@@ -1,4 +1,5 @@
-import { capitalize } from "./format";
+import { capitalize, label } from "./format";
+import { Invalid, type FieldError } from "./invalid";
 import { parse } from "./json";
 import { encode, type Params } from "./route";
 import type { components, paths } from "./schema";
@@ -26,14 +27,23 @@ export type Arguments<P extends keyof Paths, M extends Method = "get"> = Paths[P
   : never;
 
 /** A failed request. The status is 0 if there was no answer. */
-export class Problem extends Error {
+export class Problem extends Invalid {
   constructor(
     readonly status: number,
     message: string,
     readonly type = "",
+    fields: FieldError[] = [],
   ) {
-    super(message);
+    super(message, fields);
   }
+}
+
+/** Words the answer to a failed request. The API locates an error as "body.dead_floor", which people know as "Dead floor". */
+function problemOf(status: number, { detail, type, errors }: Partial<Schema["Problem"]>): Problem {
+  const fields = (errors ?? []).map(({ location, message }) => ({ field: location.replace(/^(body|query|path)\.?/, ""), message }));
+  const located = fields.map(({ field, message }) => (field ? `${label(field).replace(".", " ")}: ${message}` : capitalize(message)));
+  const text = located.join(". ") || capitalize(detail ?? `Unexpected answer from the server (HTTP ${status}).`);
+  return new Problem(status, text, type, fields);
 }
 
 /** Counts the answers that asked for credentials. */
@@ -103,8 +113,7 @@ export async function request<T>(url: string, init: RequestInit = {}, discard = 
   const json = /\bjson\b/.test(response.headers.get("Content-Type") ?? "");
   if (response.ok && (json || text === "")) return (json ? parse(text) : undefined) as T;
   if (response.status === 401) refusals.set(refusals.value + 1);
-  const { detail, type } = json ? (parse(text) as { detail?: string; type?: string }) : {};
-  throw new Problem(response.status, detail ? capitalize(detail) : `Unexpected answer from the server (HTTP ${response.status}).`, type);
+  throw problemOf(response.status, json ? (parse(text) as Schema["Problem"]) : {});
 }
 
 export function get<P extends Path<"get">>(path: P, params?: Arguments<P>, signal?: AbortSignal): Promise<Answer<P>> {

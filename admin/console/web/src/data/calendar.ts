@@ -4,11 +4,13 @@ import { periodName } from "./periods";
 
 export type Span = Schema["CalendarSpan"];
 export type Row = Schema["CalendarSchedule"];
+export type NeedProblem = Schema["CalendarProblem"];
 
 /** The marks of periods, first those that most need an operator. */
 export const marks = [
   "failed",
   "missing",
+  "blocking",
   "late",
   "outdated",
   "incomplete",
@@ -17,7 +19,9 @@ export const marks = [
   "waived",
   "given_up",
   "completed",
-  "other",
+  "cancelled",
+  "skipped",
+  "unknown",
 ];
 
 /** Returns a number that is lower for a more urgent mark, and highest for none. */
@@ -38,13 +42,8 @@ export function worst(spans: Span[]): Span | undefined {
   return spans.toSorted((a, b) => urgency(a.mark) - urgency(b.mark))[0];
 }
 
-export function markName(mark: string): string {
-  return mark === "other" ? "Skipped, cancelled or unknown" : label(mark);
-}
-
 /** Names the state of a span briefly, with how long it has been unfinished: "Late 1d 3h". */
 export function stateName({ mark, unfinished_seconds: seconds = 0 }: Span): string {
-  if (mark === "other") return "Not run";
   return label(mark) + (seconds >= 60 ? ` ${duration(seconds - (seconds % 60))}` : "");
 }
 
@@ -59,7 +58,7 @@ export function distinct(spans: Span[]): Span[] {
 }
 
 export function describe(span: Span): string {
-  return `${periodName(periodsOf(span))}: ${(span.mark === "other" ? markName(span.mark) : stateName(span)).toLowerCase()}`;
+  return `${periodName(periodsOf(span))}: ${stateName(span).toLowerCase()}`;
 }
 
 const dayMillis = 86_400_000;
@@ -83,4 +82,14 @@ export function notableDay(rows: Row[]): string | undefined {
   const troubled = rows.flatMap((row) => distinct(row.spans).flatMap((span) => (needsAttention(span.mark) ? span.day : [])));
   const newest = rows.flatMap((row) => row.spans.at(-1)?.day ?? []).sort();
   return troubled.sort().at(-1) ?? newest[Math.floor((newest.length - 1) / 2)];
+}
+
+/** Whether a row's periods that began on some day include those of a given day, as a week's do its Wednesday. */
+export function covers(row: Row | undefined, began: string, day: string): boolean {
+  return began === day || !!row?.spans.some((span) => span.day === day && span.began === began);
+}
+
+/** Returns the pipelines whose periods of a day have steps that a problem blocks, or has outdated. */
+export function affectedOn({ affects }: NeedProblem, day: string, rows: Map<string, Row>): string[] {
+  return affects.flatMap((at) => (covers(rows.get(at.schedule), at.day, day) ? at.schedule : []));
 }

@@ -19,6 +19,11 @@ export function containing(field: string, text: string): string {
   return `${field}~${JSON.stringify(text)}`;
 }
 
+/** Returns the condition that the text of a search stands for. Plain text is sought in textField. */
+export function toCondition(textField: string, text: string): string {
+  return splitCondition(text) ? text : containing(textField, text);
+}
+
 /** Returns the condition that a text field has one of the values, or no condition if there are no values. */
 export function oneOf(field: string, values: string[]): string[] {
   return values.length === 0 ? [] : [`${field}=${JSON.stringify(values.length === 1 ? values[0] : values)}`];

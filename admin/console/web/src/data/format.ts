@@ -1,3 +1,4 @@
+import { invalidField } from "./invalid";
 import { timeZone } from "./store";
 
 const grouped = new Intl.NumberFormat("en-US", { maximumFractionDigits: 2 });
@@ -47,7 +48,7 @@ export function rate(perSecond: number): string {
 export function parseNumber(label: string, text: string): number | undefined {
   if (text.trim() === "") return undefined;
   const n = Number(text.replace(/[,_ ](?=\d{3}(\D|$))/g, ""));
-  if (!Number.isFinite(n)) throw new Error(`${label}: "${text}" is not a number.`);
+  if (!Number.isFinite(n)) throw invalidField(label, `"${text}" is not a number`);
   return n;
 }
 

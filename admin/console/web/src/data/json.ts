@@ -1,3 +1,5 @@
+import { invalidField } from "./invalid";
+
 declare global {
   interface JSON {
     rawJSON?: (text: string) => unknown;
@@ -40,7 +42,7 @@ export function parseField(label: string, text: string): unknown {
   try {
     return parse(text);
   } catch (error) {
-    throw new Error(`${label} must be valid JSON: ${(error as Error).message}`, { cause: error });
+    throw invalidField(label, `must be valid JSON: ${(error as Error).message}`);
   }
 }
 

@@ -14,15 +14,21 @@ refusals.subscribe(() => {
   if (session.value && !(session.value instanceof Error)) session.set(new Problem(401, "Your session has ended."));
 });
 
+/** The tabs of a browser share one cookie, so each tells the others when it has changed. */
+const tabs = new BroadcastChannel("coppice.session");
+tabs.onmessage = () => void loadSession();
+
 /** Exchanges a token for a session cookie. The page does not keep the token. */
 export async function signIn(text: string) {
   const token = text.trim().replace(/^Bearer\s+/i, "");
   if (!/^[ -~]+$/.test(token)) throw new Error("That is not a token: it has characters that tokens never contain.");
   session.set(await request<Session>("api/v1/session", { method: "POST", headers: { Authorization: `Bearer ${token}` } }));
+  tabs.postMessage("changed");
 }
 
 export async function signOut() {
   await send("delete", "/session", undefined);
+  tabs.postMessage("changed");
   await loadSession();
 }
 

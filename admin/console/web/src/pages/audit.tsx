@@ -138,7 +138,7 @@ const columns: Column<Row>[] = [
   },
 ];
 
-type Params = Record<string, string | number | null>;
+type Params = Record<string, string[] | string | number>;
 
 /** The entries of the audit log that match the parameters. */
 export function AuditList({ params }: { params: Params }) {
@@ -163,9 +163,9 @@ const cellsOfMany: Record<string, (action: Action, entries: string) => Component
     return <Description name={name} summary={row.tree ? tally.join(", ") + example : summary} />;
   },
   Subject: ({ bulk, row }) => (bulk ? <a href={href(`/bulks/${bulk}`)}>{`Bulk #${bulk}`}</a> : row.tree ? "–" : <Subject row={row} />),
-  Details: ({ row, since, until }, entries) => (
+  Details: ({ actors, counts, since, until }, entries) => (
     <div class="row">
-      <Button kind="quiet" href={hrefWith({ tab: "entries", actor: row.actor, since, until })}>
+      <Button kind="quiet" href={hrefWith({ tab: "entries", actor: actors, action: Object.keys(counts), since, until })}>
         {entries}
       </Button>
     </div>
@@ -176,7 +176,7 @@ const actionColumns = columns.map(({ cell, ...column }): Column<Action> => ({
   ...column,
   cell: (action) => {
     const n = sum(Object.values(action.counts));
-    const ofMany = n > 1 && cellsOfMany[column.name];
+    const ofMany = (n > 1 || (column.name === "Subject" && !!action.bulk)) && cellsOfMany[column.name];
     return ofMany ? ofMany(action, plural(n, "entry", "entries", action.more)) : cell(action.row);
   },
 }));
@@ -206,7 +206,7 @@ const filters = [
 
 export function AuditPage() {
   const { query } = useRoute();
-  const params = Object.fromEntries(filters.map(({ name }) => [name, query.get(name)]));
+  const params = Object.fromEntries(filters.map(({ name }) => [name, query.getAll(name)]));
   const entries = query.get("tab") === "entries";
   return (
     <Page title="Audit log" summary="Who changed what, when and why.">

@@ -1,7 +1,7 @@
 import { Ban } from "lucide";
 import type { ComponentChildren } from "preact";
 import { get, send, type Schema } from "../data/api";
-import { count, duration, parseList, plural } from "../data/format";
+import { capitalize, count, duration, parseList, plural } from "../data/format";
 import { parsePeriods, periodName, periodParam } from "../data/periods";
 import { useCan } from "../data/session";
 import { ActionDialog, usePreview, type Outcome } from "../ui/action";
@@ -10,7 +10,8 @@ import { openDialog, opening } from "../ui/dialog";
 import { Check, Field, useForm } from "../ui/form";
 import { Card } from "../ui/layout";
 import { Findings, Headline, PlanDialog, useAllow, type PlanParts } from "../ui/plan";
-import { Bar, State } from "../ui/state";
+import { ProgressBar } from "../ui/progress";
+import { State } from "../ui/state";
 import { Names, Time } from "../ui/values";
 import { Notes, useDownstream } from "./downstream";
 import { useRepeatOnce } from "./repeat-once";
@@ -213,7 +214,7 @@ export function BackfillCard({ schedule, backfill: b }: { schedule: Schedule; ba
       title="Backfill"
       actions={
         <>
-          <State state={b.state} />
+          <State state={b.progress.state} />
           {cancellable && (
             <Button icon={Ban} onClick={() => openDialog(<CancelDialog schedule={schedule} backfill={b} />)}>
               Cancel
@@ -222,27 +223,19 @@ export function BackfillCard({ schedule, backfill: b }: { schedule: Schedule; ba
         </>
       }
     >
-      <Bar
-        large
-        total={b.ticks}
-        parts={[
-          { name: "completed", count: b.completed, tone: "good" },
-          { name: "failed", count: b.failed, tone: "bad" },
-          { name: "in progress", count: b.live, tone: "info" },
-        ]}
-      />
+      <ProgressBar large progress={b.progress} />
       <p class="muted">
-        {`${count(b.done)} of ${plural(b.ticks, unitOf(schedule))}`}
+        {plural(b.ticks, unitOf(schedule))}
         {!b.periods?.length && (
           <>
             {" from "}
             <Time exact at={b.from} zone={schedule.zone} /> to <Time exact at={b.to} zone={schedule.zone} />
           </>
         )}
-        {!!b.omitted && ` (${count(b.omitted)} left out since the plan)`}, started <Time at={b.started_at} zone={schedule.zone} /> by{" "}
-        <span>{b.actor}</span>
+        , started <Time at={b.started_at} zone={schedule.zone} /> by <span>{b.actor}</span>
       </p>
       <Contents backfill={b} />
+      {b.warning && <p class="muted wrap">{capitalize(b.warning)}</p>}
     </Card>
   );
 }

@@ -12,13 +12,14 @@ import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Card, Facts, Notice, Page } from "../ui/layout";
 import { List, Loaded } from "../ui/loaded";
-import { Bar, Legend, State, type Part } from "../ui/state";
+import { ProgressBar } from "../ui/progress";
+import { State } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
-import { BulkProgress, BulkState, bulkTitle, rerunParts } from "./bulks";
+import { bulkTitle } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { Lifts } from "./lifts";
-import { RepairGraph, type PipelineNode } from "./pipeline-graph";
+import { RepairProgress } from "./repair-progress";
 import { RetryDialog } from "./retry-dialog";
 
 type Bulk = Schema["Bulk"];
@@ -83,71 +84,20 @@ function Progress({ bulk }: { bulk: Bulk }) {
     refused > 0 && `${count(refused)} refused`,
     failed > 0 && `${count(failed)} failed`,
   ];
-  const parts: Part[] | null = outcomes && [
-    { name: "completed", count: outcomes.completed, tone: "good" },
-    { name: "died again", count: outcomes.died, tone: "bad" },
-    { name: "cancelled", count: outcomes.cancelled, tone: "neutral" },
-    { name: "held or stalled", count: outcomes.held + outcomes.stalled, tone: "warn" },
-    { name: "in progress", count: outcomes.live - outcomes.held - outcomes.stalled, tone: "info" },
-  ];
+  const others = outcomes ? outcomes.completed + outcomes.died + outcomes.cancelled + outcomes.live - jobs : 0;
+  const selected = bulk.rerun ? "tree" : bulk.live ? (bulk.live.scope === "tree" ? "tree" : "job") : "dead letter";
   return (
-    <>
-      <Card title="Progress" actions={<span class="muted">{`${count(bulk.processed)} of ${count(bulk.matched)} processed`}</span>}>
-        <BulkProgress large bulk={bulk} />
-        <p class="muted">{counts.filter(Boolean).join(" · ") || `${count(bulk.left)} left`}</p>
-      </Card>
-      {bulk.kind === "retry" && !parts && (
-        <Notice tone="info">The outcome of the restored jobs appears when a reaper has counted it.</Notice>
+    <Card
+      title="Progress"
+      actions={<span class="muted">{`${count(bulk.processed)} of ${plural(bulk.matched, selected)} processed`}</span>}
+    >
+      <ProgressBar large progress={bulk.progress} />
+      <p class="muted">{counts.filter(Boolean).join(" · ")}</p>
+      {others > 0 && (
+        <p class="muted">{`The bar also counts ${plural(others, "finalizer or new child", "finalizers and new children")} of those jobs.`}</p>
       )}
-      {parts && (
-        <Card
-          title="Outcome of the restored jobs"
-          actions={outcomes?.final ? <State state="done" text="Final" /> : <State state="running" text="Still counting" />}
-        >
-          <Bar large parts={parts} />
-          <Legend parts={parts} />
-        </Card>
-      )}
-    </>
-  );
-}
-
-/** Gives a pipeline the state of its least finished runs. */
-function nodeOf({ schedule: name, planned, live, completed, failed, cancelled }: Schema["ScheduleProgress"]): PipelineNode {
-  const done = `${count(completed)} of ${plural(planned + live + completed + failed + cancelled, "run")}`;
-  if (failed > 0) return { name, mark: "failed", text: `${plural(failed, "run")} failed` };
-  if (live + planned > 0) return { name, mark: live > 0 ? "running" : "planned", text: done };
-  return { name, mark: cancelled > 0 ? "cancelled" : "completed", text: done };
-}
-
-/** The picture of the plan, with the progress of each pipeline. */
-function RepairProgress({ bulk, active }: { bulk: Bulk; active: boolean }) {
-  const nodes = useQuery("/bulks/{id}/schedules", { id: bulk.id }, { every: 1, poll: active }).data?.schedules.map(nodeOf) ?? [];
-  return (
-    nodes.length > 1 && (
-      <Card title="Pipelines">
-        <RepairGraph nodes={nodes} />
-      </Card>
-    )
-  );
-}
-
-function RerunOutcome({ bulk }: { bulk: Bulk }) {
-  const parts = rerunParts(bulk);
-  return (
-    parts.length > 0 && (
-      <Card
-        title="Outcome of the new trees"
-        actions={
-          bulk.rerun?.downstream && (
-            <Button href={href("/")}>{bulk.rerun.outcomes?.failed ? "Show what has failed" : "Go to the overview"}</Button>
-          )
-        }
-      >
-        <Bar large parts={parts} />
-        <Legend parts={parts} />
-      </Card>
-    )
+      {bulk.kind === "retry" && !outcomes && <p class="muted">What has become of them appears when a reaper has counted it.</p>}
+    </Card>
   );
 }
 
@@ -254,7 +204,8 @@ export function BulkPage({ id }: { id: string }) {
   const [active, setActive] = useState(true);
   const query = useQuery("/bulks/{id}", { id }, { every: 1, poll: active });
   const bulk = query.data;
-  const settled = Boolean(bulk?.finished_at) && bulk?.outcomes?.final !== false && !bulk?.rerun?.outcomes?.live;
+  const settled =
+    Boolean(bulk?.finished_at) && bulk?.progress.state !== "started" && bulk?.outcomes?.final !== false && !bulk?.rerun?.outcomes?.live;
   useEffect(() => setActive(!settled), [settled]);
   return (
     <Page
@@ -264,9 +215,12 @@ export function BulkPage({ id }: { id: string }) {
         "Each run gets a new tree, whose steps wait for their needs. The work is done when these trees have completed."
       }
       crumbs={[["Bulk operations", href("/bulks")]]}
-      badges={bulk && <BulkState bulk={bulk} />}
+      badges={bulk && <State state={bulk.progress.state} />}
       actions={
         <>
+          {bulk?.rerun?.downstream && (
+            <Button href={href("/")}>{bulk.progress.state === "failed" ? "Show what has failed" : "Go to the overview"}</Button>
+          )}
           {bulk?.filter?.root_id && <Button href={href(`/trees/${bulk.filter.root_id}`)}>Show the tree</Button>}
           {operator && bulk && !bulk.finished_at && <Controls bulk={bulk} />}
         </>
@@ -278,8 +232,6 @@ export function BulkPage({ id }: { id: string }) {
             <div class="columns">
               <div class="stack">
                 <Progress bulk={bulk} />
-                {bulk.rerun?.downstream && <RepairProgress bulk={bulk} active={active} />}
-                <RerunOutcome bulk={bulk} />
                 {operator && bulk.state === "paused" && <PausedBy id={bulk.id} />}
                 {bulk.why && <Notice tone={bulk.state === "stopped" ? "bad" : "info"}>{capitalize(bulk.why)}</Notice>}
                 {bulk.state === "done" && bulk.shortfall && <Notice tone="bad">{`Incomplete: ${bulk.shortfall}.`}</Notice>}
@@ -287,6 +239,7 @@ export function BulkPage({ id }: { id: string }) {
               </div>
               <Settings bulk={bulk} />
             </div>
+            {bulk.rerun && <RepairProgress id={bulk.id} />}
             {bulk.finished_at && !bulk.live && !bulk.rerun && <WhatIsLeft />}
           </>
         )}

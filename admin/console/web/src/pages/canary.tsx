@@ -21,8 +21,8 @@ export function CanaryFields({ value, onChange }: Binding<Canary>) {
       />
       {value.enabled && (
         <div class="fields">
-          <Field label="Canary trees" value={value.trees} onChange={(trees) => onChange({ ...value, trees })} />
-          <Field label="Canary timeout" value={value.within} onChange={(within) => onChange({ ...value, within })} />
+          <Field label="Canary trees" name="canary.trees" value={value.trees} onChange={(trees) => onChange({ ...value, trees })} />
+          <Field label="Canary timeout" name="canary.within" value={value.within} onChange={(within) => onChange({ ...value, within })} />
         </div>
       )}
     </div>

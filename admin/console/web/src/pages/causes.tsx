@@ -16,6 +16,7 @@ import { useSelection, type Column } from "../ui/table";
 import { Code, Time } from "../ui/values";
 import { DeadActions } from "./dead-actions";
 import { byFilter, type DeadParams, type DeadSelection } from "./dead-selection";
+import { useTickedForExport } from "./export";
 import { InCommon } from "./traits";
 import { about, headlineOf, narrowed, Variants, Versions } from "./variants";
 
@@ -148,6 +149,7 @@ export function Causes({ params }: { params: DeadParams }) {
   const partial = list.data?.partial ?? false;
   const selection = useSelection(list);
   const selected = list.rows?.filter((row) => selection.keys.has(list.keyOf(row))).flatMap((row) => row.causes) ?? [];
+  useTickedForExport(selection.keys, () => selectCauses(params, selected));
   const title =
     list.data && list.data.total > 0
       ? `${plural(list.data.total, "dead letter", undefined, partial)}, ${plural(list.data.causes.length, "cause", "causes", list.data.more || partial)}`

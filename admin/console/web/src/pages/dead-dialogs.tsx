@@ -1,9 +1,11 @@
-import { send, type Schema } from "../data/api";
+import { send, type Answer, type Schema } from "../data/api";
 import { count, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import { Unevaluated } from "../search/coverage";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
-import { Figure, Figures, Notice } from "../ui/layout";
+import { Figure, Figures } from "../ui/layout";
+import { ChangeDialog, Headline, Warnings, type PlanParts } from "../ui/plan";
+import { AffectedJobs, without } from "./affected";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
 import { FailureJobsNotice, UnmetNeedsNotice } from "./failure-jobs";
@@ -13,6 +15,36 @@ export function withRefusals(message: string, result: { refused: Record<string, 
   const refused = sum(Object.values(result.refused));
   if (refused === 0) return { message: `${message}.` };
   return { message: `${message}; ${count(refused)} refused. ${result.refusals[0]?.sentence ?? ""}`, tone: "warn" };
+}
+
+function partsOfDelete(plan: Answer<"/dead-letters/delete", "post">): PlanParts {
+  const { at_least: atLeast, undos = 0 } = plan;
+  const some = (n: number, noun: string) => plural(n, noun, undefined, atLeast);
+  return {
+    work: (
+      <Headline count={plural(plan.matched - plan.live_children, "dead letter", undefined, plan.partial)}>
+        will be deleted permanently, with errors and logs.
+      </Headline>
+    ),
+    findings: (
+      <>
+        <Unevaluated of={plan} noun="dead letter" />
+        <AffectedJobs of={plan.affected} how={without(plan.matched)} atLeast={atLeast} />
+        <Warnings
+          of={[
+            plan.stalled > 0 && "A tree that loses a job is reported as incomplete.",
+            undos > 0 && `${some(undos, "undo job")} can then never complete, so the failed work may stay in effect.`,
+            plan.kept > 0 && `${some(plan.kept, "dead letter")} will be deleted although exempt from retention.`,
+            plan.orphans > 0 && `${some(plan.orphans, "dead letter")} below them will lose their parent.`,
+            plan.live_children > 0 && `${some(plan.live_children, "dead letter")} with live children will not be deleted.`,
+          ]}
+        />
+        <UnmetNeedsNotice blocks={plan.blocks} />
+        <FailureJobsNotice plan={plan} />
+      </>
+    ),
+    undo: { final: true, text: "To keep the evidence, choose Dismiss instead." },
+  };
 }
 
 export function DeleteDialog({ selection }: { selection: DeadSelection }) {
@@ -29,52 +61,20 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
     if (result.bulk) return { message: `Deleting ${plural(result.bulk.matched, "dead letter")}.`, next: href(`/bulks/${result.bulk.id}`) };
     return withRefusals(`Deleted ${plural(result.deleted, "dead letter")}`, result);
   };
+  const deleted = matched - (preview.data?.live_children ?? 0);
   return (
-    <ActionDialog
+    <ChangeDialog
       danger
       title="Delete dead letters"
-      confirm={preview.data ? `Delete ${plural(matched, "dead letter", undefined, partial)}` : "Delete"}
-      disabled={!preview.current || (partial ? !full.error : matched === 0)}
+      confirm={preview.data ? `Delete ${plural(deleted, "dead letter", undefined, partial)}` : "Delete"}
+      disabled={!preview.current || (partial ? !full.error : deleted === 0)}
       run={run}
+      preview={preview}
+      parts={preview.data && partsOfDelete(preview.data)}
+      unfinished={!!first.data?.at_least && !full.data && !full.error}
     >
       <Scope selection={selection} />
-      <Unevaluated of={preview.data} noun="dead letter" />
-      <Previewed preview={preview}>
-        {(plan) => (
-          <>
-            <Figures>
-              <Figure
-                name="Dead letters"
-                value={count(plan.matched, partial)}
-                note={partial && !full.error ? "still counting" : "deleted permanently"}
-              />
-              <Figure
-                name="Waiting finalizers"
-                value={count(plan.stalled, plan.at_least)}
-                note="may run without them, leaving their trees incomplete"
-              />
-            </Figures>
-            {plan.requiring > 0 && (
-              <Notice tone="warn">{`${plural(plan.requiring, "other job", undefined, plan.at_least)} cannot run without them, and will be cancelled.`}</Notice>
-            )}
-            {!!plan.undos && (
-              <Notice tone="warn">{`${plural(plan.undos, "undo job", undefined, plan.at_least)} can then never complete, so the failed work may stay in effect.`}</Notice>
-            )}
-            {plan.kept > 0 && (
-              <Notice tone="warn">{`${count(plan.kept, plan.at_least)} are exempt from retention, and will be deleted anyway.`}</Notice>
-            )}
-            {plan.orphans > 0 && (
-              <Notice tone="warn">{`${plural(plan.orphans, "dead letter", undefined, plan.at_least)} below them will lose their parent.`}</Notice>
-            )}
-            {plan.live_children > 0 && (
-              <Notice tone="info">{`${count(plan.live_children, plan.at_least)} have live children, and will not be deleted.`}</Notice>
-            )}
-          </>
-        )}
-      </Previewed>
-      <UnmetNeedsNotice blocks={preview.data?.blocks} />
-      <FailureJobsNotice plan={preview.data} />
-    </ActionDialog>
+    </ChangeDialog>
   );
 }
 
@@ -102,6 +102,7 @@ export function KeepDialog({ selection, keep }: { selection: DeadSelection; keep
           </Figures>
         )}
       </Previewed>
+      <AffectedJobs of={preview.data?.affected} how="without them" when="right after the purge" atLeast={preview.data?.at_least} />
       <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );

@@ -21,7 +21,7 @@ import { DeadActions } from "./dead-actions";
 import { KeepDialog } from "./dead-dialogs";
 import { byFilter, byIDs, countCauses, filterParams, similarJobs, type DeadParams, type DeadSelection } from "./dead-selection";
 import { DecisionDialog } from "./decisions";
-import { ExportButton } from "./export";
+import { ExportButton, useTickedForExport } from "./export";
 import { InCommon } from "./traits";
 
 const menus: Menu[] = [
@@ -124,6 +124,7 @@ function Entries({ params, show }: ViewProps) {
   );
   const selection = useSelection(list);
   const select = () => byIDs([...selection.keys]);
+  useTickedForExport(selection.keys, select);
   return (
     <>
       <Unevaluated of={list.data} noun="dead letter" />
@@ -175,6 +176,8 @@ function Dismissed({ params, show }: ViewProps) {
     true,
   );
   const selection = useSelection(list);
+  const select = () => byIDs([...selection.keys]);
+  useTickedForExport(selection.keys, select);
   return (
     <>
       <Unevaluated of={list.data} noun="dead letter" />
@@ -199,7 +202,7 @@ function Dismissed({ params, show }: ViewProps) {
           }
         />
         <SelectionBar selection={selection} text={plural(selection.keys.size, "dead letter")}>
-          <DismissedActions select={() => byIDs([...selection.keys])} />
+          <DismissedActions select={select} />
         </SelectionBar>
       </Card>
     </>

@@ -1,60 +1,71 @@
 import { send, type Schema } from "../data/api";
 import { capitalize, count, plural, sum } from "../data/format";
 import { parseField } from "../data/json";
+import { refName } from "../data/needs";
 import { Unevaluated } from "../search/coverage";
-import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { usePreview } from "../ui/action";
 import { Field, useForm } from "../ui/form";
-import { Figure, Figures, Notice } from "../ui/layout";
-import { Findings } from "../ui/plan";
+import { ChangeDialog, Findings, Headline, Warnings, type PlanParts } from "../ui/plan";
+import { Names } from "../ui/values";
+import { AffectedJobs, without } from "./affected";
 import { confirmed } from "./confirmed";
 import { withRefusals } from "./dead-dialogs";
 import { Scope, type DeadSelection } from "./dead-selection";
 import { FailureJobsNotice, UnmetNeedsNotice } from "./failure-jobs";
 
 const decisions = {
-  dismiss: {
-    verb: "Dismiss",
-    done: "Dismissed",
-    effect: "They are kept as evidence, and no retry restores them. This can be undone until their trees have gone on without them.",
-    finalizers: "go on without them",
-  },
-  undismiss: {
-    verb: "Undismiss",
-    done: "Undismissed",
-    effect: "They become dead letters again, and can be retried.",
-    finalizers: "count them again",
-  },
-  complete: {
-    verb: "Complete",
-    done: "Completed",
-    effect: "Each completes with this result, without running. This cannot be undone.",
-    finalizers: "get the result",
-  },
-  "dismissed/delete": { verb: "Delete", done: "Deleted", effect: "The evidence is deleted permanently.", finalizers: undefined },
+  dismiss: { verb: "Dismiss", done: "Dismissed", effect: "will be kept as evidence, and never retried." },
+  undismiss: { verb: "Undismiss", done: "Undismissed", effect: "will return to the dead-letter queue, and count as failed again." },
+  complete: { verb: "Complete", done: "Completed", effect: "will complete with this result, without running." },
+  "dismissed/delete": { verb: "Delete", done: "Deleted", effect: "will be deleted permanently, with the record of the dismissal." },
 };
 
-function Consequences({ plan }: { plan: Schema["Decision"] }) {
+type Action = keyof typeof decisions;
+type Plan = Schema["Decision"];
+
+function undoOf(action: Action, { final, affected, changed }: Plan): PlanParts["undo"] {
+  if (action === "undismiss") return { text: "You can undo this with another dismissal." };
+  if (action !== "dismiss") return { final: true };
+  if (final) return { final, text: changed > 1 ? "That holds for each tree that goes on without them." : undefined };
+  return { text: affected ? "You can undo this until the parent has started." : "You can undo this later, under Dismissed." };
+}
+
+function partsOf(action: Action, plan: Plan): PlanParts {
   const refused = sum(Object.values(plan.refused));
-  const expired = plan.expired ?? 0;
-  return [
-    plan.cancelled > 0 && `${plural(plan.cancelled, "other job")} cannot run without them, and will be cancelled.`,
-    expired > 0 && `${plural(expired, "dead letter is", "dead letters are")} past retention, and will be deleted by the next purge.`,
-    plan.dead_parents > 0 && `${plural(plan.dead_parents, "dead parent")} will still need a retry.`,
-    plan.orphans > 0 && `${plural(plan.orphans, "dead letter")} below them will lose their parent.`,
-    refused > 0 && `${count(refused)} refused. ${capitalize(plan.refusals[0]?.sentence ?? "")}`,
-  ].map(
-    (text) =>
-      text && (
-        <Notice key={text} tone="warn">
-          {text}
-        </Notice>
-      ),
-  );
+  const { expired = 0, undecided = 0, releases } = plan;
+  return {
+    work: (
+      <>
+        <Headline count={plural(plan.changed, "dead letter")}>{decisions[action].effect}</Headline>
+        <Names label="Then these can go on" names={releases?.map(refName)} />
+      </>
+    ),
+    findings: (
+      <>
+        <Unevaluated of={plan} noun="dead letter" />
+        <AffectedJobs of={plan.affected} how={action === "complete" ? "with this result" : without(plan.changed)} />
+        <Warnings
+          of={[
+            undecided > 0 && `The once-only work of ${plural(undecided, "job")} will count as done.`,
+            expired > 0 &&
+              `${plural(expired, "dead letter is", "dead letters are")} past retention, and will be deleted by the next purge.`,
+            plan.dead_parents > 0 && `${plural(plan.dead_parents, "dead parent")} will still need a retry.`,
+            plan.orphans > 0 && `${plural(plan.orphans, "dead letter")} below them will lose their parent.`,
+            refused > 0 && `${count(refused)} refused. ${capitalize(plan.refusals[0]?.sentence ?? "")}`,
+          ]}
+        />
+        <Findings findings={plan.findings} />
+        {action === "dismiss" && <UnmetNeedsNotice blocks={plan.blocks} />}
+        <FailureJobsNotice plan={plan} />
+      </>
+    ),
+    undo: plan.changed > 0 ? undoOf(action, plan) : undefined,
+  };
 }
 
 /** Settles dead letters without running them, or takes a dismissal back. */
-export function DecisionDialog({ action, selection }: { action: keyof typeof decisions; selection: DeadSelection }) {
-  const { verb, done, effect, finalizers } = decisions[action];
+export function DecisionDialog({ action, selection }: { action: Action; selection: DeadSelection }) {
+  const { verb, done } = decisions[action];
   const [form, bind] = useForm({ result: "", why: "" });
   const decide = (request: object, result: string, signal?: AbortSignal) => {
     const body = { ...selection.body(), ...request };
@@ -67,34 +78,23 @@ export function DecisionDialog({ action, selection }: { action: keyof typeof dec
     const decision = await decide({ ...confirmed(preview.data), reason }, form.result);
     return withRefusals(`${done} ${plural(decision.changed, "dead letter")}`, decision);
   };
+  const plan = preview.data;
   return (
-    <ActionDialog
+    <ChangeDialog
       title={`${verb} dead letters`}
-      confirm={preview.data ? `${verb} ${plural(preview.data.changed, "dead letter")}` : verb}
-      danger={action === "dismissed/delete" || Boolean(preview.data?.cancelled) || Boolean(preview.data?.expired)}
-      disabled={!preview.current || !preview.data?.changed}
+      confirm={plan ? `${verb} ${plural(plan.changed, "dead letter")}` : verb}
+      danger={action === "dismissed/delete" || Boolean(plan?.expired) || (action === "dismiss" && plan?.final)}
+      disabled={!preview.current || !plan?.changed}
       noReason={action === "dismiss"}
       run={run}
+      preview={preview}
+      parts={plan && partsOf(action, plan)}
+      options={
+        action === "dismiss" && <Field label="Reason" hint="Kept with each entry." required autofocus {...bind("why")} name="reason" />
+      }
     >
       <Scope selection={selection} />
-      <Unevaluated of={preview.data} noun="dead letter" />
-      <Previewed preview={preview}>
-        {(plan) => (
-          <>
-            <Figures>
-              <Figure name="Dead letters" value={count(plan.changed)} />
-              {finalizers && <Figure name="Finalizers" value={count(plan.finalizers)} note={finalizers} />}
-            </Figures>
-            <Consequences plan={plan} />
-            <Findings findings={plan.findings} />
-          </>
-        )}
-      </Previewed>
-      {action === "dismiss" && <UnmetNeedsNotice blocks={preview.data?.blocks} />}
-      <FailureJobsNotice plan={preview.data} />
-      <Notice tone="info">{effect}</Notice>
       {action === "complete" && <Field label="Result" hint="JSON, or null." rows={4} required autofocus {...bind("result")} />}
-      {action === "dismiss" && <Field label="Reason" hint="Kept with each entry." required autofocus {...bind("why")} />}
-    </ActionDialog>
+    </ChangeDialog>
   );
 }

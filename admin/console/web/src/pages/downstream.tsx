@@ -119,12 +119,21 @@ function partsOf(plan: Plan): PlanParts {
         {isLong ? <p class="muted">All steps are listed below.</p> : table}
       </>
     ) : (
-      <Notice tone="info">{isStopped(plan.findings) ? "Nothing is left to run." : "There is nothing to repeat."}</Notice>
+      <Notice tone="info">
+        {isStopped(plan.findings) || plan.stays_outdated ? "Nothing is left to run." : "There is nothing to repeat."}
+      </Notice>
     ),
     stops: { findings: plan.findings, refused: { counts: countLeftOut(plan), noun: "run" } },
     findings: (
       <>
         <Replaced plan={cancelledBy(plan.runs)} />
+        {plan.stays_outdated && (
+          <Notice tone="warn">
+            <strong>{`${plural(plan.stays_outdated.length, "once-only step stays", "once-only steps stay")} outdated`}</strong>
+            <span>That work was done with the old data. Correct it by hand, and then accept it under Pipelines.</span>
+            <Names label="Steps" names={plan.stays_outdated.map(refName)} />
+          </Notice>
+        )}
         {groupBy(
           plan.left_out.filter((run) => !(run.because in stops)),
           (run) => run.because,

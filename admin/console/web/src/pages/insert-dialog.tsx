@@ -21,6 +21,9 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
     attempts: String(from?.max_attempts ?? ""),
     group: from?.group ?? "",
     limit: from?.limit ?? "",
+    share: from?.share ?? "",
+    subject: from?.subject ?? "",
+    origin: from?.origin ?? "",
     delay: "",
     dedup: "",
   });
@@ -33,9 +36,9 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
       queue: optional(form.queue),
       args: parseField("Args", form.args),
       tags: parseList(form.tags),
-      share: from?.share,
-      subject: from?.subject,
-      origin: from?.origin,
+      share: optional(form.share),
+      subject: optional(form.subject),
+      origin: optional(form.origin),
       priority: parseNumber("Priority", form.priority),
       max_attempts: parseNumber("Maximum attempts", form.attempts),
       group: optional(form.group),
@@ -81,11 +84,14 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
       <div class="fields">
         <Field label="Delay" placeholder="None, or 10m" {...bind("delay")} />
         <Field label="Priority" placeholder="0" {...bind("priority")} />
-        <Field label="Maximum attempts" placeholder="Default" {...bind("attempts")} />
+        <Field label="Maximum attempts" placeholder="Default" {...bind("attempts")} name="max_attempts" />
         <Field label="Tags" placeholder="Comma-separated" {...bind("tags")} />
-        <Field label="Dedup key" {...bind("dedup")} />
+        <Field label="Dedup key" {...bind("dedup")} name="dedup_key" />
         <Field label="Group" {...bind("group")} />
         <Field label="Limit key" {...bind("limit")} />
+        <Field label="Share" {...bind("share")} />
+        <Field label="Subject" {...bind("subject")} />
+        <Field label="Origin" {...bind("origin")} />
       </div>
       <Stops findings={findings} {...allowed} />
       {findings && <Findings findings={findings} />}

@@ -11,7 +11,7 @@ import { openDialog } from "../ui/dialog";
 import { Card, Empty, Page, Tabs } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { useSelection } from "../ui/table";
-import { ExportJobsButton } from "./export";
+import { ExportJobsButton, useTickedForExport } from "./export";
 import { InsertDialog } from "./insert-dialog";
 import { jobChips, jobColumns, jobFilter, liveStates, stateMenu } from "./job-list";
 import { JobSearch, SearchActions, searchFilter } from "./job-search";
@@ -38,6 +38,7 @@ function LiveJobs({ query }: { query: URLSearchParams }) {
     true,
   );
   const selection = useSelection(list);
+  useTickedForExport(selection.keys);
   const search = <Button href={hrefWith({ tab: "search", state: null })}>Search dead and finished jobs too</Button>;
   return (
     <>

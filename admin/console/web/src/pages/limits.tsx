@@ -1,57 +1,29 @@
 import { Gauge, Pencil, Plus, Trash2 } from "lucide";
 import { send, type Schema } from "../data/api";
-import { count, parseNumber, plural, rate } from "../data/format";
+import { count, plural, rate } from "../data/format";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { ActionDialog } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
-import { Field, useForm } from "../ui/form";
 import { Card, Empty, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
 import type { Column } from "../ui/table";
 import { Count } from "../ui/values";
+import { describeLimit, LimitDialog, maxParked } from "./limit-dialog";
 
 type Limit = Schema["Limit"];
 
-/** The API counts a limit's waiting jobs up to this number. */
-const maxParked = 1000;
-
-export function LimitDialog({ limit }: { limit?: Limit }) {
-  const text = (n?: number) => (n ? String(n) : "");
-  const shownRate = limit?.rate ? rate(limit.rate) : "";
-  const [form, bind] = useForm({ key: limit?.key ?? "", max: text(limit?.max_running), rate: shownRate, burst: text(limit?.burst) });
-  const run = async (reason?: string) => {
-    const rate = (form.rate === shownRate ? text(limit?.rate) : form.rate.trim()) || undefined; // the shown rate may be rounded
-    const body = {
-      max_running: parseNumber("Running jobs", form.max),
-      rate,
-      burst: rate ? parseNumber("Burst", form.burst) : undefined,
-      reason,
-    };
-    await send("post", "/limits/{key}", body, { params: { key: form.key } });
-    return { message: `Saved limit ${form.key}.` };
-  };
-  return (
-    <ActionDialog title={limit ? `Limit ${limit.key}` : "New limit"} confirm="Save" run={run}>
-      {!limit && <Field label="Key" hint="The limit key that jobs are inserted with." required autofocus {...bind("key")} />}
-      <div class="fields">
-        <Field label="Running jobs" placeholder="No limit" {...bind("max")} />
-        <Field label="Rate of starts" placeholder="No limit, or 30/min" {...bind("rate")} />
-        <Field label="Burst" placeholder="One second's worth" {...bind("burst")} />
-      </div>
-    </ActionDialog>
-  );
-}
-
-function RemoveDialog({ limit: { key, parked } }: { limit: Limit }) {
+function RemoveDialog({ limit }: { limit: Limit }) {
+  const { key, parked } = limit;
   const run = async (reason?: string) => {
     await send("post", "/limits/{key}/delete", { reason }, { params: { key } });
     return { message: `Removed limit ${key}.` };
   };
   return (
     <ActionDialog danger title={`Remove limit ${key}`} confirm="Remove" run={run}>
-      <p>{`${plural(parked, "waiting job", undefined, parked >= maxParked)} can then start at once.`}</p>
+      <p>{`It allows ${describeLimit(limit)}. ${plural(parked, "waiting job", undefined, parked >= maxParked)} can then start at once.`}</p>
+      <p class="muted">You can add it again. Jobs that have started continue.</p>
     </ActionDialog>
   );
 }

@@ -17,8 +17,8 @@ export function useDestination(withKind: boolean) {
   const fields = (error?: Error) => (
     <>
       <div class="fields">
-        <Field label="To queue" placeholder="Unchanged" autofocus {...bind("queue")} />
-        {withKind && <Field label="To kind" placeholder="Unchanged" {...bind("kind")} />}
+        <Field label="To queue" placeholder="Unchanged" autofocus {...bind("queue")} name="to_queue" />
+        {withKind && <Field label="To kind" placeholder="Unchanged" {...bind("kind")} name="to_kind" />}
       </div>
       {(force || (error instanceof Problem && error.status === 409 && queue !== "")) && (
         <Check

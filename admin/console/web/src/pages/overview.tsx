@@ -12,7 +12,7 @@ import {
   Unlink,
 } from "lucide";
 import type { Schema } from "../data/api";
-import { capitalize, count, duration, label, plural, sum } from "../data/format";
+import { capitalize, count, duration, plural, sum } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
@@ -21,6 +21,7 @@ import { openDialog } from "../ui/dialog";
 import { Card, Figure, Figures, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { State, type Tone } from "../ui/state";
+import { bulkTitle } from "./bulks";
 import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
@@ -155,7 +156,7 @@ export function Findings({ status }: { status: Status }) {
         >
           {canRetry && (
             <Button icon={RotateCcw} onClick={retry({})}>
-              Retry all
+              {letters < dead_letters ? `Retry all ${count(dead_letters)}, with those above` : "Retry all"}
             </Button>
           )}
           <Button kind="primary" href={href("/dead-letters")}>
@@ -303,7 +304,7 @@ export function Findings({ status }: { status: Status }) {
           key={bulk.id}
           icon={ListChecks}
           tone={bulk.state === "stopped" ? "bad" : "info"}
-          title={`Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}: ${bulk.state}`}
+          title={`${bulkTitle(bulk)}: ${bulk.progress.state}`}
           detail={bulk.why ?? `${count(bulk.processed)} of ${count(bulk.matched)} processed`}
         >
           <Button href={href(`/bulks/${bulk.id}`)}>Show progress</Button>

@@ -71,7 +71,7 @@ export function PatchDialog({ noun, edit, children }: Props) {
       {children}
       <Unevaluated of={preview.data} noun={noun} />
       <div class="fields">
-        <Field label="Field" placeholder="user.email or items[0].sku" autofocus {...bind("path")} />
+        <Field label="Field" placeholder="user.email or items[0].sku" autofocus {...bind("path")} name="fields" />
         <Field label="New value" placeholder="Text or JSON" disabled={form.remove} {...bind("value")} />
       </div>
       <Check label="Remove the field" {...bind("remove")} />

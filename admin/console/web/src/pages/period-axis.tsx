@@ -1,5 +1,5 @@
-import { describe, distinct, formatDay, markName, marks, type Span } from "../data/calendar";
-import { plural, sum } from "../data/format";
+import { describe, distinct, formatDay, marks, type Span } from "../data/calendar";
+import { label, plural, sum } from "../data/format";
 import { look } from "../ui/state";
 
 const dayMinutes = 1440;
@@ -70,7 +70,7 @@ export function MarkLegend({ spans }: { spans: Span[] }) {
                 <span class="day-marks">
                   <Mark mark={mark} />
                 </span>
-                {markName(mark)}
+                {label(mark)}
               </li>
             ),
         )}

@@ -1,6 +1,6 @@
 import { useMemo } from "preact/hooks";
 import { urgency } from "../data/calendar";
-import { plural } from "../data/format";
+import { label, plural } from "../data/format";
 import { draw } from "../data/graph";
 import { Links, maxDrawn, shapeAround, wholeShape } from "../data/links";
 import { useQuery } from "../data/query";
@@ -14,7 +14,10 @@ export interface PipelineNode {
   name: string;
   /** The mark of its periods, which sets its color. */
   mark: string;
-  text: string;
+  /** By default, the name of the mark. */
+  text?: string;
+  /** The status has it as the cause of a wait that needs an operator, or as blocked by one. */
+  stuck?: boolean;
 }
 
 /** Returns the link to the graph around a pipeline, on the day of a period. */
@@ -30,43 +33,40 @@ const box = { width: 156, height: 54 };
 
 const arrowKinds = { met: "Needs it", unmet: "Waits for it", stuck: "Blocked by a failure", stale: "Built on outdated work" };
 
-/** Returns the pipelines that have failed or are missing, and all that wait for them. */
-function stuckAmong(links: Links, marks: Map<string, string>): Set<string> {
-  const causes = [...marks].filter(([, mark]) => mark === "failed" || mark === "missing").map(([name]) => name);
-  return new Set(causes.flatMap((name) => [name, ...links.below(name, (other) => isBlocked(marks.get(other)))]));
-}
-
 interface Props {
   nodes: PipelineNode[];
   links: Links;
   /** If there are too many to draw, the picture is about this one. */
   focus: string;
-  /** Makes each pipeline a link, and marks the focus as selected. */
+  /** Marks the focus as selected. */
+  selects?: boolean;
+  /** Makes each pipeline a link. */
   linkTo?: (name: string) => string;
   minFit: number;
 }
 
 /** Draws pipelines, each to the right of those that it needs. */
-export function PipelineGraph({ nodes, links, focus, linkTo, minFit }: Props) {
+export function PipelineGraph({ nodes, links, focus, selects, linkTo, minFit }: Props) {
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const marks = new Map(nodes.map(({ name, mark }) => [name, mark]));
   const isWhole = nodes.length <= maxDrawn;
   const shape = isWhole ? wholeShape(links, [...byName.keys()]) : shapeAround(links, focus, (name) => urgency(marks.get(name)));
   // eslint-disable-next-line react-hooks/exhaustive-deps -- the layout is slow, and the shape is a new object each time
   const drawing = useMemo(() => draw(shape, box), [JSON.stringify([...shape])]);
-  const stuck = stuckAmong(links, marks);
+  const stuck = new Set(nodes.flatMap((node) => (node.stuck ? node.name : [])));
 
   const kindOf = (needed: string, name: string) => {
     if (marks.get(name) === "outdated" && marks.get(needed) === "outdated") return "stale";
-    if (!isBlocked(marks.get(name)) || urgency(marks.get(needed)) >= urgency("waived")) return "met";
-    return stuck.has(needed) ? "stuck" : "unmet";
+    if (!isBlocked(marks.get(name))) return "met";
+    if (stuck.has(needed) && stuck.has(name)) return "stuck";
+    return urgency(marks.get(needed)) >= urgency("waived") ? "met" : "unmet";
   };
   const arrow = (from: string, to: string): ArrowLook => {
     const [forward, backward] = [links.needs(to).includes(from), links.needs(from).includes(to)];
     return { kind: forward ? kindOf(from, to) : kindOf(to, from), heads: backward ? (forward ? "both" : "left") : undefined };
   };
   const node = (name: string) => {
-    const { mark, text } = byName.get(name)!;
+    const { mark, text = label(mark) } = byName.get(name)!;
     const unseen = links.neighbors(name).filter((other) => !shape.has(other)).length;
     return {
       class: `pipeline ${look(mark)[0]}${mark === "failed" ? " failed" : stuck.has(name) ? " stuck" : ""}`,
@@ -94,7 +94,8 @@ export function PipelineGraph({ nodes, links, focus, linkTo, minFit }: Props) {
       kinds={arrowKinds}
       node={node}
       arrow={arrow}
-      selected={linkTo && focus}
+      selected={selects ? focus : undefined}
+      notable={focus}
       minFit={minFit}
       hint={
         isWhole
@@ -105,10 +106,19 @@ export function PipelineGraph({ nodes, links, focus, linkTo, minFit }: Props) {
   );
 }
 
+/** Nothing scrolls within a plan, and with more columns than this its picture would shrink until it cannot be read. */
+const maxFitted = 5;
+
+function columnsOf(links: Links, nodes: PipelineNode[]): number {
+  if (nodes.length > maxDrawn) return maxFitted;
+  const names = nodes.map(({ name }) => name);
+  return new Set(draw(wholeShape(links, names), box).steps.map(({ x }) => x)).size;
+}
+
 /** The pipelines of a repair. A large one is drawn around the most urgent of those on which most others depend. */
-export function RepairGraph({ nodes }: { nodes: PipelineNode[] }) {
+export function RepairGraph({ nodes, linkTo }: Pick<Props, "nodes" | "linkTo">) {
   const { data, error } = useQuery("/needs", nodes.length > 1 ? {} : null, { every: "never" });
-  if (nodes.length < 2 || error) return null; // the list of the plan or the counts of the page have all that it shows
+  if (nodes.length < 2 || error) return null; // the table beside it has all that it shows
   if (!data) return <Skeleton lines={2} />;
   const links = new Links(
     data.needs,
@@ -117,10 +127,13 @@ export function RepairGraph({ nodes }: { nodes: PipelineNode[] }) {
   const reach = new Map(nodes.map(({ name }) => [name, links.below(name, () => true).length]));
   const isFailed = (node: PipelineNode) => Number(node.mark === "failed");
   const focus = nodes.toSorted((a, b) => isFailed(b) - isFailed(a) || reach.get(b.name)! - reach.get(a.name)!)[0]!.name;
+  if (!linkTo && columnsOf(links, nodes) > maxFitted) return null;
   return (
     <figure class="repair-graph">
-      <PipelineGraph nodes={nodes} links={links} focus={focus} minFit={0} />
-      {nodes.length > maxDrawn && <figcaption class="muted small">{`Only ${focus} and its nearest neighbors are drawn.`}</figcaption>}
+      <PipelineGraph nodes={nodes} links={links} focus={focus} linkTo={linkTo} minFit={linkTo ? 0.8 : 0} />
+      {!linkTo && nodes.length > maxDrawn && (
+        <figcaption class="muted small">{`Only ${focus} and its nearest neighbors are drawn.`}</figcaption>
+      )}
     </figure>
   );
 }

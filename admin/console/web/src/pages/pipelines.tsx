@@ -1,7 +1,20 @@
 import { ChevronLeft, ChevronRight, Workflow } from "lucide";
 import { useRef } from "preact/hooks";
 import type { Schema } from "../data/api";
-import { addDays, daysFrom, formatDay, markName, needsAttention, notableDay, stateName, urgency, worst, type Row } from "../data/calendar";
+import {
+  addDays,
+  affectedOn,
+  covers,
+  daysFrom,
+  formatDay,
+  needsAttention,
+  notableDay,
+  stateName,
+  urgency,
+  worst,
+  type Row,
+} from "../data/calendar";
+import { label } from "../data/format";
 import { Links, maxDrawn } from "../data/links";
 import { useQuery } from "../data/query";
 import { href, hrefWith, navigate, useRoute } from "../data/route";
@@ -37,7 +50,7 @@ function Days({ calendar: { first, last, schedules }, day }: { calendar: Calenda
               <a class={tone} href={hrefWith({ day: date })} aria-current={date === day ? "date" : undefined} title={date}>
                 <span class="muted">{formatDay(date, { weekday: "short" })}</span> {formatDay(date, { day: "numeric" })}
                 <Icon of={icon} />
-                <span class="sr-only">{` ${formatDay(date, { month: "long" })}: ${mark ? markName(mark).toLowerCase() : "no periods"}`}</span>
+                <span class="sr-only">{` ${formatDay(date, { month: "long" })}: ${mark ? label(mark).toLowerCase() : "no periods"}`}</span>
               </a>
             </li>
           );
@@ -53,6 +66,25 @@ function nodeOf({ name, spans }: Row, day: string): PipelineNode {
   return span ? { name, mark: span.mark, text: stateName(span) } : { name, mark: "none", text: "No period" };
 }
 
+const marksOfCauses: Record<string, string> = { dead: "failed", missing: "missing" };
+
+/** Returns the pipelines on a day. One whose own period is fine shows that of another day instead, if that blocks this one. */
+function nodesOf({ schedules, problems = [] }: Calendar, day: string): PipelineNode[] {
+  const rows = new Map(schedules.map((row) => [row.name, row]));
+  const nodes = new Map(schedules.map((row) => [row.name, nodeOf(row, day)]));
+  for (const problem of problems.filter(({ type, needs_attention }) => needs_attention && type !== "outdated_steps")) {
+    const blocked = affectedOn(problem, day, rows);
+    if (blocked.length === 0) continue;
+    for (const name of [problem.origin, ...blocked]) if (nodes.has(name)) nodes.get(name)!.stuck = true;
+    const origin = nodes.get(problem.origin);
+    const mark = marksOfCauses[problem.cause ?? ""] ?? "blocking";
+    const other = problem.days.find((began) => isDate(began) && !covers(rows.get(problem.origin), began, day));
+    if (origin && other && !blocked.includes(origin.name) && urgency(mark) < urgency(origin.mark))
+      Object.assign(origin, { mark, text: `${label(mark)} on ${formatDay(other, { month: "short", day: "numeric" })}` });
+  }
+  return [...nodes.values()];
+}
+
 /** Orders pipelines so that the one to look at comes first: the most urgent, and of those the one on which most others depend. */
 function byImportance(nodes: PipelineNode[], links: Links): PipelineNode[] {
   const rank = ({ mark }: PipelineNode) => (needsAttention(mark) ? urgency(mark) : urgency(undefined));
@@ -62,7 +94,7 @@ function byImportance(nodes: PipelineNode[], links: Links): PipelineNode[] {
 
 function Night({ calendar, needs, day }: { calendar: Calendar; needs: Record<string, string[] | null>; day: string }) {
   const { query } = useRoute();
-  const all = calendar.schedules.map((row) => nodeOf(row, day));
+  const all = nodesOf(calendar, day);
   const marks = new Map(all.map(({ name, mark }) => [name, mark]));
   const links = new Links(needs, marks.keys());
   const ordered = byImportance(all, links);
@@ -100,16 +132,9 @@ function Night({ calendar, needs, day }: { calendar: Calendar; needs: Record<str
             <PipelineChips title="Problems begin in" nodes={origins} linkTo={linkTo} />
           </div>
         )}
-        <PipelineGraph nodes={drawn} links={links} focus={focus} linkTo={linkTo} minFit={0.8} />
+        <PipelineGraph nodes={drawn} links={links} focus={focus} selects linkTo={linkTo} minFit={0.8} />
       </Card>
-      <PipelinePanel
-        key={focus}
-        row={calendar.schedules.find(({ name }) => name === focus)!}
-        day={day}
-        nodes={all}
-        links={links}
-        linkTo={linkTo}
-      />
+      <PipelinePanel key={focus} name={focus} calendar={calendar} day={day} nodes={all} links={links} linkTo={linkTo} />
     </>
   );
 }
@@ -137,10 +162,13 @@ function ChosenDay({ calendar, needs }: { calendar: Calendar; needs: Record<stri
 export function PipelinesPage() {
   const { query } = useRoute();
   const [day, last] = [query.get("day"), query.get("last")];
-  const recent = useQuery("/calendar", { days, last: isDate(last) ? last : null }, { every: 3, poll: true });
+  const recent = useQuery("/calendar", { days, last: isDate(last) ? last : null, problems: true }, { every: 3, poll: true });
   // A link may name a day that lies before those.
   const isElsewhere = isDate(day) && !!recent.data && (day < recent.data.first || day > recent.data.last);
-  const around = useQuery("/calendar", isElsewhere ? { days, last: addDays(day, days / 2) } : null, { every: 3, poll: true });
+  const around = useQuery("/calendar", isElsewhere ? { days, last: addDays(day, days / 2), problems: true } : null, {
+    every: 3,
+    poll: true,
+  });
   const calendar = isElsewhere ? around : recent;
   const needs = useQuery("/needs", {}, { every: 30 });
   const both = {

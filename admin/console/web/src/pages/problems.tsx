@@ -18,7 +18,7 @@ import {
 import type { ComponentChildren } from "preact";
 import { get, type Schema } from "../data/api";
 import { capitalize, label } from "../data/format";
-import { href } from "../data/route";
+import { href, useRoute } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { openDialog, opening } from "../ui/dialog";
@@ -28,12 +28,13 @@ import type { Tone } from "../ui/state";
 import { JobLink, Time } from "../ui/values";
 import { byFilter } from "./dead-selection";
 import { ExportButton } from "./export";
-import { LimitDialog } from "./limits";
+import { LimitDialog } from "./limit-dialog";
 import { LiveDialog } from "./live-dialog";
 import { matching } from "./live-selection";
 import { graphLink } from "./pipeline-graph";
-import { ConcurrencyDialog, RetentionDialog } from "./queues";
+import { ConcurrencyDialog } from "./queues";
 import { RerunTreeButton } from "./rerun";
+import { RetentionDialog } from "./retention";
 import { scheduleLink } from "./schedule-dialog";
 
 type Problem = Schema["Status"]["problems"][number];
@@ -124,6 +125,7 @@ function NeedFinding({ problem }: { problem: Problem }) {
 
 function NextSteps({ problem: { type, cause, queue, kind, limit, schedule, job, tree, workers } }: { problem: Problem }) {
   const [operator, admin] = [useCan("operate"), useCan("administer")];
+  const isHere = useRoute().path === `/schedules/${schedule}`;
   if (type === "uneven_settings") return <Button href={href("/audit")}>Show the audit log</Button>;
   if (tree && type === "stalled_key")
     return (
@@ -140,7 +142,11 @@ function NextSteps({ problem: { type, cause, queue, kind, limit, schedule, job, 
     return (
       <>
         {(tree ?? job) && <Button href={href(`/trees/${tree ?? job}`)}>Show the run</Button>}
-        <Button href={schedule ? scheduleLink(schedule) : href("/schedules")}>{schedule ? "Show the schedule" : "Show schedules"}</Button>
+        {!isHere && (
+          <Button href={schedule ? scheduleLink(schedule) : href("/schedules")}>
+            {schedule ? "Show the schedule" : "Show schedules"}
+          </Button>
+        )}
       </>
     );
   if (queue && (type === "purge" || type === "no_archive"))

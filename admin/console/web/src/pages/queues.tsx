@@ -1,35 +1,27 @@
 import { Layers, Pause, Play, Settings2 } from "lucide";
-import { get, send, type Body, type Schema } from "../data/api";
-import { count, duration, parseNumber, plural, retention } from "../data/format";
+import { send, type Body, type Schema } from "../data/api";
+import { count, duration, parseNumber, plural } from "../data/format";
 import { useQuery } from "../data/query";
-import { href, useRoute } from "../data/route";
+import { href } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { Dialog, openDialog } from "../ui/dialog";
-import { Check, Choice, Field, useForm } from "../ui/form";
-import { Card, Empty, Notice, Page } from "../ui/layout";
+import { Choice, Field, useForm } from "../ui/form";
+import { Card, Empty, Page } from "../ui/layout";
 import { Findings } from "../ui/plan";
 import { List } from "../ui/loaded";
 import { State } from "../ui/state";
 import type { Column } from "../ui/table";
 import { Count } from "../ui/values";
-import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
-import { describeOrder, FairDialog, SharesPage } from "./shares";
+import { deadRetention, historyRetention, RetentionDialog } from "./retention";
+import { describeOrder, FairDialog } from "./shares";
 
 type Queue = Schema["Queue"];
 
-function deadRetention(seconds: number | null): string {
-  return seconds === null ? "forever" : retention(seconds);
-}
-
-function historyRetention(seconds: number): string {
-  return seconds === 0 ? "none" : retention(seconds);
-}
-
-function PauseDialog({ queue }: { queue: Queue }) {
+export function PauseDialog({ queue }: { queue: Queue }) {
   const { name, paused_at, ready, due, running } = queue;
   const preview = usePreview(null, async (signal) =>
     paused_at ? send("post", "/queues/{name}/resume", { dry_run: true }, { params: { name }, signal }) : null,
@@ -67,81 +59,14 @@ export function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Que
   };
   return (
     <ActionDialog title={`Concurrency of ${name}`} confirm="Save" run={run}>
-      <Field label="Running jobs" hint="The maximum across all workers." placeholder="No limit" autofocus {...bind("max")} />
-    </ActionDialog>
-  );
-}
-
-/** Shows how the server has read the new retention, and what that deletes. */
-function RetentionPlan({ plan, archived }: { plan: Schema["RetentionChange"]; archived: boolean }) {
-  const history = plan.expired_history;
-  const finished = history && `${history.estimated ? "About " : ""}${plural(history.rows, "finished job")}`;
-  return (
-    <>
-      <p>{`New retention: dead letters ${deadRetention(plan.dead_retention_seconds)}, finished jobs ${historyRetention(plan.history_retention_seconds)}.`}</p>
-      {plan.expired > 0 && (
-        <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be ${archived ? "archived and purged" : "purged permanently"}, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
-      )}
-      {history && (history.rows > 0 || history.estimated) && (
-        <Notice tone="bad">{`${finished} will be purged permanently, with the results.`}</Notice>
-      )}
-    </>
-  );
-}
-
-export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"> }) {
-  const [form, bind] = useForm({ dead: "", dead_floor: "", history: "", archive: "" });
-  const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim() !== ""));
-  const changed = Object.keys(changes).length > 0;
-  const current = usePreview(null, (signal) => get("/queues/{name}/retention", { name }, signal)).data;
-  const preview = usePreview(changes, async (signal) =>
-    changed ? send("post", "/queues/{name}/retention", { ...changes, dry_run: true }, { params: { name }, signal }) : null,
-  );
-  const plan = preview.error ? undefined : preview.data;
-  const history = plan?.expired_history;
-  const purged = (plan?.expired ?? 0) + (history?.rows ?? 0);
-  const run = async (reason?: string) => {
-    await send("post", "/queues/{name}/retention", { ...changes, confirm: Boolean(plan?.deletes), reason }, { params: { name } });
-    return { message: `Changed the retention of ${name}.` };
-  };
-  const archived = (form.archive || current?.archive) === "required";
-  const floor = current && (current.dead_floor_seconds === null ? "none" : retention(current.dead_floor_seconds));
-  return (
-    <ActionDialog
-      title={`Retention of ${name}`}
-      danger={purged > 0}
-      confirm={purged > 0 ? `Save and purge ${history?.estimated ? "about " : ""}${count(purged)}` : "Save"}
-      disabled={!changed || !preview.current}
-      run={run}
-    >
       <Field
-        label="Dead letters"
-        hint="A duration such as 30d, or forever."
-        placeholder={current && deadRetention(current.dead_retention_seconds)}
+        label="Running jobs"
+        hint="The maximum across all workers."
+        placeholder="No limit"
         autofocus
-        {...bind("dead")}
+        {...bind("max")}
+        name="max_running"
       />
-      <Field
-        label="Minimum for dead letters"
-        hint="Guards against a shorter setting. A duration, or none."
-        placeholder={floor}
-        {...bind("dead_floor")}
-      />
-      <Field
-        label="Finished jobs"
-        hint="A duration such as 30d, none or default."
-        placeholder={current && historyRetention(current.history_retention_seconds)}
-        {...bind("history")}
-      />
-      <Check
-        label="Archive before purging"
-        hint="Only a reaper with an archive (--archive-dir) purges its dead letters."
-        disabled={!current}
-        value={archived}
-        onChange={(on) => bind("archive").onChange(on ? "required" : "none")}
-      />
-      <Previewed preview={preview}>{() => plan && <RetentionPlan plan={plan} archived={archived} />}</Previewed>
-      <FailureJobsNotice plan={plan} />
     </ActionDialog>
   );
 }
@@ -284,12 +209,7 @@ const actions: Column<Queue> = {
   ),
 };
 
-export function QueuesPage() {
-  const name = useRoute().query.get("name");
-  return name ? <SharesPage name={name} /> : <QueueList />;
-}
-
-function QueueList() {
+export function QueueList() {
   const operator = useCan("operate");
   const list = useRows(
     "/queues",

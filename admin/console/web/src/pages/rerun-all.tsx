@@ -100,7 +100,8 @@ export function RerunAllDialog({ where }: { where: string[] }) {
   const from = form.from.trim() || undefined;
   const { allow, allowed } = useAllow();
   const request = { ...form, where, from, allow, skip: parseList(form.skip), undo_reused: form.undo_reused && Boolean(from) };
-  const preview = usePreview(request, (signal) => send("post", "/trees/rerun", { ...request, dry_run: true }, { signal }));
+  const body = () => ({ ...request, rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) });
+  const preview = usePreview([request, rollout], (signal) => send("post", "/trees/rerun", { ...body(), dry_run: true }, { signal }));
   const plan = preview.data;
   const steps = useSteps(plan?.trees[0]?.source ?? plan?.refusals[0]?.id);
   const { skip, again, allow_undone, undo_reused } = request;
@@ -110,8 +111,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
   );
   const scheduled = plan?.outdates || plan?.trees.some(({ period }) => period);
   const run = async (reason?: string): Promise<Outcome> => {
-    const pace = { rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) };
-    const { bulk, refused_by } = await send("post", "/trees/rerun", { ...request, ...pace, ...confirmed(plan), reason });
+    const { bulk, refused_by } = await send("post", "/trees/rerun", { ...body(), ...confirmed(plan), reason });
     const message = describeStopped(refused_by, "tree");
     return bulk
       ? { next: href(`/bulks/${bulk.id}`), message, tone: "warn" }

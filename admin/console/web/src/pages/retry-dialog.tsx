@@ -1,12 +1,14 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get, send, type Schema } from "../data/api";
 import { capitalize, count, parseNumber, plural, sum } from "../data/format";
+import { Invalid, invalidField } from "../data/invalid";
 import { refName } from "../data/needs";
 import { href } from "../data/route";
 import { describeStopped, stops } from "../data/stops";
 import { FieldInput } from "../search/completion";
 import { Unevaluated } from "../search/coverage";
 import { usePreview, type Outcome, type Preview } from "../ui/action";
+import { ErrorNotice } from "../ui/errors";
 import { Check, Choice, Field, useForm, type Binding } from "../ui/form";
 import { Notice } from "../ui/layout";
 import { Findings, Headline, PlanDialog, repeatsStop, useAllow, useSticky } from "../ui/plan";
@@ -61,12 +63,18 @@ function restoreOptions(form: Form, allow: string[] | undefined) {
   };
 }
 
+function parseShare(label: string, text: string): number {
+  const percent = parseNumber(label, text.replace("%", "")) ?? 0;
+  if (percent < 0 || percent >= 100) throw invalidField(label, "must be at least 0, and less than 100");
+  return percent / 100;
+}
+
 /** Returns the options that decide how fast. */
 function rolloutOptions(form: Form) {
   return {
     rate: form.rate.trim() || undefined,
     canary: canaryOption(form.canary),
-    stop: form.stop ? { share: (parseNumber("Failure threshold", form.stopPercent.replace("%", "")) ?? 0) / 100 } : undefined,
+    stop: form.stop ? { share: parseShare("Failure threshold (%)", form.stopPercent) } : undefined,
   };
 }
 
@@ -226,9 +234,10 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
   );
   const changes = plan ? plan.jobs + plan.skipped : 0;
   const body = () => ({ ...selection.body(), ...restoreOptions(form, allow), ...rolloutOptions(form) });
-  const canary = usePreview([planned, form.canary.enabled, form.canary.trees, form.rate], async (signal) =>
+  const canary = usePreview([planned, form.canary, form.rate, form.stop, form.stopPercent], async (signal) =>
     form.canary.enabled ? send("post", "/dead-letters/retry", { ...body(), dry_run: true }, { signal }) : null,
   );
+  const invalid = canary.error instanceof Invalid && canary.error.fields.length > 0 ? canary.error : undefined;
   const missed = canary.current && canary.data?.warnings.find((warning) => warning.type === "canary");
   const large = canary.current && canary.data?.warnings.find((warning) => warning.type === "canary_size");
   const run = async (reason?: string) => {
@@ -277,7 +286,9 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
     <PlanDialog
       title="Retry dead letters"
       confirm={plan?.more ? "Retry all that match" : plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
-      disabled={!preview.current || ![causes, compared].every((read) => read.current || read.error) || (changes === 0 && !plan?.more)}
+      disabled={
+        !preview.current || !!invalid || ![causes, compared].every((read) => read.current || read.error) || (changes === 0 && !plan?.more)
+      }
       run={run}
       preview={preview}
       allowed={allowed}
@@ -287,6 +298,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
         selection.byFilter && (
           <>
             {(form.canary.enabled || (plan?.jobs ?? 0) > 1) && <CanaryFields {...bind("canary")} />}
+            <ErrorNotice error={invalid} />
             {large && (
               <Notice tone="warn">
                 {capitalize(large.text)}

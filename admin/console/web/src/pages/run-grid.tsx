@@ -107,12 +107,13 @@ function StepCell({ run, cell, column, compact }: { run: Run; cell?: Cell; colum
   const value = valueIn(cell, column.measure);
   const result = value === undefined ? undefined : `${count(value)} ${column.measure?.field}`.trim();
   const text = `${column.name}: ${describeStep(cell)}${result ? `, ${result}` : ""}`;
+  const shown = !compact && (shortTexts[stateOf(cell)] ?? cellText(cell, result));
   const props = {
     class: `run-cell ${tone}${hasFailed(cell) ? " failed" : ""}${causeOf(cell.needs) ? " has-cause" : ""}`,
     style: { "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` },
     title: text,
-    "aria-label": text,
-    children: [<Icon of={icon} />, !compact && (shortTexts[stateOf(cell)] ?? cellText(cell, result))],
+    "aria-label": shown && !text.toLowerCase().includes(shown.toLowerCase()) ? `${text}, ${shown}` : text, // for voice control
+    children: [<Icon of={icon} />, shown],
   };
   // A step that has left the history has no job to open.
   return (
@@ -196,7 +197,7 @@ function Remark({ run, span, schedule }: { run: Run; span: number; schedule?: Sc
 function Row({ grid, run, nested, columns, schedule }: RowProps & { columns: Column[]; schedule?: Schedule }) {
   const cells = new Map(run.cells.map((cell) => [cell.step, cell]));
   const { job } = run;
-  const state = run.waiting ? "waiting" : run.state;
+  const state = run.outcome;
   const failedStep = (run.cells.find(hasFailed) ?? run.cells.find((cell) => causeOf(cell.needs)))?.step;
   // Among many columns, the failed one may be out of sight.
   const culprit = columns.length > maxWide && columns.find(({ index }) => index === failedStep)?.name;

@@ -33,7 +33,7 @@ function PauseDialog({ schedule: { name } }: Props) {
   return (
     <ActionDialog noReason title={`Pause schedule ${name}`} confirm="Pause" run={run}>
       <p>Its ticks are skipped until it is resumed, and a backfill in progress waits. Runs in progress continue.</p>
-      <Field label="Note" placeholder="Optional; shown with the schedule and in the audit log" autofocus {...bind("note")} />
+      <Field label="Note" placeholder="Optional; shown with the schedule and in the audit log" autofocus {...bind("note")} name="reason" />
     </ActionDialog>
   );
 }
@@ -92,11 +92,16 @@ function TriggerDialog({ schedule }: Props) {
   const busy = preview.data?.in_progress ?? 0;
   // A run of which only the undo job is left is not cancelled.
   const cancels = form.overlap === "cancel" ? busy - (preview.data?.undoing ?? 0) : 0;
+  const inTurn = form.overlap === "queue" || form.overlap === "wait";
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
   const parts = preview.data && {
     work: (
       <>
-        <Headline count="1 run">{`of ${name}, even if it is paused. Its ticks stay as they are.`}</Headline>
+        {busy > 0 && form.overlap === "skip" ? (
+          <Headline count="No run">of this schedule starts while another is in progress, unless you choose otherwise below.</Headline>
+        ) : (
+          <Headline count="1 run">{`of ${name}, ${busy > 0 && inTurn ? "after those in progress" : "even if it is paused"}. Its ticks stay as they are.`}</Headline>
+        )}
         <Names label="Steps" names={steps.map(({ key, kind }) => key ?? kind ?? "signal")} />
       </>
     ),
@@ -136,6 +141,7 @@ function TriggerDialog({ schedule }: Props) {
           required={required.includes(param)}
           autofocus={i === 0}
           {...bindParam(param.name)}
+          name={`params.${param.name}`}
         />
       ))}
     </PlanDialog>

@@ -12,6 +12,7 @@ import { State } from "../ui/state";
 import { Code, Time } from "../ui/values";
 import { BackfillCard } from "./backfill";
 import { MissingPeriods } from "./missing-periods";
+import { ProblemFinding } from "./problems";
 import { ResultChart } from "./result-chart";
 import { RunGrid, useGrid } from "./run-grid";
 import { ScheduleActions } from "./schedule-actions";
@@ -57,6 +58,21 @@ function Notices({ schedule: s }: { schedule: Schedule }) {
       )}
       {s.state === "removed" && <Notice tone="info">{`It has stopped, because ${s.owner} no longer declares it.`}</Notice>}
     </>
+  );
+}
+
+/** What the overview says of this schedule: why it starts nothing, what its steps wait for, and what it blocks. */
+function Problems({ of: problems }: { of: Schema["StatusProblem"][] }) {
+  return (
+    problems.length > 0 && (
+      <Card flush>
+        <ul class="findings">
+          {problems.map((problem, i) => (
+            <ProblemFinding key={i} problem={problem} />
+          ))}
+        </ul>
+      </Card>
+    )
   );
 }
 
@@ -130,13 +146,14 @@ function StepDescriptions({ schedule, order = [] }: { schedule: Schedule; order?
 
 export function SchedulePage({ id: name }: { id: string }) {
   const query = useQuery("/schedules/{name}", { name, runs: 1 }, { poll: true });
+  const recent = useQuery("/calendar", { schedule: name, problems: true }, { every: 5, poll: true }).data;
   const grid = useGrid("schedules", name);
   const s = query.error instanceof Problem && query.error.status === 404 ? undefined : query.data?.schedule;
   return (
     <Page
       title={name}
       crumbs={[["Schedules", href("/schedules")]]}
-      badges={s && <ScheduleState schedule={s} />}
+      badges={s && <ScheduleState schedule={s} spans={recent?.schedules[0]?.spans} />}
       summary={
         s && (
           <>
@@ -160,6 +177,7 @@ export function SchedulePage({ id: name }: { id: string }) {
           <>
             <Description text={schedule.description} />
             <Notices schedule={schedule} />
+            <Problems of={[schedule.blocked ?? [], recent?.problems ?? []].flat()} />
             {!!schedule.missing_periods && <MissingPeriods schedule={schedule} />}
             {schedule.backfill && <BackfillCard schedule={schedule} backfill={schedule.backfill} />}
             <div class="pictures">

@@ -30,11 +30,12 @@ export function ScheduleState({ schedule, spans = [] }: { schedule: Schedule; sp
         <State state={state} text={`${count(n)} ${state}`} />
       </a>
     );
-  const hasProblem = [schedule.error, behind, failed, missing, outdated].some(Boolean);
+  const hasProblem = [schedule.error, schedule.blocked, behind, failed, missing, outdated].some(Boolean);
   return (
     <span class="row schedule-state">
       {!schedule.overdue && !(schedule.state === "active" && hasProblem) && <State state={schedule.state} />}
       {schedule.error ? <State state="failed" text="Failing" /> : schedule.overdue && <State state="warning" text="Overdue" />}
+      {schedule.blocked && <State state="blocking" text="Blocked" />}
       {behind && <State state={behind.mark} text={stateName(behind)} />}
       {periods("failed", failed)}
       {missing > failed && periods("missing", missing)}
@@ -77,7 +78,7 @@ const columnsFor = (days: string[], spansOf: (schedule: Schedule) => Span[]): Co
       last?.job ? (
         <span class="row job-state">
           {/* A run with other params has no period, so the axis does not show it. */}
-          {!recent?.some(({ job }) => String(job) === String(last.job)) && <State state={last.state} />}
+          {!recent?.some(({ job }) => String(job) === String(last.job)) && <State state={last.outcome} />}
           <TreeLink id={last.job} />
           <Time at={last.started_at} zone={zone} />
         </span>

@@ -1,16 +1,10 @@
-import { Layers, Scale } from "lucide";
+import { Layers } from "lucide";
 import { send, type Schema } from "../data/api";
 import { count, duration, plural } from "../data/format";
-import { useQuery } from "../data/query";
 import { href } from "../data/route";
-import { isLocal } from "../data/runs";
-import { useCan } from "../data/session";
 import { ActionDialog } from "../ui/action";
-import { Button } from "../ui/button";
-import { openDialog } from "../ui/dialog";
-import { Card, Empty, Page } from "../ui/layout";
-import { Loaded } from "../ui/loaded";
-import { Bar, State, stateParts } from "../ui/state";
+import { Empty } from "../ui/layout";
+import { Bar, stateParts } from "../ui/state";
 import { Table, type Column } from "../ui/table";
 import { Count } from "../ui/values";
 
@@ -60,7 +54,7 @@ const columns = (running: number): Column<Share>[] => [
   { name: "Oldest ready", kind: "number", cell: (s) => (s.ready > 0 ? duration(s.oldest_ready_seconds) : "–") },
 ];
 
-function Shares({ usage: { shares, running, total, at_least } }: { usage: Schema["QueueShares"] }) {
+export function Shares({ usage: { shares, running, total, at_least } }: { usage: Schema["QueueShares"] }) {
   if (shares.length === 0) return <Empty icon={Layers} title="No running or ready jobs" />;
   const notes = [
     (at_least || total > shares.length) && `Showing ${count(shares.length)} of ${at_least ? "at least " : ""}${plural(total, "share")}.`,
@@ -71,35 +65,5 @@ function Shares({ usage: { shares, running, total, at_least } }: { usage: Schema
       <Table name="Shares" columns={columns(running)} rows={shares} keyOf={(s) => [s.type, s.key, s.root_id, s.bulk_id].join()} />
       {notes.length > 0 && <p class="card-footer muted">{notes.join(" ")}</p>}
     </>
-  );
-}
-
-/** Shows who is using a queue. */
-export function SharesPage({ name }: { name: string }) {
-  const admin = useCan("administer");
-  const query = useQuery("/queues/{name}/shares", { name, limit: 50 });
-  const run = useQuery("/queues/{name}", isLocal(name) ? { name } : null, { every: "never" }).data?.run;
-  const fair = query.data?.fair;
-  return (
-    <Page
-      title={run ? `Queue of the local run ${run}` : `Queue ${name}`}
-      crumbs={[["Queues", href("/queues")]]}
-      badges={fair && <State state="fair" />}
-      summary={fair !== undefined && describeOrder(fair)}
-      actions={
-        <>
-          <Button href={href("/jobs", { queue: name, by: ["kind", "args"] })}>Count its jobs</Button>
-          {admin && fair !== undefined && (
-            <Button icon={Scale} onClick={() => openDialog(<FairDialog queue={{ name, fair }} />)}>
-              {fair ? "Turn fairness off" : "Make fair"}
-            </Button>
-          )}
-        </>
-      }
-    >
-      <Card flush title="Who is using it">
-        <Loaded query={query}>{(usage) => <Shares usage={usage} />}</Loaded>
-      </Card>
-    </Page>
   );
 }

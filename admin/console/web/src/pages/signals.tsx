@@ -52,7 +52,7 @@ function SignalDialog({ step, reject }: { step: Step; reject: boolean }) {
       {reject && <Previewed preview={preview}>{(plan) => <FailureJobsNotice plan={plan} />}</Previewed>}
       <p>{reject ? "The step becomes a dead letter. If it is retried, it waits again." : "The step completes. This cannot be undone."}</p>
       {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes the step's result." {...bind("payload")} />}
-      <Field label="Note" placeholder="Optional; recorded in the audit log" {...bind("note")} />
+      <Field label="Note" placeholder="Optional; recorded in the audit log" {...bind("note")} name="reason" />
     </ActionDialog>
   );
 }

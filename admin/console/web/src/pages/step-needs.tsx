@@ -1,6 +1,8 @@
 import type { Schema } from "../data/api";
 import { count, plural } from "../data/format";
+import { encryptionKey, pretty } from "../data/json";
 import { causeOf, groupBy, isHidden, refName } from "../data/needs";
+import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
@@ -9,7 +11,7 @@ import { Card, Notice } from "../ui/layout";
 import { Remedies } from "../ui/plan";
 import { State } from "../ui/state";
 import { Table, type Column } from "../ui/table";
-import { JobLink, Time } from "../ui/values";
+import { Code, JobLink, Time } from "../ui/values";
 import { scheduleLink } from "./schedule-dialog";
 import { WaiveButton } from "./waive";
 
@@ -56,6 +58,38 @@ function Waiting({ step, cause }: { step: Step; cause: Schema["NeedCause"] }) {
   );
 }
 
+/** The result of a step, unless its job has left the history. */
+function Result({ title, job }: { title: string; job?: number }) {
+  const result = useQuery("/jobs/{id}", job ? { id: job, failures: 0 } : null, { every: "never" }).data?.result;
+  return (
+    <div class="stack tight">
+      <span class="small wrap">{title}</span>
+      {result == null || encryptionKey(result) ? (
+        <span class="muted small">{result == null ? "No result is stored." : "The result is encrypted."}</span>
+      ) : (
+        <Code text={pretty(result)} />
+      )}
+    </div>
+  );
+}
+
+/** No repair repeats a once-only step, so its operator compares what it did with what its input now is. */
+function OnceOnly({ step }: { step: Step }) {
+  const input = step.needs?.find((need) => need.state === "outdated" && !isHidden(need.schedule));
+  const isSibling = input && !input.job && input.schedule === step.schedule && input.period === step.period;
+  const siblings = useQuery("/jobs/{id}/children", isSibling ? { id: step.tree, limit: 1000 } : null, { every: "never" }).data?.children;
+  const job = input?.job ?? siblings?.find(({ key, kind }) => (key ?? kind) === input?.step)?.id;
+  return (
+    <>
+      <p>No repair changes it, because of once-only work that has happened. Correct any difference by hand, and then accept it.</p>
+      <div class="halves">
+        <Result title={`What ${step.step} returned then`} job={step.job} />
+        {input && <Result title={`What ${input.step || input.schedule} returns now`} job={job} />}
+      </div>
+    </>
+  );
+}
+
 function Outdated({ step }: { step: Step }) {
   return (
     <Notice tone="warn">
@@ -68,6 +102,7 @@ function Outdated({ step }: { step: Step }) {
             </p>
           ),
       )}
+      {step.remedy?.action === "accept" && <OnceOnly step={step} />}
       <div class="row need-actions">
         <Remedies of={[step.remedy]} />
         {step.remedy?.action !== "accept" && <WaiveButton selection={{ job: step.job, outdated: true }} />}

@@ -1,17 +1,19 @@
 import { Pencil } from "lucide";
-import { send, type Schema } from "../data/api";
+import { send, type Answer, type Schema } from "../data/api";
 import { bytes, capitalize, count, duration, label, retention, sum } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
-import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
-import { Card, Notice, Page } from "../ui/layout";
+import { Card, Facts, Notice, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
+import { ChangeDialog, Warnings, type PlanParts } from "../ui/plan";
 import { Table, type Column } from "../ui/table";
 import { Count, TreeLink } from "../ui/values";
+import { undoOfRetention } from "./retention";
 
 type Data = Schema["StoredData"];
 type Held = Schema["HeldData"] & { of: Data };
@@ -69,6 +71,25 @@ const heldColumns: Column<Held>[] = [
   { name: "Rows", kind: "number", cell: (h) => <Expired n={h.rows} of={h.of} /> },
 ];
 
+function keptFor({ retention_seconds: seconds }: Retention): string {
+  return seconds ? retention(seconds) : "forever";
+}
+
+function partsOf(plan: Answer<"/reaper/retention", "post">, before: Retention[]): PlanParts {
+  const changed = plan.retentions.filter((r) => before.some((old) => old.name === r.name && keptFor(old) !== keptFor(r)));
+  const shortened = plan.shortened ?? [];
+  return {
+    work:
+      changed.length > 0 ? (
+        <Facts of={Object.fromEntries(changed.map((r) => [capitalize(r.description), keptFor(r)]))} />
+      ) : (
+        <p>Every retention stays as long as it is.</p>
+      ),
+    findings: <Warnings of={[shortened.length > 0 && `Reapers will permanently delete ${shortened.join(", and ")}.`]} />,
+    undo: undoOfRetention(shortened.length > 0),
+  };
+}
+
 function RetentionDialog({ retentions }: { retentions: Retention[] }) {
   const [form, bind] = useForm(Object.fromEntries(retentions.map((r) => [`keep_${r.name}`, ""])));
   const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim()));
@@ -86,27 +107,26 @@ function RetentionDialog({ retentions }: { retentions: Retention[] }) {
     return { message: "Saved the retention." };
   };
   return (
-    <ActionDialog
+    <ChangeDialog
       title="Change retention"
       confirm={purged > 0 ? `Save and purge ${bound}${count(purged)}` : "Save"}
       danger={shortened.length > 0}
       disabled={!changed || !preview.current}
       run={run}
+      preview={preview}
+      parts={plan && partsOf(plan, retentions)}
     >
       <p>Give a duration such as 90d, or forever. An empty field keeps its value.</p>
       {retentions.map((r) => (
         <Field
           key={r.name}
           label={capitalize(r.description)}
-          placeholder={r.retention_seconds ? retention(r.retention_seconds) : "forever"}
+          placeholder={keptFor(r)}
           hint={r.note && `Not set: ${r.note}.`}
           {...bind(`keep_${r.name}`)}
         />
       ))}
-      <Previewed preview={preview}>
-        {() => shortened.length > 0 && <Notice tone="warn">{`Reapers will permanently delete ${shortened.join(", and ")}.`}</Notice>}
-      </Previewed>
-    </ActionDialog>
+    </ChangeDialog>
   );
 }
 

@@ -22,7 +22,7 @@ function LimitDialog({ tree, maxRunning }: Props) {
   return (
     <ActionDialog title={`Limit tree #${tree}`} confirm="Save" run={run}>
       <p>The limit applies across all queues and workers. Running jobs continue, and count against it.</p>
-      <Field label="Running jobs" placeholder="No limit" value={text} onChange={setText} />
+      <Field label="Running jobs" name="max_running" placeholder="No limit" value={text} onChange={setText} />
     </ActionDialog>
   );
 }

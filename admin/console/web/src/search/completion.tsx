@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
-import { containing, splitCondition, withOperator } from "../data/conditions";
+import { splitCondition, toCondition, withOperator } from "../data/conditions";
 import { plural } from "../data/format";
 import { useQuery } from "../data/query";
 import { Combobox, type Suggestion } from "../ui/combobox";
@@ -75,11 +75,6 @@ function useValues(source: Source, fields: Fields | undefined, typed: string): S
   return all.filter(({ text }) => splitCondition(text)?.value.toLowerCase().includes(value.toLowerCase()));
 }
 
-/** Returns the condition that the text of a search bar stands for. */
-export function toCondition(source: Source, text: string): string {
-  return splitCondition(text) ? text : containing(source.textField, text);
-}
-
 interface InputProps extends Binding<string> {
   onSubmit: (text: string) => void;
 }
@@ -89,7 +84,7 @@ export function ConditionInput({ source, ...input }: InputProps & { source: Sour
   const [fields, load] = useFields(source.similar);
   const typed = input.value.trim();
   const values = useValues(source, fields, typed);
-  const asText = typed ? [{ text: toCondition(source, typed), note: "Search for this text" }] : [];
+  const asText = typed ? [{ text: toCondition(source.textField, typed), note: "Search for this text" }] : [];
   return (
     <Combobox
       {...input}

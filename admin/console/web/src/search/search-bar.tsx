@@ -1,9 +1,9 @@
 import { Search, X } from "lucide";
 import { useRef, useState } from "preact/hooks";
-import { including } from "../data/conditions";
+import { including, toCondition } from "../data/conditions";
 import { href, hrefWith, hrefWithout, navigate, useRoute } from "../data/route";
 import { Button } from "../ui/button";
-import { ConditionInput, FieldInput, toCondition } from "./completion";
+import { ConditionInput, FieldInput } from "./completion";
 import { Counts } from "./counts";
 import type { Source } from "./source";
 
@@ -74,7 +74,7 @@ export function SearchBar({ source, menus, chips, noColumns }: Props) {
   const where = including(query.getAll("where"));
   const submit = (text: string) => {
     const kept = where.filter((condition) => condition !== draft.replaces);
-    if (text) navigate(hrefWith({ where: including(kept, toCondition(source, text)) }));
+    if (text) navigate(hrefWith({ where: including(kept, toCondition(source.textField, text)) }));
     setDraft({ text: "" });
   };
   const edit = (condition: string) => {

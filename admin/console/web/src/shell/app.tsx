@@ -7,7 +7,7 @@ import { loadSession, session, useCan, type Session } from "../data/session";
 import { useStore } from "../data/store";
 import { RemedyButton } from "../pages/remedy";
 import { Button } from "../ui/button";
-import { CurrentDialog } from "../ui/dialog";
+import { closeDialog, CurrentDialog } from "../ui/dialog";
 import { Page, Skeleton } from "../ui/layout";
 import { Failure } from "../ui/loaded";
 import { MissingNodes } from "../ui/missing-nodes";
@@ -36,6 +36,7 @@ function Shell({ caller }: { caller: Session }) {
   const shown = useRef(path);
   useEffect(listenForKeys, []);
   useEffect(watchChanges, []);
+  useEffect(() => closeDialog, []); // the next caller must not get the plan of this one
   // A later effect would take the focus from an input of the new page in which the user has begun to type.
   useLayoutEffect(() => {
     if (shown.current === path) return;
@@ -87,7 +88,7 @@ export function App() {
   }
   return (
     <RemedyView.Provider value={RemedyButton}>
-      <Shell caller={caller} />
+      <Shell key={[caller.actor, caller.role, caller.queues].join()} caller={caller} />
     </RemedyView.Provider>
   );
 }

@@ -1,6 +1,7 @@
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { refreshAll } from "../data/api";
+import { toCondition } from "../data/conditions";
 import { href, navigate } from "../data/route";
 import { shortcuts, theme, timeZone, useStore } from "../data/store";
 import { Button } from "../ui/button";
@@ -58,9 +59,9 @@ export function FindDialog() {
   const [text, setText] = useState("");
   const find = () => {
     const search = text.trim();
-    const id = /^#?(\d[\d,]*)$/.exec(search)?.[1];
+    const id = /^#(\d[\d,]*)$/.exec(search)?.[1]; // a bare number may as well be a customer's, so the search offers both
     closeDialog();
-    navigate(id ? href(`/jobs/${id.replaceAll(",", "")}`) : href("/jobs", { tab: "search", args: search }));
+    navigate(id ? href(`/jobs/${id.replaceAll(",", "")}`) : href("/jobs", { tab: "search", where: toCondition("args", search) }));
   };
   return (
     <Dialog
@@ -73,8 +74,8 @@ export function FindDialog() {
       }
     >
       <Field
-        label="Id, or a part of its args"
-        placeholder="4711, ann@example.com or user.id=7"
+        label="Id, condition, or a part of its args"
+        placeholder="#4711, args.user.id=7 or ann@example.com"
         autofocus
         required
         value={text}

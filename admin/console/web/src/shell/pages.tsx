@@ -10,7 +10,7 @@ import { JobsPage } from "../pages/jobs";
 import { LimitsPage } from "../pages/limits";
 import { OverviewPage } from "../pages/overview";
 import { PipelinesPage } from "../pages/pipelines";
-import { QueuesPage } from "../pages/queues";
+import { QueuesPage } from "../pages/queue";
 import { PipelinePage } from "../pages/run-grid";
 import { SchedulePage } from "../pages/schedule";
 import { SchedulesPage } from "../pages/schedules";

@@ -4,6 +4,7 @@ import { refreshAll } from "../data/api";
 import { navigate } from "../data/route";
 import { Button } from "./button";
 import { closeDialog, Dialog } from "./dialog";
+import { ErrorNotice } from "./errors";
 import { Field } from "./form";
 import { Notice, Skeleton } from "./layout";
 import { MissingNodes } from "./missing-nodes";
@@ -51,7 +52,7 @@ export function Previewed<T>({ preview, children }: { preview: Preview<T>; child
   return (
     <div class="stack preview" aria-live="polite" aria-busy={!current && !error}>
       {data !== undefined && children(data)}
-      {error && <Notice tone="bad">{error.message}</Notice>}
+      <ErrorNotice error={error} />
     </div>
   );
 }
@@ -94,6 +95,14 @@ export function ActionDialog({ title, confirm, danger, disabled, wide, plan, noR
   const [reason, setReason] = useState("");
   const [error, setError] = useState<Error>();
   const [busy, setBusy] = useState(false);
+  const [escaped, setEscaped] = useState(false);
+  const hasTyped = useRef(false);
+  const onInput = ({ target }: Event) => {
+    hasTyped.current ||= (target as Element).matches("input[type=text], textarea");
+    setError(undefined);
+    setEscaped(false);
+  };
+  const onEscape = () => (hasTyped.current ? setEscaped(true) : closeDialog());
   const submit = async () => {
     if (busy || disabled) return;
     setBusy(true);
@@ -107,13 +116,14 @@ export function ActionDialog({ title, confirm, danger, disabled, wide, plan, noR
   };
   const footer = (
     <>
-      {error && (
-        <div class="dialog-error">
-          <Notice tone="bad" alert>
-            {error.message}
+      <div class="dialog-error stack tight">
+        <ErrorNotice alert error={error} />
+        {escaped && (
+          <Notice tone="info" alert>
+            Esc keeps what you have typed. To discard it, choose Close.
           </Notice>
-        </div>
-      )}
+        )}
+      </div>
       <Button onClick={closeDialog}>Close</Button>
       <Button submit kind={danger ? "danger" : "primary"} disabled={disabled || busy}>
         {busy ? "Working…" : confirm}
@@ -121,10 +131,12 @@ export function ActionDialog({ title, confirm, danger, disabled, wide, plan, noR
     </>
   );
   return (
-    <Dialog title={title} wide={wide} plan={plan} footer={footer} onSubmit={() => void submit()}>
+    <Dialog title={title} wide={wide} plan={plan} footer={footer} onSubmit={() => void submit()} onInput={onInput} onEscape={onEscape}>
       <MissingNodes>Jobs and settings there are not counted or changed.</MissingNodes>
       {children}
-      {!noReason && <Field label="Reason" placeholder="Optional; recorded in the audit log" value={reason} onChange={setReason} />}
+      {!noReason && (
+        <Field label="Reason" name="reason" placeholder="Optional; recorded in the audit log" value={reason} onChange={setReason} />
+      )}
     </Dialog>
   );
 }

@@ -1,4 +1,5 @@
 import { useEffect, useId, useState } from "preact/hooks";
+import { useInputError } from "./errors";
 import type { Binding } from "./form";
 
 export interface Suggestion {
@@ -21,8 +22,9 @@ interface Props extends Binding<string> {
 }
 
 /** A text input with suggestions. The arrow keys highlight one, Enter chooses it, Tab copies it to the input, and Escape hides them. */
-export function Combobox({ label, labelled, placeholder = label, value, suggestions, onChange, onFocus, onSubmit }: Props) {
+export function Combobox({ label, name, labelled, placeholder = label, value, suggestions, onChange, onFocus, onSubmit }: Props) {
   const id = useId();
+  const { invalid, message } = useInputError(id, label, name);
   const [open, setOpen] = useState(false);
   // The highlight follows the text, because suggestions that arrive late change the positions.
   const [highlighted, setHighlighted] = useState<string>();
@@ -68,6 +70,7 @@ export function Combobox({ label, labelled, placeholder = label, value, suggesti
         aria-expanded={shown.length > 0}
         aria-controls={id}
         aria-activedescendant={active && `${id}-${index}`}
+        {...invalid}
         placeholder={placeholder}
         spellcheck={false}
         autocomplete="off"
@@ -94,6 +97,7 @@ export function Combobox({ label, labelled, placeholder = label, value, suggesti
           </li>
         ))}
       </ul>
+      {message}
     </div>
   );
 }

@@ -34,10 +34,12 @@ interface Props {
   plan?: boolean;
   footer?: ComponentChildren;
   onSubmit?: () => void;
+  onInput?: (event: Event) => void;
+  onEscape?: () => void;
   children: ComponentChildren;
 }
 
-export function Dialog({ title, wide, plan, footer, onSubmit = closeDialog, children }: Props) {
+export function Dialog({ title, wide, plan, footer, onSubmit = closeDialog, onInput, onEscape = closeDialog, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
@@ -48,9 +50,17 @@ export function Dialog({ title, wide, plan, footer, onSubmit = closeDialog, chil
       if (opener instanceof HTMLElement) opener.focus({ preventScroll: true });
     };
   }, []);
+  // A browser lets a page refuse only the first request to close a dialog, so the key itself is taken.
+  const escape = (event: Event) => {
+    if (event.defaultPrevented || (event instanceof KeyboardEvent && (event.key !== "Escape" || event.isComposing))) return;
+    event.preventDefault();
+    if (event.cancelable) onEscape();
+    else closeDialog();
+  };
   return (
-    <dialog ref={dialog} class={plan ? "plan" : wide ? "wide" : undefined} aria-labelledby={id} onCancel={closeDialog}>
+    <dialog ref={dialog} class={plan ? "plan" : wide ? "wide" : undefined} aria-labelledby={id} onKeyDown={escape} onCancel={escape}>
       <form
+        onInput={onInput}
         onSubmit={(event) => {
           event.preventDefault();
           onSubmit();

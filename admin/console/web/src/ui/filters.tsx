@@ -14,7 +14,9 @@ export function Filters({ filters }: { filters: Filter[] }) {
   const { path, query } = useRoute();
   const apply = (form: HTMLFormElement) => {
     const data = new FormData(form);
-    navigate(hrefWith(Object.fromEntries(filters.map(({ name }) => [name, (data.get(name) as string).trim()]))));
+    const typed = filters.map(({ name }) => [name, (data.get(name) as string).trim()] as const);
+    // A link may give a filter several values, which stay apart unless they are edited.
+    navigate(hrefWith(Object.fromEntries(typed.filter(([name, text]) => text !== query.getAll(name).join(", ")))));
   };
   const active = filters.some(({ name }) => query.has(name));
   return (
@@ -27,7 +29,7 @@ export function Filters({ filters }: { filters: Filter[] }) {
       }}
     >
       {filters.map(({ name, label, wide }) => {
-        const value = query.get(name) ?? "";
+        const value = query.getAll(name).join(", ");
         return (
           <input
             key={`${name}=${value}`}

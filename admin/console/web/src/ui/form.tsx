@@ -1,8 +1,11 @@
 import type { ComponentChildren } from "preact";
 import { useId, useState } from "preact/hooks";
+import { useInputError } from "./errors";
 
 /** Connects a control to its value. */
 export interface Binding<T> {
+  /** The name of the value in the API, by which errors find their control. */
+  name?: string;
   value: T;
   onChange: (value: T) => void;
 }
@@ -11,6 +14,7 @@ export interface Binding<T> {
 export function useForm<T extends object>(initial: T) {
   const [values, setValues] = useState(initial);
   const bind = <K extends keyof T>(name: K): Binding<T[K]> => ({
+    name: String(name),
     value: values[name],
     onChange: (value) => setValues((old) => ({ ...old, [name]: value })),
   });
@@ -31,13 +35,15 @@ interface FieldProps extends Binding<string> {
   options?: [string, string][];
 }
 
-export function Field({ label, hint, value, onChange, rows, options, secret, placeholder, ...rest }: FieldProps) {
+export function Field({ label, name, hint, value, onChange, rows, options, secret, placeholder, ...rest }: FieldProps) {
   const id = useId();
+  const { invalid, message } = useInputError(id, label, name);
   const control = {
     ...rest,
     id,
     value,
     "aria-describedby": hint && `${id}-hint`,
+    ...invalid,
     onInput: (event: Event) => onChange((event.target as HTMLInputElement).value),
   };
   const text = { ...control, placeholder, spellcheck: false, autocomplete: "off", autocapitalize: "off" } as const;
@@ -59,6 +65,7 @@ export function Field({ label, hint, value, onChange, rows, options, secret, pla
       ) : (
         <input {...text} type="text" />
       )}
+      {message}
       {hint && (
         <span id={`${id}-hint`} class="muted small description">
           {hint}

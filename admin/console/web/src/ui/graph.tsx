@@ -56,13 +56,16 @@ export function Graph({ drawing, name, kinds, node, arrow, selected, notable, hi
     return () => observer.disconnect();
   }, []);
   useLayoutEffect(() => {
-    const [view, step] = [frame.current, frame.current?.querySelector<HTMLElement>("[tabindex='0']")];
+    const [view, step] = [
+      frame.current,
+      frame.current?.querySelector<HTMLElement>("[aria-current]") ?? frame.current?.querySelector<HTMLElement>("[tabindex='0']"),
+    ];
     if (view && step)
       view.scrollTo(
         zoom * (step.offsetLeft + box.width / 2) - view.clientWidth / 2,
         zoom * (step.offsetTop + box.height / 2) - view.clientHeight / 2,
       );
-  }, [zoom, box]);
+  }, [zoom, box, room, selected, drawing.width]);
   const move = (event: KeyboardEvent, id: string) => {
     if (!event.key.startsWith("Arrow") || event.altKey || event.metaKey || event.ctrlKey) return;
     event.preventDefault();
@@ -116,7 +119,11 @@ export function Graph({ drawing, name, kinds, node, arrow, selected, notable, hi
                       href={href}
                       aria-current={id === selected || undefined}
                       tabIndex={id === entry ? 0 : -1}
-                      onFocus={() => setFocused(id)}
+                      onFocus={({ currentTarget }) => {
+                        setFocused(id);
+                        // A browser leaves a link where it is if a corner of it shows.
+                        if (currentTarget.matches(":focus-visible")) currentTarget.scrollIntoView({ block: "nearest", inline: "nearest" });
+                      }}
                       onKeyDown={(event) => move(event, id)}
                     >
                       {content}

@@ -4,6 +4,7 @@ import type { Schema } from "../data/api";
 import { capitalize, plural } from "../data/format";
 import { stops, whyRefused } from "../data/stops";
 import { ActionDialog, type ActionProps, type Preview } from "./action";
+import { ErrorNotice } from "./errors";
 import { Check, type Binding } from "./form";
 import { Notice, Skeleton } from "./layout";
 
@@ -132,10 +133,12 @@ export interface PlanParts {
   work?: ComponentChildren;
   /** The work is a single run, and it is stopped. */
   stopped?: boolean;
-  stops: StopsProps;
+  stops?: StopsProps;
   findings?: ComponentChildren;
   /** The rest of the work, if it is so long that it would push the findings out of sight. */
   rest?: ComponentChildren;
+  /** Whether a change can be taken back, and how. */
+  undo?: { final?: boolean; text?: string };
 }
 
 interface Props extends Omit<ActionProps, "children" | "wide" | "plan"> {
@@ -143,7 +146,9 @@ interface Props extends Omit<ActionProps, "children" | "wide" | "plan"> {
   children: ComponentChildren;
   preview: Preview<unknown>;
   parts: PlanParts | null | undefined;
-  allowed: Binding<string[]>;
+  allowed?: Binding<string[]>;
+  /** That of the work, unless it runs jobs. */
+  heading?: string;
   /** More of the plan is still to come. */
   unfinished?: boolean;
   options?: ComponentChildren;
@@ -151,24 +156,33 @@ interface Props extends Omit<ActionProps, "children" | "wide" | "plan"> {
 }
 
 /** The dialog of all that starts work: the selection, what will run, the stops, the notes, and then the options. */
-export function PlanDialog({ children, preview, parts, allowed, unfinished, options, rareOptions, disabled, ...action }: Props) {
+export function PlanDialog(props: Props) {
+  const { children, preview, parts, allowed, heading = "What will run", unfinished, options, rareOptions, disabled, ...action } = props;
   const { data, error, current } = preview;
   const isStale = !current && !error;
   return (
     <ActionDialog plan disabled={parts?.stopped || disabled} {...action}>
       {children}
-      {error && <Notice tone="bad">{error.message}</Notice>}
+      <ErrorNotice error={error} />
       {data === undefined && !error && <Skeleton lines={3} />}
       {parts && (
         <div class="stack plan-parts" aria-live="polite" aria-busy={isStale || unfinished}>
           <section class="stack options plan-work" hidden={!!error}>
-            <h3>{isStale || unfinished ? "Planning…" : parts.stopped ? "What would run" : "What will run"}</h3>
+            <h3>{isStale || unfinished ? "Planning…" : parts.stopped ? "What would run" : heading}</h3>
             {parts.work}
           </section>
           <section class="stack options plan-findings">
             <h3>{unfinished ? "Found so far" : "Before you confirm"}</h3>
-            <Stops {...parts.stops} {...allowed} />
+            {parts.stops && allowed && <Stops {...parts.stops} {...allowed} />}
             {parts.findings}
+            {parts.undo && (
+              <Notice tone={parts.undo.final ? "warn" : "neutral"}>
+                <p class="undo">
+                  {parts.undo.final && <strong>This cannot be undone. </strong>}
+                  {parts.undo.text}
+                </p>
+              </Notice>
+            )}
           </section>
           {!error && parts.rest}
         </div>
@@ -181,6 +195,23 @@ export function PlanDialog({ children, preview, parts, allowed, unfinished, opti
         </details>
       )}
     </ActionDialog>
+  );
+}
+
+/** The same dialog for a change that deletes, settles or replaces something. */
+export function ChangeDialog(props: Omit<Props, "allowed" | "heading">) {
+  return <PlanDialog heading="What will happen" {...props} />;
+}
+
+/** Warnings of a plan. Those that are false are left out. */
+export function Warnings({ of }: { of: (string | false | undefined)[] }) {
+  return of.map(
+    (text) =>
+      text && (
+        <Notice key={text} tone="warn">
+          {text}
+        </Notice>
+      ),
   );
 }
 

@@ -52,6 +52,7 @@ const looks: Record<string, [Tone, IconNode]> = {
   held: ["warn", CirclePause],
   // Bulk operations.
   canary: ["info", Bird],
+  started: ["info", CirclePlay],
   paused: ["warn", CirclePause],
   done: ["good", CircleCheck],
   stopped: ["bad", OctagonX],
