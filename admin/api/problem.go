@@ -360,7 +360,7 @@ func plainWords(message string) string {
 		validation.MsgExpectedMatchExactlyOneSchema, "empty, or of the wrong type", validation.MsgExpectedInteger, "must be a whole number",
 		"expected number >= ", "must be at least ", "expected number <= ", "must be at most ",
 		"expected number > ", "must be more than ", "expected number < ", "must be less than ",
-		tree.MaxDuration.String(), human.Duration(tree.MaxDuration),
+		"1e+06", human.Count(1_000_000), tree.MaxDuration.String(), human.Duration(tree.MaxDuration),
 	).Replace(message)
 }
 

@@ -34,10 +34,11 @@ type RerunBulk struct {
 
 // RerunOutcomes counts what has become of the trees that a bulk rerun inserted, even if their history has expired.
 type RerunOutcomes struct {
-	Completed int64 `json:"completed"` // the root completed
-	Failed    int64 `json:"failed"`    // the root died, or the tree is stalled
-	Cancelled int64 `json:"cancelled"` // the root was cancelled
-	Live      int64 `json:"live"`      // in progress, or waiting for its turn
-	Unknown   int64 `json:"unknown"`   // not recorded, as for trees that were inserted before the schema had outcomes
-	Waiting   int64 `json:"waiting"`   // of Live, those that have nothing to do until a need is met
+	Completed  int64 `json:"completed"`  // the root completed
+	Failed     int64 `json:"failed"`     // the root died, or the tree is stalled
+	Cancelled  int64 `json:"cancelled"`  // the root was cancelled
+	Live       int64 `json:"live"`       // in progress, or waiting for its turn
+	Unknown    int64 `json:"unknown"`    // not recorded, as for trees that were inserted before the schema had outcomes
+	Waiting    int64 `json:"waiting"`    // of Live, those that have nothing to do until a need is met
+	Incomplete int64 `json:"incomplete"` // of Completed, those that lack some of their jobs
 }

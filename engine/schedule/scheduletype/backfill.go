@@ -43,10 +43,12 @@ type Backfill struct {
 	Dropped int64  `json:"dropped,omitempty"` // of Ticks, those that got no run although their work is not done
 
 	// These count its runs when the schedule is read.
-	Completed int64 `json:"-"` // those that have completed, or that a later run has made up
-	Live      int64 `json:"-"` // those in progress
-	Waiting   int64 `json:"-"` // of Live, those that have nothing to do until a need is met
-	Failed    int64 `json:"-"` // those that have failed or were cancelled, unless their periods were given up
+	Completed     int64 `json:"-"` // those that have completed, or that a later run has made up
+	Live          int64 `json:"-"` // those in progress
+	Waiting       int64 `json:"-"` // of Live, those that have nothing to do until a need is met
+	Failed        int64 `json:"-"` // those that have failed or were cancelled, unless their periods were given up
+	Incomplete    int64 `json:"-"` // of Completed, those that lack some of their jobs
+	CancelledRuns int64 `json:"-"` // of Failed, those that were cancelled
 
 	// These lists of periods are only part of a plan.
 	Continued       string `json:"-"` // their cancelled runs continue, and reuse the completed jobs

@@ -53,6 +53,12 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 			hasOlder: true,
 			want:     []string{"bulk 4: bulk_start map[bulk_start:1 drop_keys:1 restore:1]", "row 2: pause map[pause:1]"},
 		},
+		"whoever pauses or cancels a bulk operation has an action of their own": {
+			rows: []store.AuditRow{
+				onJob(9, "eve", "bulk_cancel", `{"bulk": 4}`), onJob(5, "bob", "bulk_pause", `{"bulk": 4}`), onJob(1, "ann", "bulk_start", `{"bulk": 4}`),
+			},
+			want: []string{"row 3: bulk_cancel map[bulk_cancel:1]", "row 2: bulk_pause map[bulk_pause:1]", "bulk 4: bulk_start map[bulk_start:1]"},
+		},
 		"a bulk delete is joined to its start": {
 			rows: []store.AuditRow{
 				onJob(9, "ann", "delete", `{"jobs": [4]}`), onJob(8, "ann", "delete", `{"jobs": [3]}`), onJob(4, "ann", "delete", `{"jobs": [1, 2]}`),

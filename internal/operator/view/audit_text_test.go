@@ -17,7 +17,7 @@ func TestAuditDetailsAreSummarized(t *testing.T) {
 		{"edit", `"(hidden)"`, `(hidden)`},
 		{"hold", `{"scope" : "tree"}`, `scope tree`},
 		{"restore", `{"jobs":1200,"finalizers":1,"only":true,"delay_ms":90000,"bulk":7}`, `1,200 jobs, 1 finalizer, only, delay 1m30s, bulk 7`},
-		{"delete", `{"jobs" : [4, 5, 6, 7, 8]}`, `jobs 4 5 6 and 2 more`},
+		{"delete", `{"jobs" : [4, 5, 6, 7, 8]}`, `5 jobs (4 5 6 and 2 more)`},
 		{"drop_keys", `{"keys" : [{"job" : 4, "key" : "a b"}]}`, `keys "a b" (job 4)`},
 		{"detach", `{"from" : 9}`, `from tree 9`},
 		{"reopen", `{"key" : null, "result" : {"jobs": 0}}`, `result {"jobs":0}`},

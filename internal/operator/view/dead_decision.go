@@ -41,7 +41,7 @@ func NewDecision(d decision.Result, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
-		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided, Affected: d.Affected, Final: d.Affected.IsFinal(),
+		Undecided: d.Undecided, LeftUndecided: d.LeftUndecided, Affected: d.Affected, Final: d.Final,
 		Expired: d.Expired, FailureJobs: d.FailureJobs, Outlook: Outlook{gate.Merge(d.Outlook.Findings), d.Outlook.Releases},
 	}
 }

@@ -11,26 +11,28 @@ import (
 // days before that has run.
 type Progress struct {
 	// State is the operation's own until that has started all its work. It is then running, or waiting if all that is left needs a person or
-	// another run, and finally done or failed. A retry is started until its outcomes are first counted.
+	// another run, and finally done, failed, or incomplete if a tree has completed without some of its jobs.
+	// A retry is started until its outcomes are first counted.
 	State string         `json:"state"`
 	Parts []ProgressPart `json:"parts"` // those that are not empty; together they are all of the work
 }
 
 // ProgressPart counts the jobs of a retry, the trees of a rerun, the periods of a backfill, or else the entries of an operation.
 type ProgressPart struct {
-	Name  string `json:"name" enum:"completed,done,failed,cancelled,running,waiting,restored,unknown,skipped,left_out,not_started"`
+	Name  string `json:"name" enum:"completed,incomplete,done,failed,cancelled,running,waiting,restored,unknown,skipped,left_out,not_started"`
 	Count int64  `json:"count"`
 }
 
 // tally is the parts of a [Progress].
 type tally struct {
-	completed, done, failed, cancelled, running, waiting, restored, unknown, skipped, leftOut, notStarted int64
+	completed, incomplete, done, failed, cancelled, running, waiting, restored, unknown, skipped, leftOut, notStarted int64
 }
 
 // progress returns the progress of work that has all been started.
 func (t tally) progress(fallsShort bool) Progress {
 	parts := []ProgressPart{
 		{"completed", t.completed},
+		{"incomplete", t.incomplete},
 		{"done", t.done},
 		{"failed", t.failed},
 		{"cancelled", t.cancelled},
@@ -52,6 +54,8 @@ func (t tally) progress(fallsShort bool) Progress {
 		p.State = "waiting"
 	case t.restored > 0:
 		p.State = "started"
+	case t.incomplete > 0:
+		p.State = "incomplete"
 	}
 	return p
 }
@@ -62,7 +66,8 @@ func BulkProgress(b *bulk.Bulk) Progress {
 	switch {
 	case b.Rerun != nil:
 		o := b.Rerun.Outcomes
-		t.completed, t.failed, t.cancelled, t.unknown = o.Completed, o.Failed, o.Cancelled, o.Unknown
+		t.completed, t.failed, t.cancelled, t.unknown = o.Completed-o.Incomplete, o.Failed, o.Cancelled, o.Unknown
+		t.incomplete = o.Incomplete
 		t.running, t.waiting = o.Live-o.Waiting, o.Waiting
 	case b.Kind == bulk.KindRetry:
 		t.addRestored(b)
@@ -92,9 +97,12 @@ func (t *tally) addRestored(b *bulk.Bulk) {
 }
 
 func backfillProgress(b scheduletype.Backfill) Progress {
-	t := tally{completed: b.Completed, failed: b.Failed + b.Dropped, running: b.Live - b.Waiting, waiting: b.Waiting}
+	t := tally{
+		completed: b.Completed - b.Incomplete, incomplete: b.Incomplete, failed: b.Failed + b.Dropped - b.CancelledRuns, cancelled: b.CancelledRuns,
+		running: b.Live - b.Waiting, waiting: b.Waiting,
+	}
 	t.notStarted = max(b.Ticks-b.Done-b.Omitted, 0)
-	t.leftOut = b.Ticks - t.notStarted - t.completed - t.failed - b.Live // at their turn, or given up since
+	t.leftOut = b.Ticks - t.notStarted - b.Completed - b.Failed - b.Dropped - b.Live // at their turn, or given up since
 	p := t.progress(b.Err() != nil)
 	if b.FinishedAt.IsZero() || b.Cancelled {
 		p.State = backfillState(b)

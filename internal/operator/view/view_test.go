@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -58,7 +57,7 @@ func TestReasonsAreDescribedAsSentences(t *testing.T) {
 
 func TestSentencesSuggestNoCommands(t *testing.T) {
 	t.Parallel()
-	keep := NewKeep(dlqtype.DeletePlan{}, []deadletter.Refusal{{ID: 7, Because: deadletter.RefusedNotDead, State: tree.Ready}}, false)
+	keep := NewKeep(deadletter.DeletePlan{}, []deadletter.Refusal{{ID: 7, Because: deadletter.RefusedNotDead, State: tree.Ready}}, false)
 	require.NotContains(t, keep.Refusals[0].Sentence, "coppice")
 	for _, because := range []store.Because{store.BecauseUnsealed, store.BecauseLocked, store.BecauseDead} {
 		require.NotContains(t, describeObstacle(store.Obstacle{Because: because}), "coppice")
@@ -68,7 +67,7 @@ func TestSentencesSuggestNoCommands(t *testing.T) {
 func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	t.Parallel()
 	for _, v := range []any{
-		NewRetry(&deadletter.RestorePlan{}, nil, true), NewDelete(dlqtype.DeletePlan{}, nil, true), NewKeep(dlqtype.DeletePlan{}, nil, false),
+		NewRetry(&deadletter.RestorePlan{}, nil, true), NewDelete(deadletter.DeletePlan{}, nil, true), NewKeep(deadletter.DeletePlan{}, nil, false),
 		NewEdit(deadletter.EditSpec{}, &deadletter.Edited{}, nil),
 		NewDiagnosis(Database{}, storetype.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),

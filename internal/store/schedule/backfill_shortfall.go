@@ -81,14 +81,16 @@ func (r *startedRuns) add(start time.Time, root tree.ID) {
 // backfillOutcomesSQL counts the runs that the latest backfill of each schedule $1 has started. A later run of the same period can make up
 // for one, and a period that was given up counts nowhere. It uses the primary keys and period_runs_period, without locks.
 var backfillOutcomesSQL = `SELECT u.name, count(*) FILTER (WHERE outcome = 'completed'), count(*) FILTER (WHERE outcome = 'live'),
-		count(*) FILTER (WHERE outcome = 'failed'), count(*) FILTER (WHERE outcome = 'live' AND idle)
+		count(*) FILTER (WHERE outcome = 'failed'), count(*) FILTER (WHERE outcome = 'live' AND idle),
+		count(*) FILTER (WHERE outcome = 'completed' AND partial), count(*) FILTER (WHERE outcome = 'failed' AND cancelled)
 	FROM unnest($1::text[]) AS u(name)
 	CROSS JOIN LATERAL (SELECT backfill -> 'runs' AS runs FROM {s}.schedules WHERE name = u.name OFFSET 0) b
 	CROSS JOIN LATERAL (
 		SELECT CASE WHEN bool_or(r.state = 'completed') THEN 'completed' WHEN bool_or(r.state = 'running') THEN 'live'
 			WHEN (SELECT given_up_at IS NULL FROM {s}.periods p
 				WHERE (p.schedule, p.starts_at, p.position, p.kind) = (u.name, r.starts_at, r.position, r.kind)) THEN 'failed' END AS outcome,
-			bool_and(CASE WHEN r.state = 'running' THEN ` + IsIdle("r.root_id") + ` END) AS idle
+			bool_and(CASE WHEN r.state = 'running' THEN ` + IsIdle("r.root_id") + ` END) AS idle,
+			bool_and(r.partial) FILTER (WHERE r.state = 'completed') AS partial, bool_and(r.state = 'cancelled') AS cancelled
 		FROM {s}.period_runs r
 		WHERE r.schedule = u.name AND r.starts_at BETWEEN (b.runs ->> 'first_start')::timestamptz AND (b.runs ->> 'last_start')::timestamptz
 			AND r.root_id + 0 >= (b.runs ->> 'min_root')::bigint
@@ -110,10 +112,10 @@ func addBackfillOutcomes(ctx context.Context, db *pgdb.DB, schedules []schedulet
 		return nil
 	}
 	var name string
-	var completed, live, failed, waiting int64
+	var completed, live, failed, waiting, incomplete, cancelled int64
 	return pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(backfillOutcomesSQL), []any{names},
-		pgdb.ScanEach([]any{&name, &completed, &live, &failed, &waiting}, func() {
+		pgdb.ScanEach([]any{&name, &completed, &live, &failed, &waiting, &incomplete, &cancelled}, func() {
 			b := backfills[name]
-			b.Completed, b.Live, b.Failed, b.Waiting = completed, live, failed, waiting
+			b.Completed, b.Live, b.Failed, b.Waiting, b.Incomplete, b.CancelledRuns = completed, live, failed, waiting, incomplete, cancelled
 		}))
 }

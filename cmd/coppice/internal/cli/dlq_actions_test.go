@@ -220,7 +220,7 @@ func TestDeleteReportsUnblockedFinalizers(t *testing.T) {
 	f.insert("dead_jobs", row{"id": 6, "round": 1, "pending": 1})
 	f.insert("jobs", row{"id": 7, "root_id": 6, "parent_id": 6})
 	const finalizers = "; 2 waiting finalizers would run without them once otherwise unblocked, and their trees would be reported as incomplete; " +
-		"1 refused because of live children"
+		"this starts job 1 (k), job 4 (k) at once; 1 refused because of live children"
 	require.Equal(t, "3 dead letters would be deleted"+finalizers+"; no changes made\n", f.run("dlq", "delete", "--all", "--dry-run").ok())
 	f.run("dlq", "delete", "--all").fails(exitUsage, "permanently delete 3 dead letters"+finalizers+".")
 	require.Equal(t, int64(1), readJSON[view.Delete](f.run("dlq", "delete", "2", "3", "--dry-run", "--json")).Stalled)

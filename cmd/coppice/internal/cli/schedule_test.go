@@ -171,7 +171,8 @@ func testScheduleBacklog(t *testing.T, f *fixture) {
 	f.schedule("create hourly --kind k --cron @hourly --missed all").ok()
 	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 5*time.Hour))
 	f.schedule("run --once").ok()
-	require.Regexp(t, `(?s)active \(behind\).*lag +[34]h`, f.schedule("show hourly").ok())
+	require.Regexp(t, `(?s)active \(blocked\).*its run \d+ is unfinished.*lag +[34]h`, f.schedule("show hourly").ok())
+	require.Contains(t, f.run("status").out, "schedule hourly starts nothing")
 	require.Regexp(t, `schedule hourly is [34]h.* behind`, f.run("doctor").out)
 }
 

@@ -20,13 +20,16 @@ func addRerunOutcomes(o *dlqtype.RerunOutcomes, more dlqtype.RerunOutcomes) {
 	o.Live += more.Live
 	o.Unknown += more.Unknown
 	o.Waiting += more.Waiting
+	o.Incomplete += more.Incomplete
 }
 
 // rerunOutcomesSQL counts the first $2 new trees of operation $1, since more may have been added after its row was read. It uses
 // rerun_outcomes_bulk and the indexes of [endstate.OutcomeOf], without locks.
 var rerunOutcomesSQL = `SELECT count(*) FILTER (WHERE outcome = 'completed'), count(*) FILTER (WHERE outcome IN ('dead', 'stalled')),
 		count(*) FILTER (WHERE outcome = 'cancelled'), count(*) FILTER (WHERE outcome = 'live'), $2::bigint - count(nullif(outcome, 'unknown')),
-		count(*) FILTER (WHERE CASE WHEN outcome = 'live' THEN ` + schedule.IsIdle("o.root_id") + ` END)
+		count(*) FILTER (WHERE CASE WHEN outcome = 'live' THEN ` + schedule.IsIdle("o.root_id") + ` END),
+		count(*) FILTER (WHERE CASE WHEN outcome = 'completed' THEN coalesce((SELECT partial FROM {s}.period_runs WHERE root_id = o.root_id),
+			(SELECT dead + removed + cancelled > 0 FROM {s}.history WHERE id = o.root_id LIMIT 1)) END)
 	FROM (SELECT root_id, ` + endstate.OutcomeOf("t.root_id") + ` AS outcome FROM {s}.rerun_outcomes t
 		WHERE bulk_id = $1::bigint ORDER BY root_id LIMIT $2::bigint) o`
 

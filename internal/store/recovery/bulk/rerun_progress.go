@@ -25,18 +25,19 @@ type ScheduleProgress struct {
 type RunProgress struct {
 	Period string  `json:"period" doc:"Empty for a run with other params than its tick."`
 	Tree   tree.ID `json:"tree,omitempty" doc:"Omitted until it has been inserted."`
-	State  string  `json:"state" enum:"failed,cancelled,running,waiting,planned,outdated,unknown,completed" doc:"Named as for a period."`
+	State  string  `json:"state" enum:"failed,cancelled,running,waiting,planned,outdated,incomplete,unknown,completed" doc:"Named as for a period."`
 }
 
 const runsListed = 10
 
 // progressSQL uses rerun_outcomes_bulk, need_repeats_bulk and the primary keys, without locks.
 const progressSQL = `SELECT schedule, coalesce(value, ''), root_id,
-		CASE WHEN state IN ('dead', 'stalled') THEN 'failed' WHEN state IN ('planned', 'running', 'completed', 'cancelled') THEN state ELSE 'unknown' END
-	FROM (SELECT r.schedule, r.starts_at, r.value, r.root_id, r.state FROM {s}.rerun_outcomes t
+		CASE WHEN state IN ('dead', 'stalled') THEN 'failed' WHEN state = 'completed' AND partial THEN 'incomplete'
+			WHEN state IN ('planned', 'running', 'completed', 'cancelled') THEN state ELSE 'unknown' END
+	FROM (SELECT r.schedule, r.starts_at, r.value, r.root_id, r.state, r.partial FROM {s}.rerun_outcomes t
 			CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = t.root_id OFFSET 0) r WHERE t.bulk_id = $1::bigint
 		UNION ALL SELECT schedule, starts_at, (SELECT value FROM {s}.periods p
-				WHERE (p.schedule, p.starts_at, p.position, p.kind) = (n.schedule, n.starts_at, n.position, n.kind)), 0, 'planned'
+				WHERE (p.schedule, p.starts_at, p.position, p.kind) = (n.schedule, n.starts_at, n.position, n.kind)), 0, 'planned', false
 			FROM {s}.need_repeats n WHERE bulk_id = $1::bigint GROUP BY schedule, starts_at, position, kind) u
 	WHERE $2::text[] IS NULL OR (SELECT queues <@ $2::text[] FROM {s}.schedules WHERE name = u.schedule) ORDER BY schedule, starts_at, root_id`
 
@@ -61,7 +62,7 @@ func ProgressBySchedule(ctx context.Context, db *pgdb.DB, id ID, queues []string
 		}
 		all[len(all)-1].add(r.RunProgress, marks[r.Tree])
 	}
-	order := []string{"failed", "cancelled", "running", "waiting", "planned", "outdated", "unknown", "completed"}
+	order := []string{"failed", "cancelled", "running", "waiting", "planned", "outdated", "incomplete", "unknown", "completed"}
 	for i, s := range all {
 		slices.SortStableFunc(s.Runs, func(a, b RunProgress) int {
 			return cmp.Compare(slices.Index(order, a.State), slices.Index(order, b.State))
@@ -75,7 +76,7 @@ func (s *ScheduleProgress) add(r RunProgress, m needs.Marks) {
 	switch {
 	case r.State == "running" && m.Waiting:
 		r.State = "waiting"
-	case r.State == "completed" && m.Outdated > 0:
+	case (r.State == "completed" || r.State == "incomplete") && m.Outdated > 0:
 		r.State = "outdated"
 	}
 	s.Counts[r.State]++

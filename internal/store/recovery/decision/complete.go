@@ -96,7 +96,11 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by sto
 		return cmp.Or(err, assessed.Admit(r.Strict && !r.DryRun))
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result, outliving) }
-	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply, predict: deadletter.AffectedByCompletion}.run(ctx, db, r, by)
+	predict := func(ctx context.Context, b *batch) (err error) {
+		b.Affected, err = deadletter.AffectedByCompletion(ctx, db, b.tx, b.ids())
+		return err
+	}
+	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply, predict: predict}.run(ctx, db, r, by)
 }
 
 func (b *batch) countUndecided() int {

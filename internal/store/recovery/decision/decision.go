@@ -42,11 +42,13 @@ type Result struct {
 	FailureJobs *tree.FailurePreview
 	Outlook     gate.Outlook
 	Affected    deadletter.Affected // only in a dry run
+	Final       bool                // likewise: a tree acts on the dismissal at once, so an undismiss would be refused
 }
 
 func (r *Result) add(more Result) {
 	r.Outlook = r.Outlook.Plus(more.Outlook)
 	r.Affected = r.Affected.Plus(more.Affected)
+	r.Final = r.Final || more.Final
 	r.Changed += more.Changed
 	r.Finalizers += more.Finalizers
 	r.Cancelled += more.Cancelled
@@ -66,7 +68,7 @@ type operation struct {
 	decide func(context.Context, *batch) error
 	apply  func(context.Context, *batch) error
 
-	predict func(context.Context, *pgdb.DB, pgdb.Tx, []int64) (deadletter.Affected, error) // nil: it lets no job go on
+	predict func(context.Context, *batch) error // nil: it lets no job go on
 }
 
 // Tables with entries.
@@ -171,7 +173,7 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by stor
 			err = o.decide(ctx, b)
 		}
 		if err == nil && r.DryRun && o.predict != nil {
-			b.Affected, err = o.predict(ctx, db, b.tx, b.ids())
+			err = o.predict(ctx, b)
 		}
 		if b.Changed = len(b.entries); err != nil || r.DryRun || b.Changed == 0 {
 			return err

@@ -49,7 +49,7 @@ func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Resu
 	apply := func(ctx context.Context, b *batch) error {
 		return db.ExecTx(ctx, b.tx, dismissSQL(), b.ids(), b.parents, b.counts, by.Actor, by.Reason)
 	}
-	return operation{action: endstate.Dismiss, table: deadTable, decide: decideDismiss, apply: apply, predict: deadletter.AffectedByRemoval}.run(ctx, db, r, by)
+	return operation{action: endstate.Dismiss, table: deadTable, decide: decideDismiss, apply: apply, predict: predictDismissal}.run(ctx, db, r, by)
 }
 
 func decideDismiss(ctx context.Context, b *batch) (err error) {

@@ -3,6 +3,7 @@ package decision
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -85,6 +86,28 @@ func decideUndismiss(ctx context.Context, b *batch) error {
 	})
 	b.countParents(func(e entry) bool { return counted[e.id] })
 	return b.query(ctx, expiredSQL, pgdb.ScanTxRow(&b.Expired), b.ids())
+}
+
+// changesParentSQL reports whether the dismissal of one of the dead letters $1 changes its parent for good, which [decideUndismiss] refuses.
+// It uses the primary keys, and takes no locks.
+var changesParentSQL = sync.OnceValue(func() string {
+	changed := func(table string) string {
+		return `SELECT d.optional OR d.producer OR ` + jobsql.ToleratesDeadRows() + ` OR d.kind = '` + tree.SignalKind + `' AND p.on_dead <> 'proceed'
+			FROM {s}.` + table + ` p WHERE p.id = d.parent_id`
+	}
+	return `SELECT coalesce(bool_or((` + changed("jobs") + ` UNION ALL ` + changed(deadTable) + ` LIMIT 1)), false)
+		FROM (SELECT ` + jobsql.LeavingColumns + each(deadTable) + `) d WHERE (d.parent_id IN (SELECT unnest($1::bigint[]))) IS NOT TRUE`
+})
+
+// predictDismissal says what follows a dismissal, and whether that rules out an undismiss.
+func predictDismissal(ctx context.Context, b *batch) (err error) {
+	if b.Affected, err = deadletter.AffectedByRemoval(ctx, b.db, b.tx, b.ids()); err != nil {
+		return err
+	}
+	if b.Final = b.Affected.Starts+b.Affected.Cancelled+b.Affected.Started > 0; b.Final {
+		return nil
+	}
+	return b.query(ctx, changesParentSQL(), pgdb.ScanTxRow(&b.Final), b.ids())
 }
 
 func applyUndismiss(ctx context.Context, b *batch) error {

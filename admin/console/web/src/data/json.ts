@@ -42,7 +42,8 @@ export function parseField(label: string, text: string): unknown {
   try {
     return parse(text);
   } catch (error) {
-    throw invalidField(label, `must be valid JSON: ${(error as Error).message}`);
+    const isPlainText = !/^\s*["[{]/.test(text);
+    throw invalidField(label, `must be valid JSON: ${isPlainText ? "put text in double quotes" : (error as Error).message}`);
   }
 }
 

@@ -10,6 +10,7 @@ const tones: Record<string, Tone> = {
   failed: "bad",
   running: "info",
   restored: "info",
+  incomplete: "warn",
   left_out: "warn",
 };
 

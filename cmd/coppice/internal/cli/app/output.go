@@ -111,16 +111,20 @@ func TextIf(condition bool, text string) string {
 	return ""
 }
 
-// DescribeStarts returns a clause that names the jobs which an action lets start at once.
+// DescribeStarts returns clauses that name the jobs which an action lets start, at once or later.
 func DescribeStarts(a deadletter.Affected) string {
-	var names []string
-	for _, job := range a.First {
-		if job.Fate == deadletter.FateStarts {
-			names = append(names, fmt.Sprintf("job %d (%s)", job.ID, human.OneLine(cmp.Or(job.Key, job.Kind), 60)))
+	list := func(fate string, total int64) string {
+		var names []string
+		for _, job := range a.First {
+			if job.Fate == fate {
+				names = append(names, fmt.Sprintf("job %d (%s)", job.ID, human.OneLine(cmp.Or(job.Key, job.Kind), 60)))
+			}
 		}
+		more := total - int64(len(names))
+		return strings.Join(names, ", ") + TextIf(more > 0, " and "+human.Count(more)+" more")
 	}
-	more := a.Starts - int64(len(names))
-	return TextIf(a.Starts > 0, "; this starts "+strings.Join(names, ", ")+TextIf(more > 0, " and "+human.Count(more)+" more")+" at once")
+	return TextIf(a.Starts > 0, "; this starts "+list(deadletter.FateStarts, a.Starts)+" at once") +
+		TextIf(a.Follows > 0, "; "+list(deadletter.FateFollows, a.Follows)+" can then run")
 }
 
 // DescribeUnblocked returns a clause about the finalizers that would run without the deleted jobs.

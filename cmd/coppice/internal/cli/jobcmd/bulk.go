@@ -29,12 +29,18 @@ A bulk operation is stored in the database and outlives the program that started
 "watch" command continues it, and nothing is processed twice.
 
 States:
-  running    in progress
+  running    in progress, or the work that it started is
   canary     waiting for the outcome of its first trees
   paused     paused by an operator
-  done       finished
+  started    it has restored its jobs, whose outcomes are not counted yet
+  waiting    the rest of its work needs a person or another run
+  done       it has finished, and so has its work
+  incomplete a tree has completed without some of its jobs
+  failed     some of its work has failed, was cancelled or was left out
   cancelled  cancelled by an operator
-  stopped    ended by its canary or stop condition`,
+  stopped    ended by its canary or stop condition
+
+In JSON, this is "progress.state". There, "state" is "done" once the operation has started all its work.`,
 		`  coppice bulk list
   coppice bulk watch 3
   coppice bulk pause 3 --why "the disk is full again"`,

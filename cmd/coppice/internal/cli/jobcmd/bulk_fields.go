@@ -25,7 +25,7 @@ func bulkState(a *app.App, b *bulk.Bulk) string {
 		return a.Paint(term.Green, state)
 	case "stopped", "failed":
 		return a.Paint(term.Red, state)
-	case "paused", "cancelled", "waiting":
+	case "paused", "cancelled", "waiting", "incomplete":
 		return a.Paint(term.Yellow, state)
 	}
 	return a.Paint(term.Blue, state)
