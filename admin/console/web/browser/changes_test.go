@@ -34,6 +34,7 @@ func TestPlansCountsAndErrors(t *testing.T) {
 		{"a duplicate shows all that it copies", testDuplicate},
 		{"errors stand beside their fields", testFieldErrors},
 		{"Esc keeps an edit", testEscape},
+		{"a plan names the steps that follow", testStepsThatFollow},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			b.t = t
@@ -51,6 +52,22 @@ func (s *site) insertStalled(t *testing.T, queue string, n int) []tree.ID {
 	ids := k.MustInsert(tree.New(anyJob{"invoice.batch", "{}"}, tree.Queue(queue)).Add(storetest.Tasks(n, tree.Queue(queue))...))
 	k.Kill(k.Worker(), queue, n)
 	return ids
+}
+
+func testStepsThatFollow(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	k := s.fixture(t)
+	load := step("load").Add(storetest.Tasks(1, tree.Queue("rows"))...)
+	ids := k.MustInsert(pipelineRun("shops", load, step("publish", "load")))
+	k.Kill(k.Worker(), "rows", 1)
+	row := k.QueryInt(`SELECT id FROM coppice.dead_jobs WHERE root_id = $1`, int64(ids[0]))
+	b.visit(fmt.Sprint("/dead-letters/", row))
+	b.click("Dismiss")
+	b.seeIn("dialog", "starts at once, without it.")
+	b.seeIn("dialog", "2 jobs run without it as soon as")
+	b.seeIn("dialog", "publish #")
+	b.review("dismiss-follows")
+	b.click("Close")
 }
 
 func testRemovingChildren(t *testing.T, s *site, b *tab) {

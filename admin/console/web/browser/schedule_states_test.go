@@ -72,6 +72,34 @@ func TestOldDaysAreTriggeredAndBackfilled(t *testing.T) {
 	b.review("backfill-failed")
 }
 
+func TestRunsThatLackAStepAreNotDone(t *testing.T) {
+	s := newNightlySite(t, "orders")
+	tolerant := pipelineRun("feeds", step("prices"), step("stock")).With(tree.OnDead(tree.Proceed))
+	s.addNightly(t, schedule.Definition{Name: "feeds", Job: tolerant})
+	s.addNightly(t, schedule.Definition{Name: "report", Job: pipelineRun("report", needing("total", "feeds", "prices"))})
+	s.runAfter(t, 24*time.Hour)
+	s.runAll(t, "", "orders", "feeds", "report")
+	b := openTab(t, s.url)
+
+	b.load("/pipelines?day=2080-03-10&focus=feeds")
+	b.click("Run this day again")
+	b.click("Run 3 steps")
+	b.see("2 of 2 trees processed")
+	s.runAll(t, "stock", "feeds", "report")
+	b.seeExactly(".page-header .badge, .legend li", "Incomplete", "1 completed", "1 incomplete")
+	b.seeCount(`td a[aria-label="2080-03-10: incomplete"]`, 1)
+	b.review("repair-incomplete")
+
+	s.skip(t, 2*24*time.Hour)
+	s.runAll(t, "", "feeds")
+	b.visit("/schedules/feeds")
+	b.click("Make up all")
+	b.click("Run 1 period")
+	b.seeIn(".legend", "1 not started")
+	s.runAll(t, "stock", "feeds")
+	b.seeExactly(".card:has(.legend) :is(.badge, .legend li)", "Incomplete", "1 incomplete")
+}
+
 func TestAFailureThatBlocksOtherDays(t *testing.T) {
 	s := newNightlySite(t, "orders")
 	s.addNightly(t, schedule.Definition{
