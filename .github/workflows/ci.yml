@@ -36,6 +36,9 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
+      - uses: actions/setup-node@v4
+        with:
+          node-version-file: package.json
       # Root installs the missing programs, and runs the tests that need namespaces.
       - run: |
           sudo git config --system --add safe.directory '*'

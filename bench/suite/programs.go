@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -115,15 +114,10 @@ func (p *program) describe(ctx context.Context) error {
 	return nil
 }
 
-// installNode installs the packages of the peers for Node, at the versions of the lock file, and returns the node to
-// run them with: that of the lock file, which some of them need, or else the system's.
+// installNode installs the packages of the peers for Node, at the versions of the lock file, and returns the node to run them with.
 func installNode(ctx context.Context) (string, error) {
 	if err := installPackages(ctx, nodeFolder); err != nil {
 		return "", err
-	}
-	own, _ := filepath.Glob(filepath.Join(nodeFolder, "node_modules", "node-*"+runtime.GOOS+"*", "bin", "node"))
-	if len(own) > 0 {
-		return filepath.Abs(own[0])
 	}
 	return exec.LookPath("node")
 }

@@ -46,7 +46,7 @@ func newTools(ctx context.Context, folder string, progress func(string)) tools {
 			if err != nil {
 				return "", err
 			}
-			compiler := filepath.Join(typeScriptFolder, "node_modules", "typescript", "bin", "tsc")
+			compiler := filepath.Join(typeScriptFolder, "node_modules", ".bin", "tsc")
 			return node, runCommand(exec.CommandContext(ctx, node, compiler, "--project", typeScriptFolder))
 		}),
 	}

@@ -5,7 +5,9 @@ export default typescript.config({ ignores: ["src/data/schema.d.ts"] }, typescri
   languageOptions: { parserOptions: { projectService: true } },
   plugins: { "react-hooks": hooks },
   rules: {
-    ...hooks.configs.recommended.rules,
+    // The plugin's other rules are for React's compiler, and do not recognize Preact's refs.
+    "react-hooks/rules-of-hooks": "error",
+    "react-hooks/exhaustive-deps": "error",
     eqeqeq: ["error", "always", { null: "ignore" }],
     "max-lines": ["error", 600],
     "no-restricted-properties": [
