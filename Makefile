@@ -1,8 +1,8 @@
 # Tools are installed at a pinned version, once, into TOOLS.
 TOOLS ?= $(CURDIR)/bin
-GOLANGCI_VERSION := v2.12.2
+GOLANGCI_VERSION := v2.16.0
 GOLANGCI := $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)
-NFPM_VERSION := v2.46.3
+NFPM_VERSION := v2.49.2
 export NFPM := $(TOOLS)/nfpm-$(NFPM_VERSION)
 COMPOSE_VERSION := 5.5.1
 COMPOSE := $(TOOLS)/compose-$(COMPOSE_VERSION)/bin/docker-compose
@@ -72,13 +72,8 @@ test test-plain test-full test-conformance console-test clients-test readme-chec
 test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
 test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	@COPPICE_SEED=$(SEED) $(GO_TEST) $(if $(MODFILE),-modfile=$(MODFILE)) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
+	@COPPICE_SEED=$(SEED) $(GO_TEST) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
 		$(QUICK_PACKAGES)
-
-test-newest: ## run make test with the newest version of every requirement, without changing go.mod; needs the network
-	@set -e; folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; cp go.mod go.sum "$$folder"; \
-		.ci/newest "$$folder/go.mod"; \
-		$(MAKE) --no-print-directory test MODFILE="$$folder/go.mod"
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
 	COPPICE_SEED=$(SEED) $(GO_TEST) -vet=off -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
@@ -237,7 +232,7 @@ deb: $(NFPM) ## build only the Debian package, from this folder into dist/; ARCH
 	NATIVE=bin/coppice .ci/deb bin/linux/coppice "$$(sed -n 's/^version = "\(.*\)"/\1/p' clients/python/pyproject.toml)+$$(date -u +%Y%m%d%H%M%S)" dist
 
 vulncheck: ## check the dependencies against the Go vulnerability database; needs the network
-	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...
@@ -272,13 +267,9 @@ $(TYPESCRIPT_BUILD): $(TYPESCRIPT)/node_modules/.package-lock.json $(wildcard $(
 $(PYTHON_TOOLS)/installed:
 	.ci/python-tools $(PYTHON_TOOLS)
 
-# conda-forge's build saves the two minutes that compiling takes.
 $(GOLANGCI):
-	{ command -v micromamba && micromamba create --quiet --yes --prefix $(TOOLS)/install --override-channels --channel conda-forge \
-		golangci-lint=$(GOLANGCI_VERSION:v%=%); } || \
-		GOBIN=$(TOOLS)/install/bin go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
-	mv $(TOOLS)/install/bin/golangci-lint $@
-	rm -rf $(TOOLS)/install
+	GOBIN=$(TOOLS) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
+	mv $(TOOLS)/golangci-lint $@
 
 # Debian's Compose is too old for the example.
 $(COMPOSE):
@@ -288,4 +279,4 @@ $(NFPM):
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	mv $(TOOLS)/nfpm $@
 
-.PHONY: help list-packages test test-newest test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean

@@ -1,7 +1,7 @@
 // A web service whose requirements were last upgraded in the spring of 2026.
 module application
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/go-chi/chi/v5 v5.2.5

@@ -1,5 +1,5 @@
 # Build from the root of the repository: docker build -f examples/deploy/Dockerfile -t coppice .
-FROM docker.io/library/golang:1.26-bookworm AS build
+FROM docker.io/library/golang:1.27-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

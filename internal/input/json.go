@@ -22,11 +22,13 @@ func JSON(text string) (json.RawMessage, error) {
 		return nil, errors.New("invalid JSON: empty input")
 	}
 	// With a NUL appended, an early end is an error at that byte, and so differs from an error at the last one.
+	ended := text + "\x00"
 	var syntax *json.SyntaxError
-	if err := json.Unmarshal([]byte(text+"\x00"), new(json.RawMessage)); !errors.As(err, &syntax) {
+	if err := json.Unmarshal([]byte(ended), new(json.RawMessage)); !errors.As(err, &syntax) {
 		return nil, fmt.Errorf("invalid JSON: %w", err)
 	}
-	at := min(max(int(syntax.Offset)-1, 0), len(text))
+	_, size := utf8.DecodeLastRuneInString(ended[:syntax.Offset])
+	at := int(syntax.Offset) - size
 	return nil, fmt.Errorf("invalid JSON at %s: %s", position(text, at), syntaxCause(text, at, syntax.Error()))
 }
 
@@ -37,10 +39,10 @@ func syntaxCause(text string, at int, message string) string {
 	switch {
 	case rest == "":
 		return "unexpected end: a closing quote, bracket or value is missing"
-	case strings.Contains(message, "in string literal"):
-		return fmt.Sprintf("unescaped control character %q in a string", r)
 	case strings.Contains(message, "escape"):
 		return `invalid escape sequence; write \\ for a backslash`
+	case strings.HasSuffix(message, "in string"):
+		return fmt.Sprintf("unescaped control character %q in a string", r)
 	case (r == '}' || r == ']') && strings.HasSuffix(strings.TrimSpace(text[:at]), ","):
 		return "trailing comma"
 	case strings.HasPrefix(rest, "//"), strings.HasPrefix(rest, "/*"), r == '#':
@@ -57,7 +59,7 @@ func syntaxCause(text string, at int, message string) string {
 		return "a comma is missing"
 	case strings.HasPrefix(rest, "NaN"), strings.HasPrefix(rest, "Infinity"):
 		return "NaN and Infinity are not allowed"
-	case r >= utf8.RuneSelf: // the decoder would show one byte of it
+	case r >= utf8.RuneSelf: // it may be invisible, or look like another
 		return fmt.Sprintf("unexpected character %#U", r)
 	}
 	return message

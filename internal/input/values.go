@@ -69,10 +69,11 @@ func (v *Values) Next() (value json.RawMessage, err error) {
 		rest = bytes.TrimLeft(rest, ", \t\r\n")
 	}
 	v.line = 1 + v.breaks - bytes.Count(rest, []byte("\n")) - bytes.Count(value, []byte("\n"))
+	invalid := errors.As(err, new(*json.SyntaxError))
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), invalid && len(rest) == 0:
 		err = errors.New("invalid JSON: a closing quote or bracket is missing")
-	case errors.As(err, new(*json.SyntaxError)):
+	case invalid:
 		err = fmt.Errorf("invalid JSON: %w", err)
 	}
 	return value, err

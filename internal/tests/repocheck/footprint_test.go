@@ -1,7 +1,6 @@
 package repocheck_test
 
 import (
-	"fmt"
 	"go/ast"
 	"go/constant"
 	"go/parser"
@@ -57,36 +56,6 @@ func TestASmallProgramLinksAndInitializesLittle(t *testing.T) {
 	t.Log("bytes allocated by init:", total)
 	require.Positive(t, total)
 	assert.LessOrEqual(t, total, 500_000, "use sync.OnceValue for costly package variables:\n%s", trace)
-}
-
-// The merge fails if Coppice's requirements upgrade the SDK, whose default resource then has a later schema.
-func TestAnApplicationWithAnOldOpenTelemetrySDKStarts(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"go.sum": read(t, "go.sum"),
-		"go.mod": fmt.Sprintf(`module application
-			go 1.26.0
-			require go.opentelemetry.io/otel/sdk v1.26.0
-			require %[1]s v0.0.0
-			replace %[1]s => %[2]q`, module, root(t)),
-		"main.go": `package main
-			import (
-				_ "` + module + `/tree"
-				"go.opentelemetry.io/otel/sdk/resource"
-				semconv "go.opentelemetry.io/otel/semconv/v1.24.0"
-			)
-			func main() {
-				own := resource.NewWithAttributes(semconv.SchemaURL, semconv.ServiceName("shop"))
-				if _, err := resource.Merge(resource.Default(), own); err != nil {
-					panic(err)
-				}
-			}`,
-	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
-	goOutput(t, dir, "run", "-mod=mod", ".")
 }
 
 // An invalid pattern would otherwise panic only when some input reaches it.

@@ -26,9 +26,9 @@ func TestReadmeDependsOnAGitURL(t *testing.T) {
 
 	folder := t.TempDir()
 	require.NoError(t, os.CopyFS(folder, fstest.MapFS{
-		"host/acme/coppice.git/go.mod":       {Data: []byte("module " + module + "\ngo 1.26.0\n")},
+		"host/acme/coppice.git/go.mod":       {Data: []byte("module " + module + "\ngo 1.27.0\n")},
 		"host/acme/coppice.git/tree/tree.go": {Data: []byte("package tree\nconst Pinned = true\n")},
-		"app/go.mod":                         {Data: []byte("module app\ngo 1.26.0\n")},
+		"app/go.mod":                         {Data: []byte("module app\ngo 1.27.0\n")},
 		"app/app.go":                         {Data: []byte("package app\nimport \"" + module + "/tree\"\nconst _ = tree.Pinned\n")},
 		"gitconfig": {Data: []byte("[user]\nname = Ann\nemail = ann@example.com\n" +
 			"[url \"file://" + filepath.ToSlash(folder) + "/host/\"]\ninsteadOf = https://git.example.com/\n" +
