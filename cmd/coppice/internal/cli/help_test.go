@@ -52,7 +52,7 @@ func TestHelpGroupsFlagsByPurpose(t *testing.T) {
 	} {
 		_, section, _ := strings.Cut(help, "\n"+heading+":\n")
 		section, _, _ = strings.Cut(section, "\n\n")
-		require.Regexp(t, " "+flag+`[ \[]`, section, heading) // newer versions of pflag add [=true|false]
+		require.Contains(t, section, " "+flag+" ", heading)
 	}
 	require.Contains(t, help, "\n\n"+app.FilterHelp+"\n\n"+app.RetryGroup, "the rules for filters follow their flags")
 	require.Contains(t, findCommand("dlq edit").UsageString(), app.FilterHelp)

@@ -41,7 +41,7 @@ func writeUsage(cmd *cobra.Command) error {
 	for _, section := range flagSections(cmd) {
 		add(section.heading, section.text)
 	}
-	add("Global Flags", cmd.InheritedFlags().FlagUsages())
+	add("Global Flags", flagUsages(cmd.InheritedFlags()))
 	if len(commands) > 0 {
 		sections = append(sections, fmt.Sprintf(`Use "%s [command] --help" for more information about a command.`, cmd.CommandPath()))
 	}

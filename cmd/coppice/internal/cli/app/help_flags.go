@@ -106,7 +106,7 @@ func flagSections(cmd *cobra.Command) (sections []section) {
 		for _, flag := range byHeading[heading] {
 			flags.AddFlag(flag)
 		}
-		text := flags.FlagUsages()
+		text := flagUsages(flags)
 		if note := cmd.Annotations[noteAnnotation+heading]; note != "" {
 			text += "\n" + note
 		}
@@ -116,4 +116,18 @@ func flagSections(cmd *cobra.Command) (sections []section) {
 		sections = append(sections, section{heading, text})
 	}
 	return sections
+}
+
+// flagUsages lists flags without the "[=true|false]" that pflag adds to each switch, which would widen every line.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = false
+	flags.VisitAll(func(flag *pflag.Flag) {
+		plain := *flag
+		if flag.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{flag.Value} // hides IsBoolFlag
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsages()
 }
