@@ -159,6 +159,8 @@ func TestJSONFilesAreDecodedOrTheErrorIsLocated(t *testing.T) {
 		"!line 1, column 4: unexpected end":  {"[1,"},
 		"!line 1, column 2: undecodable":     {"\"\xe9\"", "\"\x00a\x00\"\x00", "\xff\xfe\"\x00\x00\xd8\"\x00", "\xff\xfe\"\x00\""},
 		"!save the input as UTF-8":           {"\xff\xfe\x00\x001\x00\x00\x00"},
+		"!column 3: unescaped control":       {"\"a\tb\""},
+		"!for a backslash":                   {`"C:\users"`, `"\é"`},
 		"!plain double quotes":               {"{'a':1}", "{“a”:1}"},
 		"!keys need double quotes":           {"{a:1}"},
 		"!code fence":                        {"```json\n1\n```"},
