@@ -5,6 +5,7 @@ package jsonedit
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,19 +40,20 @@ func kindOf(doc []byte) byte {
 
 // members lists the members of an object or array.
 func members(doc []byte) (out []member, err error) {
-	d := json.NewDecoder(bytes.NewReader(doc))
-	open, err := d.Token()
-	for err == nil && d.More() {
+	d := jsontext.NewDecoder(bytes.NewBuffer(doc), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // reads doc in place
+	open, err := d.ReadToken()
+	isObject := open.Kind() == '{'
+	for err == nil && d.PeekKind() != '}' && d.PeekKind() != ']' {
 		m := member{key: strconv.Itoa(len(out)), start: len(doc) - len(bytes.TrimLeft(doc[d.InputOffset():], space+","))}
-		if open == json.Delim('{') {
-			key, err := d.Token()
+		if isObject {
+			key, err := d.ReadToken()
 			if err != nil {
 				return nil, err
 			}
-			m.key = key.(string)
+			m.key = key.String()
 		}
-		var value json.RawMessage
-		err = d.Decode(&value)
+		var value jsontext.Value
+		value, err = d.ReadValue()
 		m.end = int(d.InputOffset())
 		m.value = m.end - len(value)
 		out = append(out, m)

@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
-	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
@@ -85,8 +83,6 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit Edit, o R
 	}
 	return out, err
 }
-
-// This file validates, previews and writes the edit of one job. edit.go and edit_many.go select the jobs and order their locks.
 
 // ErrNotDead is wrapped by the error returned for an id that is not in the dead-letter queue.
 var ErrNotDead = errors.New("not in the dead-letter queue")
@@ -179,40 +175,6 @@ func (e *Edit) Check() error {
 // ErrNotInStep is wrapped by the error returned for a step that was not in flight when the job died.
 var ErrNotInStep = errors.New("the job did not die in the middle of that step")
 
-// editedDetail is the audit detail of an edit, from the old row p and the new row e.
-const editedDetail = `
-	'before', json_build_object('args', coalesce($11::text::json, p.args), 'tags', p.tags, 'priority', p.priority,
-		'max_attempts', p.max_attempts),
-	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts)`
-
-// editDeadSQL changes one dead letter (dead_jobs_pkey) and saves its old values in the audit. A step marked as done moves
-// from the comma-separated list of steps in flight to the completed steps.
-var editDeadSQL = editTableSQL(deadTable, `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
-	replace(', ' || d.effect || ', ', ', ' || $9::text || ', ', ', '), -2), -2), '') END`)
-
-// editLiveSQL is editDeadSQL for a live job that is not running, and so has no step in flight (jobs_pkey).
-var editLiveSQL = editTableSQL(liveTable, "NULL")
-
-func editTableSQL(table, effect string) string {
-	return `WITH p AS MATERIALIZED (
-		SELECT * FROM {s}.` + table + ` WHERE id = $1::bigint FOR UPDATE
-	), edited AS (
-		UPDATE {s}.` + table + ` d SET args = coalesce($2::json, d.args), tags = CASE WHEN $3::boolean THEN $4::text[] ELSE d.tags END,
-			priority = coalesce($5::smallint, d.priority), max_attempts = coalesce($6::integer, d.max_attempts),
-			effect = ` + effect + `, restores = 0,
-			steps = CASE WHEN $9::text IS NULL THEN d.steps ELSE ` + jobsql.AppendStep("d", "$9", "$10") + ` END
-		FROM p WHERE d.id = ANY (ARRAY[p.id]) AND ($9::text IS NULL OR strpos(', ' || d.effect || ', ', ', ' || $9::text || ', ') > 0)
-		RETURNING d.*
-	), audited AS (
-		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-		SELECT p.root_id, p.id, 'edit', p.queue, $7::text, $8::text, CASE WHEN $9::text IS NULL
-			THEN json_build_object(` + editedDetail + `)
-			ELSE json_build_object(` + editedDetail + `, 'step_done', $9::text, 'step_result', $10::text::json) END
-		FROM p, edited e
-	)
-	SELECT (SELECT count(*) FROM p), (SELECT count(*) FROM edited)`
-}
-
 // applyEdit changes one job in the table dead_jobs or jobs.
 func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by storetype.By) error {
 	if edit.Move != (storetype.MoveTarget{}) {
@@ -226,60 +188,7 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 			return err
 		}
 	}
-	if err := writeEdit(ctx, db, tx, table, id, edit, by); err != nil {
-		return fmt.Errorf("edit dead letter %d: %w", id, err)
-	}
-	return nil
-}
-
-// writeEdit patches, encrypts, stores and audits an edit without a move.
-func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit Edit, by storetype.By) error {
-	var before []byte
-	if c := db.Cipher(); edit.readsArgs() || c.Encrypts() {
-		jobs, err := readEditedJobs(ctx, db, tx, table, forUpdate, []int64{int64(id)})
-		if err == nil && len(jobs) == 0 {
-			err = ErrNotDead
-		}
-		if err == nil {
-			err = edit.checkCurrent(ctx, db, tx, jobs[int64(id)], true)
-		}
-		if err == nil {
-			edit, err = edit.resolve(c, jobs[int64(id)])
-		}
-		if job := jobs[int64(id)]; err == nil && job.scheduledRoot && edit.Args != nil {
-			err = standing.FollowEdit(ctx, db, tx, id, job.kind, edit.Args)
-		}
-		if err == nil {
-			err = writeKey(ctx, db, tx, int64(id), edit.newKey(c, jobs[int64(id)]))
-		}
-		if err == nil {
-			before, err = edit.encrypt(c, jobs[int64(id)])
-		}
-		if err != nil {
-			return err
-		}
-	}
-	change := editDeadSQL
-	if table == liveTable {
-		change = editLiveSQL
-	}
-	var tags []string
-	if edit.Tags != nil && len(*edit.Tags) > 0 {
-		tags = *edit.Tags
-	}
-	found, edited := 0, 0
-	err := pgdb.QueryTx(ctx, tx, db.SQL(change), []any{
-		int64(id), pgdb.OrNull(string(edit.Args)), edit.Tags != nil, tags, edit.Priority, edit.MaxAttempts, by.Actor, pgdb.OrNull(by.Reason),
-		pgdb.OrNull(edit.StepDone), cmp.Or(string(edit.StepResult), "null"), pgdb.OrNull(string(before)),
-	}, pgdb.ScanTxRow(&found, &edited))
-	switch {
-	case err != nil:
-	case found == 0:
-		err = ErrNotDead
-	case edited == 0:
-		err = fmt.Errorf("%w: %q", ErrNotInStep, edit.StepDone)
-	}
-	return err
+	return writeEdits(ctx, db, tx, table, []jobEdit{{Edit: edit, id: int64(id)}}, by)
 }
 
 // checkPriority validates an optional priority.

@@ -10,26 +10,49 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// earlierArgsSQL returns the args that job $2 of tree $1 had before each of its last ten edits, newest first. It uses audit_tree, and takes
-// no locks.
-const earlierArgsSQL = `SELECT coalesce((detail -> 'before' -> 'args')::text, 'null') FROM {s}.audit
-	WHERE root_id = $1::bigint AND job_id = $2::bigint AND action = 'edit' ORDER BY id DESC LIMIT 10`
+// earlierArgsSQL returns the args that the jobs $1 of the trees $2 had before each of their last ten edits, newest first. It uses audit_tree, and
+// takes no locks.
+const earlierArgsSQL = `SELECT u.id, a.args FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root) CROSS JOIN LATERAL (
+		SELECT id, coalesce((detail -> 'before' -> 'args')::text, 'null') AS args FROM {s}.audit
+		WHERE root_id = u.root AND job_id = u.id AND action = 'edit' ORDER BY id DESC LIMIT 10) a
+	ORDER BY a.id DESC`
 
-// checkCurrent refuses an edit whose author saw other args than the job has. IfArgs says which those were. Without it, the audit log
-// shows whether new args for a named job were made from an earlier version. A patch needs neither, because it keeps the other fields.
+// addEarlierArgs sets the earlier args of the jobs whose own edit replaces their args without saying which its author saw.
+func addEarlierArgs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs map[int64]editedJob, named map[tree.ID]Edit) error {
+	var ids, roots []int64
+	for id, job := range jobs {
+		e := named[tree.ID(id)]
+		if replaces := e.Args != nil && e.IfArgs == nil; replaces && !e.resolved && !job.hidden {
+			ids, roots = append(ids, id), append(roots, int64(job.root))
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	var id int64
+	var args string
+	return pgdb.QueryTx(ctx, tx, db.SQL(earlierArgsSQL), []any{ids, roots}, pgdb.ScanEach([]any{&id, &args}, func() {
+		job := jobs[id]
+		job.earlierArgs = append(job.earlierArgs, []byte(args))
+		jobs[id] = job
+	}))
+}
+
+// checkCurrent refuses an edit whose author saw other args than the job has. IfArgs says which those were. Without it, the job's earlier
+// args show whether the new ones were made from one of those. A patch needs neither, because it keeps the other fields.
 // Errors: [jobsql.ErrEditConflict].
-func (e *Edit) checkCurrent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job editedJob, named bool) error {
-	replaces := e.Args != nil && named && !job.hidden
-	if e.resolved || e.IfArgs == nil && !replaces {
+func (e *Edit) checkCurrent(c payload.Cipher, job editedJob) error {
+	if e.resolved || e.IfArgs == nil && len(job.earlierArgs) == 0 {
 		return nil
 	}
 	if job.hidden { // the answer would confirm a guess
 		return fmt.Errorf("%w: the queue is hidden, so its args cannot be compared with the expected ones", ErrBadPatch)
 	}
 	plain := func(args []byte) []byte { // without the key, ciphertext is compared as it is
-		if decrypted, err := db.Cipher().Decrypt(payload.Args(job.kind), args); err == nil {
+		if decrypted, err := c.Decrypt(payload.Args(job.kind), args); err == nil {
 			return decrypted
 		}
 		return args
@@ -41,13 +64,7 @@ func (e *Edit) checkCurrent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, job ed
 		}
 		return nil
 	}
-	var earlier [][]byte
-	var args string
-	read := pgdb.ScanEach([]any{&args}, func() { earlier = append(earlier, plain([]byte(args))) })
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(earlierArgsSQL), []any{int64(job.root), job.id}, read); err != nil {
-		return err
-	}
-	undone := clip.String(strings.Join(jsonedit.Undone(earlier, current, plain(e.Args)), ", "), 200)
+	undone := clip.String(strings.Join(jsonedit.Undone(pgdb.Column(job.earlierArgs, plain), current, plain(e.Args)), ", "), 200)
 	if undone == "" {
 		return nil
 	}

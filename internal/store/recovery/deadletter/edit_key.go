@@ -36,16 +36,8 @@ func (e *Edit) newKey(c payload.Cipher, job editedJob) string {
 	return ""
 }
 
-// writeKey changes the key of a dead letter, unless key is "". It uses dead_jobs_pkey, and locks the row.
-func writeKey(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64, key string) error {
-	if key == "" {
-		return nil
-	}
-	const text = `UPDATE {s}.dead_jobs SET dropped_key = $2::text WHERE id = $1::bigint`
-	return pgdb.QueryTx(ctx, tx, db.SQL(text), []any{id, key}, pgdb.DiscardRows)
-}
-
 // editKey changes the key of the entry that is to be edited. It precedes the restore, which records the key in the audit log.
+// It uses dead_jobs_pkey.
 func (r *restorer) editKey(ctx context.Context, roots []int64) error {
 	if r.o.edit == nil || len(r.rs.chosen)+len(r.rs.skip.jobs) == 0 {
 		return nil
@@ -60,8 +52,12 @@ func (r *restorer) editKey(ctx context.Context, roots []int64) error {
 	if edit, unfit := r.o.edit.patched(r.db.Cipher(), job); unfit == nil { // otherwise applyEdit reports it
 		key = edit.newKey(r.db.Cipher(), job)
 	}
-	if key != "" && r.o.SkipSuperseded {
+	if key == "" {
+		return nil
+	}
+	if r.o.SkipSuperseded {
 		return errEditChangesKey
 	}
-	return writeKey(ctx, r.db, r.tx, job.id, key)
+	const text = `UPDATE {s}.dead_jobs SET dropped_key = $2::text WHERE id = $1::bigint`
+	return pgdb.QueryTx(ctx, r.tx, r.db.SQL(text), []any{job.id, key}, pgdb.DiscardRows)
 }

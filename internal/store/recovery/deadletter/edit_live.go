@@ -170,11 +170,15 @@ func (e *liveEditor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write b
 			return out, err
 		}
 	}
+	required := len(e.Edits) > 0 && !e.SkipUnavailable
 	jobs, err := readEditedJobs(ctx, e.db, tx, liveTable, noLock, ids)
+	if err == nil && required {
+		err = addEarlierArgs(ctx, e.db, tx, jobs, e.Edits)
+	}
 	if err != nil {
 		return out, err
 	}
-	required := len(e.Edits) > 0 && !e.SkipUnavailable
+	var edits []jobEdit
 	for _, id := range ids {
 		switch job, live := jobs[id]; {
 		case !live && required:
@@ -182,49 +186,49 @@ func (e *liveEditor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write b
 		case !live:
 			continue
 		case job.state != tree.Running:
-			err = e.editJob(ctx, tx, job, write, &out)
+			edits, err = e.appendEdit(edits, job, &out)
 		case required:
 			err = ErrRunning
 		default:
 			out.Running++
 		}
 		if err != nil {
-			return out, fmt.Errorf("edit job %d: %w", id, err)
+			return out, editError(liveTable, id, err)
 		}
 		out.Matched++
 	}
-	return out, nil
+	if !write {
+		return out, nil
+	}
+	out.Written = len(edits)
+	return out, writeEdits(ctx, e.db, tx, liveTable, edits, e.by)
 }
 
-// editJob edits one job, or only tries to, and counts it in out.
-func (e *liveEditor) editJob(ctx context.Context, tx pgdb.Tx, job editedJob, write bool, out *LiveEdited) error {
+// appendEdit appends the edit of a job if it changes anything, and counts it in out.
+func (e *liveEditor) appendEdit(edits []jobEdit, job editedJob, out *LiveEdited) ([]jobEdit, error) {
 	edit, named := e.Edits[tree.ID(job.id)]
 	if !named {
 		edit = e.Edit
 	}
-	if err := edit.checkCurrent(ctx, e.db, tx, job, named && !e.SkipUnavailable); err != nil {
-		return err
+	if err := edit.checkCurrent(e.db.Cipher(), job); err != nil {
+		return nil, err
 	}
 	edit, err := edit.resolve(e.db.Cipher(), job)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if why := edit.liveObstacle(job); why != "" {
-		return fmt.Errorf("%w: %s", ErrEditRefused, why)
+		return nil, fmt.Errorf("%w: %s", ErrEditRefused, why)
 	}
 	diff := edit.diff(job)
 	if len(diff.Changes) == 0 {
-		return nil
+		return edits, nil
 	}
 	out.Changed, out.Diffs = out.Changed+1, append(out.Diffs, diff)
 	if job.hasDedupKey && edit.changesArgs(job) {
 		out.DedupKeys++
 	}
-	if !write {
-		return nil
-	}
-	out.Written++
-	return writeEdit(ctx, e.db, tx, liveTable, tree.ID(job.id), edit, e.by)
+	return append(edits, jobEdit{Edit: edit, id: job.id}), nil
 }
 
 // liveObstacle says why a resolved edit would not have its effect on a live job, or returns "".

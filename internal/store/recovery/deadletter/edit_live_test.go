@@ -48,7 +48,7 @@ func TestALiveEditAndAClaimExcludeEachOther(t *testing.T) {
 	w, hook := k.Worker(), &beforeStatement{}
 	st := k.Configured(func(c *pgxpool.Config) { c.ConnConfig.Tracer = hook })
 	edit := dlq.Edit{Args: []byte(`{"v":"new"}`)}
-	const beforeLock, beforeWrite = "FOR UPDATE", "'edit', p.queue"
+	const beforeLock, beforeWrite = "FOR UPDATE", "'edit', queue"
 	for i, c := range []struct {
 		at                    string
 		run, filter, prefetch bool

@@ -184,12 +184,16 @@ func (e *editor) pass(ctx context.Context, write bool) (out *Edited, selected []
 func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) (out *Edited, found []int64, err error) {
 	jobs, err := e.read(ctx, tx, ids, write)
 	if err == nil {
+		err = addEarlierArgs(ctx, e.db, tx, jobs, e.Edits)
+	}
+	if err == nil {
 		err = e.move(ctx, tx, pgdb.SortedKeys(jobs), write)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	out = &Edited{}
+	var edits []jobEdit
 	for _, id := range ids {
 		job, dead := jobs[id]
 		edit, named := e.Edits[tree.ID(id)]
@@ -201,12 +205,12 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		case !named:
 			edit = e.Edit
 		}
-		err := edit.checkCurrent(ctx, e.db, tx, job, named)
+		err := edit.checkCurrent(e.db.Cipher(), job)
 		if err == nil {
 			edit, err = e.resolve(edit, job)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("edit dead letter %d: %w", id, err)
+			return nil, nil, editError(deadTable, id, err)
 		}
 		diff := edit.diff(job)
 		if found = append(found, id); len(diff.Changes) > 0 {
@@ -214,16 +218,12 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		}
 		if write && (named || len(diff.Changes) > 0) {
 			out.Written++
-			edit.Move = storetype.MoveTarget{}
-			if edit.Empty() {
-				continue
-			}
-			if err := applyEdit(ctx, e.db, tx, deadTable, tree.ID(id), edit, e.by); err != nil {
-				return nil, nil, err
+			if edit.Move = (storetype.MoveTarget{}); !edit.Empty() {
+				edits = append(edits, jobEdit{Edit: edit, id: id})
 			}
 		}
 	}
-	return out, found, nil
+	return out, found, writeEdits(ctx, e.db, tx, deadTable, edits, e.by)
 }
 
 // resolve returns the edit with the args that the dead letter is to have, if it fits that job and the retry.

@@ -108,6 +108,8 @@ type editedJob struct {
 	scheduledRoot         bool
 	hasMorePages          bool // it is a paged job with a cursor
 	sharesRow             bool // in a pipeline file, it is a row with several steps, or one of those
+
+	earlierArgs [][]byte // before its last edits, newest first; see [addEarlierArgs]
 }
 
 // readEditedJobs reads jobs in array order, using the table's primary key.
@@ -146,13 +148,17 @@ func (e Edit) resolve(c payload.Cipher, job editedJob) (Edit, error) {
 	e, err := e.patched(c, job)
 	e.resolved = true
 	switch {
-	case err != nil, !e.changesArgs(job):
+	case err != nil, e.Args == nil:
+		return e, err
 	case job.begunRun:
 		err = fmt.Errorf("%w: stages of this pipeline run already have the old ones; insert a new run instead", ErrBadPatch)
 	default:
 		err = newArgsChange(c, job, e.Args).check()
 	}
-	return e, err
+	if err != nil && e.changesArgs(job) { // last, because the comparison costs most
+		return e, err
+	}
+	return e, nil
 }
 
 // changesArgs reports whether a patched edit gives the job other args.
