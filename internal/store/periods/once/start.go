@@ -62,11 +62,13 @@ const (
 
 	// noteSkipSQL notes the trees $6 on the locked rows $1 to $5 of once_work, if those trees have an undo job. An order that skips its payment
 	// and then fails may well be refunded. It uses the primary keys.
-	noteSkipSQL = `UPDATE {s}.once_work w SET skipped_in = u.root
+	noteSkipSQL = `WITH noted AS MATERIALIZED (
+		SELECT o.ctid AS place, u.root
 		FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::text[], $6::bigint[]) AS u(name, schedule, period, item, run, root)
-		WHERE w.ctid = ANY (ARRAY(SELECT ctid FROM {s}.once_work o
+		CROSS JOIN LATERAL (SELECT ctid FROM {s}.once_work o
 			WHERE (o.name, o.schedule, o.period, o.item, o.run) = (u.name, u.schedule, u.period, u.item, u.run)
-				AND (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = u.root)))`
+				AND (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = u.root) OFFSET 0) o
+	) UPDATE {s}.once_work w SET skipped_in = n.root FROM noted n WHERE w.ctid = ANY (ARRAY[n.place])`
 
 	// markSQL prepares the locked jobs $1, which do not do their work, for their outcomes. Those with $2 get the marker, so that they become
 	// dead letters that wait for a decision. Those with $3 have had their turn. It uses jobs_pkey.

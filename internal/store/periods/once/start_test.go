@@ -1,6 +1,7 @@
 package once_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -180,4 +181,25 @@ func TestACompletionIsForgottenAfterItsPeriod(t *testing.T) {
 	require.Equal(t, once.Skip, late.start())
 	k.Exec(`UPDATE coppice.once_work SET done_at = done_at - interval '2 minutes'`)
 	require.Equal(t, once.Run, newPayer(k).start())
+}
+
+func TestSkippingAChildReadsNoOtherWork(t *testing.T) {
+	t.Parallel()
+	k := storetest.NewWithoutAutovacuum(t)
+	first := newPayer(k)
+	require.Equal(t, once.Run, first.start())
+	first.complete()
+	skip := func() float64 {
+		k.MustInsert(storetest.Tree(tree.New(storetest.Task{}, tree.Dedup("order:2"), tree.OnceFor(time.Hour))))
+		k.Exec(`UPDATE coppice.jobs SET dedup_key = NULL, dedup_ms = NULL, once_key = 'order:1' WHERE once_key = 'order:2'`)
+		p := claimPayer(k)
+		return k.WorkOf(func(_ context.Context, s *store.Store) error {
+			require.Equal(t, once.Skip, p.startOn(s).Verdict)
+			return nil
+		}).Rows
+	}
+	alone := skip()
+	k.Exec(`INSERT INTO coppice.once_work (due_at, once_ms, done_by, done_in, done_at, name, schedule, period, item, run)
+		SELECT now() + interval '1 day', 86400000, -n, -n, now(), md5(n::text), '', '', '', '' FROM generate_series(1, 2000) AS n`)
+	require.Less(t, skip(), 2*alone)
 }
