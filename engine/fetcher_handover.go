@@ -25,7 +25,8 @@ type handoverState struct {
 	// allowed is set if the last claim left no job waiting for a slot, so that a handover overtakes none. Only a successful claim
 	// sets it. A failed claim or handover clears it.
 	allowed bool
-	// claimSlots is how many free slots the claim in flight may fill. It is 0 between claims, and -1 if no slot was free.
+	// claimSlots is how many free slots the claim in flight may fill. It is 0 between claims, and -1 if no slot was free. Only the
+	// claimer writes it, and so may read it without the lock.
 	claimSlots int
 	// closed is set when the claimer stops, and never cleared. From then on, no job is added to the pool.
 	closed bool

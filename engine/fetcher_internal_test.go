@@ -38,7 +38,7 @@ func TestPrefetchingIsLimitedByMemory(t *testing.T) {
 	require.Equal(t, 63, c.prefetchLimit(), "results count like args")
 }
 
-func TestLongerJobsArePrefetchedOnlyToCoverAClaim(t *testing.T) {
+func TestLongerJobsArePrefetchedOnlyUnderABacklog(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, tc := range map[string]struct {
@@ -46,19 +46,24 @@ func TestLongerJobsArePrefetchedOnlyToCoverAClaim(t *testing.T) {
 		run                time.Duration
 		claims             []time.Duration
 		drained, contended bool
+		fair               bool
 	}{
-		"many slots":         {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, want: 12},
-		"few slots":          {slots: 4, run: 100 * ms, claims: []time.Duration{3 * ms}},
-		"slow jobs":          {slots: 100, run: 2 * time.Second, claims: []time.Duration{3 * ms}},
+		"many slots":         {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, want: 50},
+		"few slots":          {slots: 4, run: 100 * ms, claims: []time.Duration{3 * ms}, want: 2},
+		"one slot":           {slots: 1, run: 100 * ms, claims: []time.Duration{3 * ms}},
+		"slow jobs":          {slots: 20, run: 2 * time.Second, claims: []time.Duration{3 * ms}},
+		"one for each slot":  {slots: 100, run: 20 * ms, claims: []time.Duration{3 * ms}, want: 100},
 		"no backlog":         {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, drained: true},
 		"a limit":            {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, contended: true},
-		"a slow first claim": {slots: 100, run: 100 * ms, claims: []time.Duration{time.Second, 3 * ms}, want: 12},
-		"one slow claim":     {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms, 19 * ms}, want: 16},
-		"a slow server":      {slots: 100, run: 100 * ms, claims: []time.Duration{time.Second}, want: 50},
+		"a fair queue":       {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, fair: true, want: 12},
+		"a slow first claim": {slots: 100, run: 20 * ms, claims: []time.Duration{time.Second, 6 * ms}, want: 120},
+		"one slow claim":     {slots: 100, run: 20 * ms, claims: []time.Duration{6 * ms, 22 * ms}, want: 140},
+		"a slow server":      {slots: 100, run: 20 * ms, claims: []time.Duration{time.Second}, want: 250},
 		"short jobs":         {slots: 100, run: 5 * ms, claims: []time.Duration{ms}, drained: true, want: 1000},
 	} {
 		c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", tc.slots), drained: tc.drained}
 		c.lastClaim.contended.Store(tc.contended)
+		c.pool.Fair.Store(tc.fair)
 		updateMean(&c.prefetch.meanRun, int64(tc.run))
 		for _, took := range tc.claims {
 			c.timeClaim(took)
@@ -84,7 +89,7 @@ func TestLongerJobsAreNotPrefetchedBeforeThePeersHaveResponded(t *testing.T) {
 	for range 2 {
 		require.Zero(t, limitAfter(time.Hour, false))
 		require.Zero(t, limitAfter(100*time.Millisecond, false))
-		require.Equal(t, 12, limitAfter(100*time.Millisecond, false))
+		require.Equal(t, 50, limitAfter(100*time.Millisecond, false))
 		require.Zero(t, limitAfter(time.Millisecond, true))
 	}
 }

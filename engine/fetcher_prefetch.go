@@ -16,11 +16,13 @@ const (
 	maxPrefetchBytes = 64 << 20
 	// prefetchWork is the most work that a fetcher prefetches for each slot.
 	prefetchWork = 50 * time.Millisecond
-	// shortJob is the longest mean run time at which a fetcher prefetches that much, which makes its claims large.
+	// shortJob is the longest mean run time at which a fetcher prefetches that much, with or without a backlog.
 	shortJob = 10 * time.Millisecond
-	// prefetchClaims is how much work a fetcher prefetches of longer jobs, as a multiple of the duration of a claim. Half of
-	// it is left when the next claim starts, and keeps the slots busy until that claim returns.
+	// prefetchClaims is the work that keeps the slots busy during a claim, as a multiple of the claim's duration. Half of
+	// it is left when the next claim starts.
 	prefetchClaims = 4
+	// onceOnlyPause is how long a fetcher prefetches nothing after it has claimed a once-only job.
+	onceOnlyPause = time.Second
 	// burstClaim is the size of the first claims after a queue was empty. For pages of 1,000 jobs, 170 and 510 were slower.
 	burstClaim = 350
 	// defaultPrefetchTimeout is how long prefetched jobs may wait while no slot starts a job.
@@ -39,10 +41,13 @@ type prefetchState struct {
 	argSize atomic.Int64
 	// resultSize is the moving average of the size of results, in bytes. Slots write it.
 	resultSize atomic.Int64
+	// onceOnly is set if the last claim that returned jobs ended before onceOnlyUntil. The claimer writes it.
+	onceOnly atomic.Bool
 
 	// Only the claimer uses the following fields.
 	backlogAt     time.Duration // the end of the first claim since the queue was last drained; 0: none
 	burst         int           // the jobs claimed since then
+	onceOnlyUntil time.Duration // onceOnlyPause after the last claim of a once-only job
 	seenStarted   int64         // the value of [fetcher.started] at seenStartedAt
 	seenStartedAt time.Duration // when the claimer last saw that a job had started, or that none was waiting for a slot
 }
@@ -60,15 +65,29 @@ func updateMean(mean *atomic.Int64, n int64) {
 // prefetchLimit returns how many jobs the fetcher may hold beyond its slots.
 func (f *fetcher) prefetchLimit() int {
 	mean := time.Duration(f.prefetch.meanRun.Load())
-	if mean == 0 || f.total != nil || f.lastClaim.contended.Load() || (f.pool.Fair.Load() && f.pool.Shares.IsKeepingSlots()) {
+	sharesSlots := f.total != nil || (f.pool.Fair.Load() && f.pool.Shares.IsKeepingSlots())
+	if mean == 0 || sharesSlots || f.lastClaim.contended.Load() || f.prefetch.onceOnly.Load() {
 		return 0
 	}
-	work := prefetchWork
-	if mean > shortJob || f.pool.Fair.Load() { // in a fair queue, a large prefetch would delay the claim that finds a new share
-		work = min(work, prefetchClaims*time.Duration(f.prefetch.claimTime.Load()))
-	}
+	work := workAhead(mean, time.Duration(f.prefetch.claimTime.Load()), f.pool.Fair.Load())
 	jobBytes := max(f.prefetch.argSize.Load()+f.prefetch.resultSize.Load(), 1)
 	return int(min(int64(work)*int64(f.ownSlots())/int64(mean), maxPrefetch, maxPrefetchBytes/jobBytes))
+}
+
+// workAhead returns how much work to prefetch for each slot, given the mean run time and the duration of a claim, which is 0 without a backlog.
+//
+// Most of a claim's cost does not depend on its size. With jobs of 40 ms in 20 slots, a fetcher that only covered the duration of a claim
+// would claim about one job at a time. One that holds a job for each slot claims ten, and an urgent job waits at most 40 ms longer.
+func workAhead(mean, claimTime time.Duration, fair bool) time.Duration {
+	switch {
+	case fair: // a large prefetch would delay the claim that finds a new share
+		return min(prefetchWork, prefetchClaims*claimTime)
+	case mean <= shortJob:
+		return prefetchWork
+	case claimTime == 0:
+		return 0
+	}
+	return min(prefetchWork, max(mean, prefetchClaims*claimTime))
 }
 
 // lowWater returns the number of held jobs at or below which the fetcher claims. A fetcher that prefetches reaches it when half of
@@ -137,7 +156,8 @@ func (c *claimer) expirePrefetched() {
 	c.releasePrefetched()
 }
 
-// dispatch records the jobs of a claim and queues them for the slots.
+// dispatch records the jobs of a claim and queues them for the slots. It releases the once-only jobs for which no slot is free, and the
+// pause that follows keeps the next claims from taking them again.
 func (c *claimer) dispatch(jobs []claim.Claim) {
 	fresh := c.set.held.Take(jobs)
 	if len(fresh) == 0 {
@@ -148,8 +168,12 @@ func (c *claimer) dispatch(jobs []claim.Claim) {
 		c.prefetch.seenStarted, c.prefetch.seenStartedAt = c.started.Load(), c.claimedAt
 	}
 	copies := make([]*claim.Claim, 0, len(fresh))
+	free := max(c.freeSlots(), c.handover.claimSlots)
 	for _, job := range fresh { // copy each job, or one long job would keep the whole batch in memory
-		if job.Dropped {
+		if claim.IsOnce(&job) {
+			c.prefetch.onceOnlyUntil = c.claimedAt + onceOnlyPause
+		}
+		if job.Dropped || claim.IsOnce(&job) && len(copies) >= free {
 			c.release(&job)
 			continue
 		}
@@ -164,6 +188,7 @@ func (c *claimer) dispatch(jobs []claim.Claim) {
 		}
 		copies = copies[:admitted]
 	}
+	c.prefetch.onceOnly.Store(c.claimedAt < c.prefetch.onceOnlyUntil)
 	c.held.Add(int64(len(copies)))
 	c.prefetch.argSize.Store(int64(size / max(len(copies), 1)))
 	c.pool.Add(copies)
