@@ -47,6 +47,21 @@ func TestScheduleFinishesABulkOperation(t *testing.T) {
 	require.Equal(t, map[string]int{"ready": 2500}, countByState(t, db))
 }
 
+func TestByDefaultABulkOperationDoesNotWaitForAPass(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	s, db := newStore(t)
+	id := startBulk(t, s, db, 1, 0)
+	r, err := reaper.New(s, reaper.Config{})
+	require.NoError(t, err)
+	require.NoError(t, r.Start())
+	require.Eventually(t, func() bool {
+		b, err := bulk.Get(t.Context(), pgdb.Of(s), id)
+		return err == nil && b.State == dlq.BulkDone
+	}, 8*time.Second, 20*time.Millisecond, "the first pass is due after nine to ten seconds")
+	require.NoError(t, r.Stop(context.Background()))
+}
+
 func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

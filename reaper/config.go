@@ -35,7 +35,7 @@ type Config struct {
 	// interval.
 	//
 	// Empty means "@every 10s", except that when the reaper sees a lease shorter than 30 s, it rescues jobs every
-	// third of that lease, at most once a second.
+	// third of that lease, at most once a second. It also looks for bulk operations every second.
 	//
 	// Avoid long intervals. After five minutes without a pass, workers warn about unrescued jobs; after ten,
 	// "coppice doctor" reports that no reaper is running.

@@ -136,7 +136,11 @@ func newReaper(db *pgdb.DB, config Config) (*Reaper, error) {
 		return nil, fmt.Errorf("coppice: reaper configuration: %w", errors.Join(errs...))
 	}
 	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
-	r.cron.Schedule(rescue, r.unlessStandby(r.runBulks))
+	bulks := rescue
+	if isDefault[PassRescue] {
+		bulks = cron.Every(bulkPollInterval)
+	}
+	r.cron.Schedule(bulks, r.unlessStandby(r.runBulks))
 	r.cron.Schedule(rescue, r.unlessStandby(r.runOutcomes))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r, nil
