@@ -376,6 +376,18 @@ BEGIN
 END $$$$;
 -- +goose StatementEnd
 
+-- Large args are compressed with lz4, if the server has it. Stored values stay as they are.
+SELECT set_config('coppice.live_table', '"${COPPICE_SCHEMA:-coppice}".jobs', true),
+  set_config('coppice.dead_table', '"${COPPICE_SCHEMA:-coppice}".dead_jobs', true);
+-- +goose StatementBegin
+DO $$$$ BEGIN
+  IF (SELECT 'lz4' = ANY (enumvals) FROM pg_settings WHERE name = 'default_toast_compression') THEN
+    EXECUTE format('ALTER TABLE %s ALTER args SET COMPRESSION lz4', current_setting('coppice.live_table'));
+    EXECUTE format('ALTER TABLE %s ALTER args SET COMPRESSION lz4', current_setting('coppice.dead_table'));
+  END IF;
+END $$$$;
+-- +goose StatementEnd
+
 -- Generated from schema/ by make generate: the functions and triggers that are new, change or go.
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".tally_dead_moved;
 DROP FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_retained;

@@ -69,8 +69,8 @@ func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 	t.Helper()
 	rows, err := pool.Query(t.Context(), `
 		WITH ns AS (SELECT oid FROM pg_namespace WHERE nspname = $1), line(text) AS (
-			SELECT format('column %s.%s %s %s %s %s', c.relname, a.attname, format_type(a.atttypid, a.atttypmod),
-				a.attnotnull, a.attidentity, pg_get_expr(d.adbin, d.adrelid))
+			SELECT format('column %s.%s %s %s %s %s %s', c.relname, a.attname, format_type(a.atttypid, a.atttypmod),
+				a.attnotnull, a.attidentity, a.attcompression, pg_get_expr(d.adbin, d.adrelid))
 			FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 			LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
 			WHERE c.relnamespace = (SELECT oid FROM ns)
