@@ -154,28 +154,36 @@ const copyDeadSQL = `WITH original AS MATERIALIZED (SELECT d, id, root_id, paren
 	FROM generate_series(100, 100 * $1::bigint, 100) AS step, original,
 		jsonb_populate_record(d, jsonb_build_object('id', id + step, 'root_id', root_id + step, 'parent_id', parent_id + step)) AS copy`
 
-// deadTrees fills the dead-letter queue with the backlog. It copies one tree, because failing each job would take minutes.
+// deadTrees fills the dead-letter queue with the backlog.
 func (t *trial) deadTrees(ctx context.Context) error {
-	root, err := t.client.Insert(ctx, tree.NewGroup().Add(others(deadTreeSize)...))
+	return t.copyDead(ctx, tree.NewGroup().Add(others(deadTreeSize)...), (t.backlog.size-1)/deadTreeSize)
+}
+
+// copyDead adds a dead tree and copies of it, because failing each job would take minutes.
+func (t *trial) copyDead(ctx context.Context, original *tree.Node, copies int) error {
+	root, err := t.client.Insert(ctx, original)
 	if err != nil {
 		return err
 	}
 	if _, err := t.client.DeadLetter(ctx, root.ID, engine.ScopeTree, actor()); err != nil {
 		return err
 	}
-	if _, err := t.pool.Exec(ctx, copyDeadSQL, (t.backlog.size-1)/deadTreeSize); err != nil {
+	if _, err := t.pool.Exec(ctx, copyDeadSQL, copies); err != nil {
 		return err
 	}
 	_, err = t.pool.Exec(ctx, "SELECT setval('coppice.job_ids', max(id)) FROM coppice.dead_jobs; ANALYZE coppice.dead_jobs")
 	return err
 }
 
+func (t *trial) startRetry(ctx context.Context) (*dlq.Bulk, error) {
+	return dlq.New(t.client.Store()).Start(ctx, actor(), dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Queue: tree.DefaultQueue}})
+}
+
 // retry does what "coppice dlq retry --queue default" does.
 func (t *trial) retry(ctx context.Context) error {
-	letters := dlq.New(t.client.Store())
-	bulk, err := letters.Start(ctx, actor(), dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Queue: tree.DefaultQueue}})
+	bulk, err := t.startRetry(ctx)
 	if err == nil {
-		_, err = letters.Run(ctx, bulk.ID, nil)
+		_, err = dlq.New(t.client.Store()).Run(ctx, bulk.ID, nil)
 	}
 	return err
 }

@@ -22,7 +22,8 @@ const (
 
 // Cases lists the cases in the order of the published table.
 func Cases() []Case {
-	return slices.Concat(jobCases(), workerCases(), handlerCases(), treeCases(), limitCases(), fairCases(), backlogCases())
+	return slices.Concat(jobCases(), workerCases(), handlerCases(), treeCases(), limitCases(), fairCases(), backlogCases(),
+		riverCases(), operationCases())
 }
 
 func jobCases() []Case {
@@ -207,6 +208,37 @@ func backlogCases() []Case {
 		{
 			Name: "million/retried", Title: "Fair: new jobs after a retry of 100,000 trees of 10, against alone", Jobs: 1_000_000,
 			Sleep: brief, Value: wire.Share, Large: true, both: newWork, with: afterRetry,
+		},
+	}
+}
+
+// riverCases compare the CPU time of work that takes time, or has large args.
+func riverCases() []Case {
+	return []Case{
+		{
+			Name: "river/50ms", Title: "Handlers of uneven duration in 20 slots, against River", Jobs: 2_000, Sleep: 5 * brief,
+			both: all(uneven, serves(tree.DefaultQueue, 20)), without: inRiver,
+		},
+		{Name: "river/100ms", Title: "The same in 100 slots", Jobs: 5_000, Sleep: 10 * brief, both: uneven, without: inRiver},
+		{
+			Name: "river/args", Title: "Inserting and draining jobs with 64 KB of args, against River", Jobs: 2_000,
+			both: largeArgs, with: timedInserts, without: all(inRiver, timedInserts),
+		},
+	}
+}
+
+// operationCases time what an operator does, and the repetition of finished work.
+func operationCases() []Case {
+	return []Case{
+		{Name: "edit/dead", Title: "Setting a field of dead letters, against retrying them", Jobs: 10_000, with: editDead, without: retryDead},
+		{Name: "edit/live", Title: "Setting a field of live jobs, against dead letters", Jobs: 10_000, with: editLive, without: editDead},
+		{
+			Name: "once/skipped", Title: "Skipping 10,000 completed once-only children, against 1,000", Jobs: 10_000,
+			with: skipped, without: all(fewer(10), skipped),
+		},
+		{
+			Name: "bulk/start", Title: "Until a bulk retry's first job starts, by a reaper, against by its caller", Jobs: 8, Value: wire.Wait,
+			with: bulkStarts(false), without: bulkStarts(true),
 		},
 	}
 }

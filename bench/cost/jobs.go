@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 
 // item is one of a trial's jobs, which are numbered from 0.
 type item struct {
-	N int `json:"n"`
+	N       int    `json:"n"`
+	Padding string `json:"padding,omitempty"`
 }
 
 // Kind returns the job's kind.
@@ -34,11 +36,13 @@ type (
 	handler = func(ctx context.Context, j *job) (any, error)
 )
 
-// insertBatch is the number of jobs in one insert.
+// insertBatch is the usual number of jobs in one insert.
 const insertBatch = 10_000
 
+func (t *trial) item(n int) item { return item{N: n, Padding: t.padding.Text(n)} }
+
 func (t *trial) node(n int) *tree.Node {
-	node := tree.New(item{n})
+	node := tree.New(t.item(n))
 	for _, option := range t.options {
 		node = node.With(option(n))
 	}
@@ -68,7 +72,7 @@ func (t *trial) root(n int) *tree.Node {
 func (t *trial) insert(ctx context.Context) error {
 	for n := 0; n < t.jobs; {
 		var roots []*tree.Node
-		for end := min(n+insertBatch, t.jobs); n < end; n += max(t.perTree, 1) {
+		for end := min(n+t.batch, t.jobs); n < end; n += max(t.perTree, 1) {
 			roots = append(roots, t.root(n))
 		}
 		if _, err := t.client.InsertMany(ctx, roots...); err != nil {
@@ -79,11 +83,19 @@ func (t *trial) insert(ctx context.Context) error {
 }
 
 // work is the default handler.
-func (t *trial) work(context.Context, *job) (any, error) {
-	began := time.Now()
-	time.Sleep(t.sleep) // it stands for the handler's work
-	t.slept.Add(int64(time.Since(began)))
+func (t *trial) work(_ context.Context, j *job) (any, error) {
+	t.workOn(j.Args.N)
 	return nil, nil
+}
+
+// workOn stands for the work of job n.
+func (t *trial) workOn(n int) {
+	began, sleep := time.Now(), t.sleep
+	if t.uneven { // multiples of the golden ratio spread evenly, and never repeat
+		sleep = time.Duration(float64(sleep) * (0.5 + math.Mod(float64(n)*math.Phi, 1)))
+	}
+	time.Sleep(sleep)
+	t.slept.Add(int64(time.Since(began)))
 }
 
 // count records a run of job n.

@@ -12,21 +12,37 @@ import (
 	"github.com/riverqueue/river/rivermigrate"
 
 	"github.com/coppicehq/coppice/bench/wire"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// riverCompleteTx is completeTx in River, with the settings of the peer river-matched.
+// riverCompleteTx is completeTx in River.
 func riverCompleteTx(t *trial) {
-	driver, logger, workers := riverpgxv5.New(t.pool), slog.New(slog.DiscardHandler), river.NewWorkers()
-	river.AddWorker(workers, river.WorkFunc(func(ctx context.Context, j *river.Job[item]) error {
-		t.startClock()
-		defer t.count(j.Args.N)
+	runInRiver(t, func(ctx context.Context, j *river.Job[item]) error {
 		return t.write(ctx, j.Args.N, func(tx pgx.Tx) error {
 			_, err := river.JobCompleteTx[*riverpgxv5.Driver](ctx, tx, j)
 			return err
 		})
+	})
+}
+
+// inRiver runs the default handler in River.
+func inRiver(t *trial) {
+	runInRiver(t, func(_ context.Context, j *river.Job[item]) error {
+		t.workOn(j.Args.N)
+		return nil
+	})
+}
+
+// runInRiver replaces Coppice with River, which has the settings of the peer river-matched.
+func runInRiver(t *trial, work func(context.Context, *river.Job[item]) error) {
+	driver, logger, workers := riverpgxv5.New(t.pool), slog.New(slog.DiscardHandler), river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(ctx context.Context, j *river.Job[item]) error {
+		t.startClock()
+		defer t.count(j.Args.N)
+		return work(ctx, j)
 	}))
 	var client *river.Client[pgx.Tx]
-	t.load = func(ctx context.Context) error {
+	t.prepare = append(t.prepare, func(ctx context.Context) error {
 		migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: logger})
 		if err != nil {
 			return err
@@ -36,17 +52,21 @@ func riverCompleteTx(t *trial) {
 		}
 		client, err = river.NewClient(driver, &river.Config{
 			Logger: logger, Workers: workers, FetchCooldown: river.FetchCooldownMin, FetchPollInterval: 20 * time.Millisecond,
-			Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: slots}},
+			Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: t.workerConfig.Queues[tree.DefaultQueue].MaxRunning}},
 		})
-		if err != nil {
-			return err
-		}
-		jobs := make([]river.InsertManyParams, t.jobs)
-		for n := range jobs {
-			jobs[n].Args = item{n}
-		}
-		_, err = client.InsertManyFast(ctx, jobs)
 		return err
+	})
+	t.load = func(ctx context.Context) error {
+		for first := 0; first < t.jobs; first += t.batch {
+			jobs := make([]river.InsertManyParams, min(t.batch, t.jobs-first))
+			for i := range jobs {
+				jobs[i].Args = t.item(first + i)
+			}
+			if _, err := client.InsertManyFast(ctx, jobs); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	t.measure = func(ctx context.Context) (figures *wire.Figures, err error) {
 		err = t.measured(ctx, func(ctx context.Context) (err error) {

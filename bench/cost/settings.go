@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/bench/drive"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -184,6 +185,15 @@ func fanOutAfterTx(t *trial) {
 func serves(queue string, count int) setting {
 	return func(t *trial) { t.workerConfig.Queues[queue] = engine.QueueConfig{MaxRunning: count} }
 }
+
+// uneven varies the handlers' durations, so that their jobs do not end together.
+func uneven(t *trial) { t.uneven = true }
+
+// largeArgs gives each job 64 KB of args, and inserts 100 jobs at a time.
+func largeArgs(t *trial) { t.padding, t.batch = drive.NewPadding(64<<10), 100 }
+
+// timedInserts inserts the jobs on the clock.
+func timedInserts(t *trial) { t.load, t.feed = nothing, t.load }
 
 // fewer divides the number of jobs, on a side that is too slow for all of them.
 func fewer(divisor int) setting { return func(t *trial) { t.jobs = max(t.jobs/divisor, 1) } }

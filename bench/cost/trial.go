@@ -30,6 +30,9 @@ type trial struct {
 	// Settings change these.
 	jobs           int
 	sleep          time.Duration
+	uneven         bool                      // handlers take from half to one and a half times that
+	padding        drive.Padding             // of the args
+	batch          int                       // jobs in one insert
 	perTree        int                       // jobs under each parent; 0: they have none
 	fanOut         bool                      // the parents' handlers add the jobs
 	addChildren    fanOutFunc                // replaces their FanOut, unless it is nil
@@ -64,7 +67,7 @@ type trial struct {
 }
 
 func newTrial(c Case, env drive.Env, mark drive.Mark) *trial {
-	t := &trial{jobs: env.Task.Jobs, sleep: c.Sleep, task: env.Task, pool: env.Pool, mark: mark}
+	t := &trial{jobs: env.Task.Jobs, sleep: c.Sleep, batch: insertBatch, task: env.Task, pool: env.Pool, mark: mark}
 	t.workerConfig.Queues = map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: slots}}
 	t.handler, t.register, t.load, t.feed, t.measure = t.work, t.registerSingle, t.insert, nothing, t.drain
 	side := c.with
