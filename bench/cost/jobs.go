@@ -88,13 +88,13 @@ func (t *trial) work(_ context.Context, j *job) (any, error) {
 	return nil, nil
 }
 
-// workOn stands for the work of job n.
+// workOn takes the time of job n.
 func (t *trial) workOn(n int) {
 	began, sleep := time.Now(), t.sleep
 	if t.uneven { // multiples of the golden ratio spread evenly, and never repeat
 		sleep = time.Duration(float64(sleep) * (0.5 + math.Mod(float64(n)*math.Phi, 1)))
 	}
-	time.Sleep(sleep)
+	time.Sleep(sleep) // it stands for the handler's work
 	t.slept.Add(int64(time.Since(began)))
 }
 

@@ -103,6 +103,7 @@ func TestReservedPageListsWhatTheSchemaUses(t *testing.T) {
 	t.Parallel()
 	// These are the name of a sequence, tree.MaxDuration as the limit of an argument, and the deadlines that a constraint refuses.
 	listed := map[string]bool{"coppice.bulks_id_seq": true, "3650 days": true, "2200-01-01": true, "9999-01-01": true}
+	listed["coppice.live_table"], listed["coppice.dead_table"] = true, true // the arguments of a DO block during the installation
 	for _, row := range reservedRows(t) {
 		listed[row.name] = true
 	}
