@@ -83,7 +83,7 @@ func TestPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
 		0: {func() { panic("at the disco") }, "panic: at the disco"},
 		1: {func() { panic(errBoom) }, "panic: boom"},
 		2: {func() { panic(engine.Fatal(errBoom)) }, "panic: boom"},
-		3: {func() { panic(nil) }, "panic: panic called with nil argument"}, //nolint:govet // it is what the test is about
+		3: {func() { panic(nil) }, "panic: runtime error: panic called with nil argument"}, //nolint:govet // it is what the test is about
 		4: {func() { panic(panickyError{}) }, ""},
 		5: {func() { _ = []int{}[len(os.Args)] }, ""}, // the runtime's own
 		6: {func() { runtime.Goexit() }, "the handler ended its goroutine (runtime.Goexit)"},
