@@ -93,7 +93,9 @@ func TestTheRootPackageMatchesTheTypeScriptClient(t *testing.T) {
 	for _, field := range []string{"name", "version", "license", "engines", "exports", "bin", "dependencies"} {
 		assert.Equal(t, client[field], root[field], field)
 	}
-	assert.Subset(t, client["devDependencies"], root["devDependencies"])
+	tools := client["devDependencies"].(map[string]any)
+	tools["typescript"] = strings.TrimPrefix(tools["@typescript/native"].(string), "npm:typescript@") // the root needs only the compiler
+	assert.Subset(t, tools, root["devDependencies"])
 }
 
 // With a registry's address in it, a lock file would work only where that registry can be reached.

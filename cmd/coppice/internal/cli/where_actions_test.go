@@ -5,6 +5,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,7 +120,7 @@ func TestWhereChangesWhatItLists(t *testing.T) {
 				} else {
 					list := f.selectWith(a.list + where)
 					var rows []struct{ ID tree.ID }
-					require.NoError(t, json.Unmarshal(fmt.Appendf(nil, "%s%s%s", list.Jobs, list.Trees, list.Letters), &rows))
+					require.NoError(t, json.Unmarshal(slices.Concat(list.Jobs, list.Trees, list.Letters), &rows))
 					assert.ElementsMatch(t, []struct{ ID tree.ID }{{1}, {2}}, rows, name)
 					assert.Equal(t, 2, list.Unevaluated, name)
 					assert.Equal(t, 2, f.selectWith(a.command+where+" --why test --dry-run").Unevaluated, name)

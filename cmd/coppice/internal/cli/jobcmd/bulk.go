@@ -40,7 +40,7 @@ States:
   cancelled  cancelled by an operator
   stopped    ended by its canary or stop condition
 
-In JSON, this is "progress.state". There, "state" is "done" once the operation has started all its work.`,
+In JSON, this is "progress.state". There, "state" is "done" once all the work has started.`,
 		`  coppice bulk list
   coppice bulk watch 3
   coppice bulk pause 3 --why "the disk is full again"`,
