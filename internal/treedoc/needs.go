@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"maps"
 
 	"github.com/coppicehq/coppice/internal/input"
@@ -44,8 +45,10 @@ func (l *needList) UnmarshalJSON(data []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode((*[]Need)(l))
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "" {
-		return errors.New(`expected a list of objects, such as [{"schedule": "orders", "step": "load"}, {"previous": true}]`)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if _, wrong.Field, _ = strings.Cut(wrong.Field, "."); wrong.Field == "" { // it begins with the need's index
+			return errors.New(`expected a list of objects, such as [{"schedule": "orders", "step": "load"}, {"previous": true}]`)
+		}
 	}
 	return err
 }

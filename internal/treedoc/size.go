@@ -3,6 +3,7 @@ package treedoc
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/util/bounded"
@@ -85,5 +86,9 @@ func (c *collection) UnmarshalJSON(data []byte) error {
 		return fmt.Errorf("too many items: a job has at most %d tags, %d dependencies and %d bytes of metadata",
 			tree.MaxTags, tree.MaxAfter, tree.MaxMetaBytes)
 	}
-	return json.Unmarshal(data, c.into)
+	err := json.Unmarshal(data, c.into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		wrong.Field = "" // an item's index or key; as in SQL, the error names the collection
+	}
+	return err
 }
