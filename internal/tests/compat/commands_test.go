@@ -20,7 +20,7 @@ import (
 //	coppice --version: switch, shorthand -v
 
 // helpFlag matches the line of a flag in a help text: shorthand, name, type and description.
-const helpFlag = `(?m)^ +(?:(-\w), )?(--[\w-]+)( \S+)?  +(.*)$`
+const helpFlag = `(?m)^ +(?:(-\w), )?(--[\w-]+)(?:\[=true\|false\])?( \S+)?  +(.*)$`
 
 // describeCommands reads the facts of a release from its help texts. Flags are listed where they are declared.
 func describeCommands(t testing.TB, run runner) facts {
