@@ -60,7 +60,7 @@ func signIn(ctx context.Context, c *call, _ *struct{}) (session, error) {
 	if err != nil {
 		return session{}, err
 	}
-	sealed := aead.Seal(nil, nil, []byte(token), nil) // the key is new for each session and seals one value
+	sealed := aead.Seal(nil, nil, []byte(token), nil) //nolint:gosec // the key is new for each session and seals one value
 	if err := credentials.CreateSession(ctx, c.db, hashSecret(secret), sealed, sessionLifetime); err != nil {
 		return session{}, err
 	}

@@ -80,7 +80,7 @@ func payments(charges *atomic.Int64) *engine.Registry {
 	}, engine.Alias("old_payment"))
 	engine.MustFinalize(handlers, func(ctx context.Context, _ *engine.Job[payment], kids *engine.Children) (string, error) {
 		var all []string
-		for kid := range engine.Results[string](ctx, kids) { // as a careless finalizer would
+		for kid := range engine.Results[string](ctx, kids) { //nolint:errcheck // as a careless finalizer would
 			all = append(all, kid.Value)
 		}
 		return strings.Join(all, " "), nil

@@ -94,7 +94,7 @@ func (k *Keyring) Encrypt(plaintext, additionalData []byte) (keyID string, ciphe
 		return "", nil, err
 	}
 	ciphertext = append(make([]byte, 0, saltSize+len(plaintext)+gcm.Overhead()), salt[:]...)
-	return k.first, gcm.Seal(ciphertext, nil, plaintext, additionalData), nil // this AEAD generates its own nonces
+	return k.first, gcm.Seal(ciphertext, nil, plaintext, additionalData), nil //nolint:gosec // this AEAD generates its own nonces
 }
 
 // Decrypt implements [store.Codec].

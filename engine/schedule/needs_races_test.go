@@ -2,6 +2,7 @@ package schedule_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -58,9 +59,9 @@ func (f *feeds) startBlockedRerun() <-chan error {
 
 // inBackground runs do until the scenario ends.
 func (f *feeds) inBackground(do func(context.Context) error) {
-	done := make(chan error, 1)
-	go func() { done <- do(f.t.Context()) }()
-	f.t.Cleanup(func() { <-done })
+	var running sync.WaitGroup
+	running.Go(func() { _ = do(f.t.Context()) })
+	f.t.Cleanup(running.Wait)
 }
 
 func (f *feeds) awaitRelease() {

@@ -90,7 +90,7 @@ func TestRestartWaitsForTheOldServersChildToExit(t *testing.T) {
 	}, "the new server sees the child")
 	require.NoError(t, os.WriteFile(filepath.Join(s.Info().Data, "release"), nil, 0o644))
 	require.NoError(t, <-started)
-	<-worked // it may succeed or lose its connection
+	<-worked //nolint:errcheck // it may succeed or lose its connection
 	_ = busy.Close(t.Context())
 }
 

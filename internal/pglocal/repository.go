@@ -51,7 +51,7 @@ func (r repository) download(ctx context.Context, path, target string) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("not finished after %s", r.timeout))
 	defer cancel()
-	want, err := r.checksum(ctx, base.JoinPath(path+".sha256"))
+	want, err := r.checksum(ctx, base.JoinPath(path+".sha256")) //nolint:gosec // the path is made of constants
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (r repository) download(ctx context.Context, path, target string) error {
 	if err != nil {
 		return err
 	}
-	source, hash := base.JoinPath(path), sha256.New()
+	source, hash := base.JoinPath(path), sha256.New() //nolint:gosec // the same
 	if err := errors.Join(r.get(ctx, source, io.MultiWriter(file, hash), r.maxBytes), file.Close()); err != nil {
 		return fmt.Errorf("download %s: %w", source.Redacted(), err)
 	}

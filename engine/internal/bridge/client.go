@@ -18,7 +18,7 @@ func NewClientHandle[I, C any](inserter func(pgdb.Tx) I, nodeClient func(cluster
 
 func (h ClientHandle[I, C]) inTx(tx pgdb.Tx) I { return h.inserter(tx) }
 
-func (h ClientHandle[I, C]) onNode(node cluster.Node) C { return h.nodeClient(node) } //nolint:unused // On calls it
+func (h ClientHandle[I, C]) onNode(node cluster.Node) C { return h.nodeClient(node) }
 
 // InTx returns the inserter of an *engine.Client for any transaction, including a pipeline.
 func InTx[I any](client interface{ inTx(pgdb.Tx) I }, tx pgdb.Tx) I { return client.inTx(tx) }

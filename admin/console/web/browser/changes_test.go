@@ -272,14 +272,23 @@ func testFieldErrors(t *testing.T, s *site, b *tab) {
 			{"Key", "new", "", "new"}, {"Running jobs", "-1", "Must be at least 0.", ""}, {"Rate", "1/year", "", ""},
 		}},
 		{"/jobs", []string{"Insert a job"}, "Insert", []typo{
-			{"Kind", "typed", "", "typed"}, {"Args", "{to: 1}", "Must be valid JSON", "{}"}, {"Delay", "soon", `"soon"`, ""},
-			{"Maximum attempts", "-3", "", ""}, {"Priority", "99999", "", ""}, {"Delay", "-5m", "0 to 3650d", ""},
+			{"Kind", "typed", "", "typed"},
+			{"Args", "{to: 1}", "Must be valid JSON", "{}"},
+			{"Delay", "soon", `"soon"`, ""},
+			{"Maximum attempts", "-3", "", ""},
+			{"Priority", "99999", "", ""},
+			{"Delay", "-5m", "0 to 3650d", ""},
 		}},
 		{"/schedules/orders", []string{"Trigger"}, "", []typo{{"day", "yesterdy", "YYYY-MM-DD", "2080-03-01"}}},
 		{"/schedules/orders", []string{"Backfill"}, "", []typo{{"Periods", "2080-13-01", "a date that exists", ""}}},
 		{"/schedules", []string{"New schedule", "Start, end"}, "Create", []typo{
-			{"Cron", "@daily", "", "@daily"}, {"Job", `{"kind": "task"}`, "", `{"kind": "task"}`}, {"Name", "no name!", "", "fine"},
-			{"Cron", "61 * * * *", "61", "@daily"}, {"Time zone", "Mars/Olympus", "Mars", "UTC"}, {"Jitter", "some", "some", ""}, {"End", "never ever", "", ""},
+			{"Cron", "@daily", "", "@daily"},
+			{"Job", `{"kind": "task"}`, "", `{"kind": "task"}`},
+			{"Name", "no name!", "", "fine"},
+			{"Cron", "61 * * * *", "61", "@daily"},
+			{"Time zone", "Mars/Olympus", "Mars", "UTC"},
+			{"Jitter", "some", "some", ""},
+			{"End", "never ever", "", ""},
 		}},
 	} {
 		b.visit(form.view)
