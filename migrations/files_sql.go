@@ -70,7 +70,7 @@ BEGIN
   INSERT INTO {versions} (version_id, is_applied)
   SELECT v, true FROM generate_series(0, {to}) v WHERE v NOT IN (SELECT version_id FROM {versions}) ORDER BY v;
   PERFORM set_config('check_function_bodies', checks_bodies, true);
-END {block};`
+EXCEPTION ` + shortErrorSQL + `END {block};`
 
 // startSQL is the first statement of a file. It advances the version table's sequence as a [Migrator] does.
 const startSQL = `DO {block}
@@ -152,6 +152,17 @@ BEGIN
 // refusedSQL adds the way out to a refusal for live workers.
 const refusedSQL = `EXCEPTION WHEN SQLSTATE '` + workersRunningCode + `' THEN
   RAISE USING ERRCODE = SQLSTATE, MESSAGE = SQLERRM || {if_dirty};
+` + shortErrorSQL
+
+// shortErrorSQL raises an error again without its context, which would quote the whole migration. lib/pq cannot read an error of over 30 KB.
+const shortErrorSQL = `WHEN OTHERS OR query_canceled THEN
+  DECLARE
+    error_detail text;
+    error_hint text;
+  BEGIN
+    GET STACKED DIAGNOSTICS error_detail = PG_EXCEPTION_DETAIL, error_hint = PG_EXCEPTION_HINT;
+    RAISE USING ERRCODE = SQLSTATE, MESSAGE = concat_ws('; ', SQLERRM, nullif(error_detail, ''), nullif(error_hint, ''));
+  END;
 `
 
 // beforeStopSQL precedes the step of a migration that needs a stop. That makes the same settings, but too late within a DO block.
