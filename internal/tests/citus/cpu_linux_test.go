@@ -17,29 +17,20 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/internal/testutil/testcpu"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// cpuTime returns what the processes of servers have used, including those that have ended. Linux counts in steps of 10 ms.
+// cpuTime returns what the processes of servers have used, including those that have ended.
 func cpuTime(b *testing.B, servers ...*testcluster.Server) (used time.Duration) {
 	b.Helper()
-	processes, err := filepath.Glob("/proc/[0-9]*/stat")
-	require.NoError(b, err)
 	for _, s := range servers {
 		file, err := os.ReadFile(filepath.Join(s.Data, "postmaster.pid"))
 		require.NoError(b, err)
 		postmaster, _, _ := strings.Cut(string(file), "\n")
-		for _, path := range processes {
-			stat, _ := os.ReadFile(path) // the process may have ended
-			const pid, parent, firstTime, afterTimes = 0, 3, 13, 17
-			if fields := strings.Fields(string(stat)); len(fields) > afterTimes && (fields[pid] == postmaster || fields[parent] == postmaster) {
-				for _, field := range fields[firstTime:afterTimes] {
-					steps, err := strconv.Atoi(field)
-					require.NoError(b, err)
-					used += time.Duration(steps) * 10 * time.Millisecond
-				}
-			}
-		}
+		pid, err := strconv.Atoi(postmaster)
+		require.NoError(b, err)
+		used += testcpu.Of(pid)
 	}
 	return used
 }

@@ -2,9 +2,6 @@ package warehousebench
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testcpu"
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -71,35 +70,19 @@ func (s *site) measureRest() cost {
 	return s.measure(func() { time.Sleep(span) }) // the count is for this time
 }
 
-// cpuTime returns what the server, the workers and all their descendants have used. Linux counts in steps of 10 ms.
-func (s *site) cpuTime() (used time.Duration) {
-	pids := []string{strconv.Itoa(s.server.Info().PID)}
+// cpuTime returns what the server, the workers and all their descendants have used.
+func (s *site) cpuTime() time.Duration {
+	pids := []int{s.server.Info().PID}
 	for _, worker := range s.workers {
-		pids = append(pids, strconv.Itoa(worker.Process.Pid))
+		pids = append(pids, worker.Process.Pid)
 	}
-	for ; len(pids) > 0; pids = pids[1:] {
-		stat, _ := os.ReadFile("/proc/" + pids[0] + "/stat") // if it has ended, its parent has its time
-		_, afterName, _ := strings.Cut(string(stat), ") ")
-		const firstTime, afterTimes = 11, 15
-		if fields := strings.Fields(afterName); len(fields) > afterTimes {
-			for _, field := range fields[firstTime:afterTimes] {
-				steps, _ := strconv.Atoi(field)
-				used += time.Duration(steps) * 10 * time.Millisecond
-			}
-		}
-		lists, _ := filepath.Glob("/proc/" + pids[0] + "/task/*/children")
-		for _, list := range lists {
-			children, _ := os.ReadFile(list)
-			pids = append(pids, strings.Fields(string(children))...)
-		}
-	}
-	return used
+	return testcpu.Of(pids...)
 }
 
 func TestCostOfRestAndOfANight(t *testing.T) {
 	testspeed.Long(t)
 	g := newGraph(t, 1, 1)
-	s := newSite(t, buildCommand(t), g, noOp)
+	s := newSite(t, testrelease.CommandToMeasure(t), g, noOp)
 	s.enableStatistics()
 	s.startWorkers(slotFlags()...)
 
@@ -127,7 +110,7 @@ func perStep(d time.Duration, steps float64) string {
 func TestStatementsOfAStep(t *testing.T) {
 	testspeed.Slow(t)
 	const steps = 200
-	s := newSite(t, buildCommand(t), &graph{}, noOp)
+	s := newSite(t, testrelease.CommandToMeasure(t), &graph{}, noOp)
 	file := "name: chain\nschedule: {cron: '@manual'}\nsteps:\n  s0: {" + noOp("") + "}\n"
 	for n := 1; n < steps; n++ {
 		file += fmt.Sprintf("  s%d: {%s, after: [s%d]}\n", n, noOp(""), n-1)

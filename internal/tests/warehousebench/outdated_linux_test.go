@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -47,7 +48,7 @@ const laterValue = `to_char((starts_at + later) AT TIME ZONE 'UTC', 'YYYY-MM-DD'
 // Running 400 nights would take hours. So two run, and the records of the second are copied to the other days.
 func TestStatusAMonthAfterAWrongDay(t *testing.T) {
 	testspeed.Long(t)
-	s := newSite(t, buildCommand(t), newGraph(t, 2, 1), noOp)
+	s := newSite(t, testrelease.CommandToMeasure(t), newGraph(t, 2, 1), noOp)
 	s.startWorkers(slotFlags()...)
 	s.runNights()
 	const since = 30

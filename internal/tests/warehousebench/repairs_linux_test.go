@@ -8,12 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestSevenNightsWithFaultsAndAWrongOne(t *testing.T) {
 	testspeed.Long(t)
-	s := newSite(t, buildCommand(t), newGraph(t, 7, 1), recorded)
+	s := newSite(t, testrelease.CommandToMeasure(t), newGraph(t, 7, 1), recorded)
 	s.startWorkers(append(slotFlags(), "--lease", "10s")...)
 	faults := map[int]func(){
 		1: func() {
@@ -73,7 +74,7 @@ func (s *site) repairDownstream(wrong *task) {
 
 func TestOneRetryFinishesThreeFailedNights(t *testing.T) {
 	testspeed.Long(t)
-	s := newSite(t, buildCommand(t), newGraph(t, 3, 1), recorded)
+	s := newSite(t, testrelease.CommandToMeasure(t), newGraph(t, 3, 1), recorded)
 	failing := s.source()
 	repair := s.breakStep(failing[0])
 	s.startWorkers(slotFlags()...)

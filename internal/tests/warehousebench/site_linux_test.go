@@ -38,17 +38,6 @@ type site struct {
 	connections int           // the most that the workers were seen to have together
 }
 
-func buildCommand(t *testing.T) string {
-	t.Helper()
-	if other := os.Getenv("COPPICE_TEST_COMMAND"); other != "" {
-		return other
-	}
-	binary := filepath.Join(t.TempDir(), "coppice")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../../cmd/coppice").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return binary
-}
-
 // newSite prepares everything but the workers.
 func newSite(t *testing.T, binary string, g *graph, run program) *site {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testrelease"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -44,7 +45,7 @@ func (s *site) timeNight() time.Duration {
 
 func TestNightBesideMake(t *testing.T) {
 	testspeed.Long(t)
-	binary := buildCommand(t)
+	binary := testrelease.CommandToMeasure(t)
 	g := newGraph(t, 1, 1)
 	for round := range sized(3, 1) {
 		t.Run(fmt.Sprint("round ", round+1), func(t *testing.T) {
@@ -71,7 +72,7 @@ func TestNightBesideARelease(t *testing.T) {
 	if release == "" {
 		t.Skip("set COPPICE_WAREHOUSE_RELEASE to the path of a released command")
 	}
-	current := buildCommand(t)
+	current := testrelease.CommandToMeasure(t)
 	g := newGraph(t, 1, 1)
 	order := []string{release, current}
 	for pair := range sized(2, 1) {
@@ -92,7 +93,7 @@ func TestNightBesideARelease(t *testing.T) {
 
 func TestCopiesOfTheWarehouse(t *testing.T) {
 	testspeed.Long(t)
-	binary := buildCommand(t)
+	binary := testrelease.CommandToMeasure(t)
 	for _, copies := range []int{1, sized(10, 2)} {
 		t.Run(strconv.Itoa(copies), func(t *testing.T) {
 			s := newSite(t, binary, newGraph(t, 1, copies), noOp)
@@ -134,7 +135,7 @@ func (s *site) peakMemory() (peak int) {
 func TestDelayAfterANeed(t *testing.T) {
 	testspeed.Long(t)
 	g := newGraph(t, 1, 1)
-	s := newSite(t, buildCommand(t), g, func(step string) string {
+	s := newSite(t, testrelease.CommandToMeasure(t), g, func(step string) string {
 		if name, _, _ := strings.Cut(step, ":"); g.pipelines[name].unit != day {
 			return recorded(step)
 		}
@@ -164,7 +165,7 @@ func TestStatementsWhileStepsWait(t *testing.T) {
 	testspeed.Long(t)
 	g := newGraph(t, sized(6, 2), 1)
 	failing := g.source()[0]
-	s := newSite(t, buildCommand(t), g, func(step string) string {
+	s := newSite(t, testrelease.CommandToMeasure(t), g, func(step string) string {
 		if step == failing.pipeline.Name+":"+failing.step {
 			return recorded(step)
 		}
