@@ -31,7 +31,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 # make test does not compile the tests of these packages. Most have too few quick tests to be worth linking twice, and make test
 # covers internal/store through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade paging payments product ledger sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade paging payments product ledger sqlinsert tenants consolebench warehousebench opsbench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 QUICK_PACKAGES = $$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
@@ -164,6 +164,12 @@ bench-warehouse: ## run nights of pipelines that need each other, generated or f
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
 	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) COPPICE_CONSOLE_SCHEDULES=1000 go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
+# A version manager's wrapper of python3 would count as the client's time.
+bench-operations: $(TYPESCRIPT_BUILD) ## measure the CPU time of every operation at ITEMS (2000) and a tenth of that: six minutes; RUN selects cases; needs Linux, npm and python3
+	COPPICE_ALL=1 COPPICE_OPERATIONS_ITEMS=$(or $(ITEMS),2000) COPPICE_OPERATIONS_UNRELATED=$(or $(UNRELATED),50000) \
+		COPPICE_CLIENTS_PYTHON=$$(python3 -c 'import sys; print(sys.executable)') \
+		go test -count 1 -v -vet=off -timeout 90m -run 'TestOperations/$(RUN)' ./internal/tests/opsbench
+
 bench-citus: ## measure the CPU time per job with one, two and three nodes: a minute; needs COPPICE_CITUS_BIN and Linux
 	COPPICE_ALL=1 go test -v -run '^$$' -bench CPUPerJob -benchtime 45x ./internal/tests/citus
 
@@ -279,4 +285,4 @@ $(NFPM):
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	mv $(TOOLS)/nfpm $@
 
-.PHONY: help list-packages test test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-plain test-ledger test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-operations bench-go readme-check test-memory deploy-check test-containers console console-lint console-test clients-lint clients-test test-systemd generate release deb vulncheck build fmt vet lint clean
