@@ -34,14 +34,16 @@ func IsReturning(ctx context.Context, db *pgdb.DB, root tree.ID) (returning bool
 }
 
 // listTolerantSQL lists for the operation $1 those of the jobs $2 and their ancestors that could run without their dead children. It
-// leaves alone those that are running or that an operator holds. It uses jobs_pkey, and locks no job.
+// lists a held one too, because the other holder may let go first, as when an operator starts a slower retry and then cancels this one.
+// It leaves alone those that are running, or whose hold could not be told from its own. It uses jobs_pkey, and locks no job.
 const listTolerantSQL = `WITH RECURSIVE path AS (
 		SELECT unnest($2::bigint[]) AS id
 		UNION
 		SELECT (SELECT parent_id FROM {s}.jobs WHERE id = path.id) FROM path
 	), tolerant AS (
-		SELECT p.id FROM path u CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.id OFFSET 0) p, (SELECT 0 AS dead) m
-		WHERE p.dead > 0 AND p.state <> 'running' AND NOT p.held AND p.closing IS NULL AND ` + jobsql.Tolerated + `
+		SELECT p.id FROM path u CROSS JOIN LATERAL (
+			SELECT * FROM {s}.jobs WHERE id = u.id AND (NOT held OR hold_below OR ` + hasOtherHolder + `) OFFSET 0) p, (SELECT 0 AS dead) m
+		WHERE p.dead > 0 AND p.state <> 'running' AND p.closing IS NULL AND ` + jobsql.Tolerated + `
 	), listed AS (
 		INSERT INTO {s}.bulk_holds (job_id, bulk_id) SELECT id, $1::bigint FROM tolerant ON CONFLICT DO NOTHING
 	)

@@ -49,9 +49,9 @@ func (k largeTree) second(id dlqtype.BulkID) *bulk.StepResult {
 	k.T.Helper()
 	tokens := 10
 	for {
-		k.Exec(`UPDATE coppice.bulks SET tokens = $1::integer, paced_at = now() + interval '1 hour'`, tokens)
+		k.Exec(`UPDATE coppice.bulks SET tokens = $1::integer, paced_at = now() + interval '1 hour' WHERE id = $2::bigint`, tokens, id)
 		got := k.MustStepBulk(id)
-		tokens = k.QueryInt(`SELECT tokens::integer FROM coppice.bulks`)
+		tokens = k.QueryInt(`SELECT tokens::integer FROM coppice.bulks WHERE id = $1::bigint`, id)
 		if got.State.Ended() || got.Wait > 0 {
 			return got
 		}
@@ -263,6 +263,38 @@ func TestAnOperatorsReleaseKeepsTheHoldForTheParts(t *testing.T) {
 	require.Contains(t, fmt.Sprint(explained.Reasons), "bulk retry 1 releases it after the last part")
 	require.Equal(t, dlq.BulkDone, runToEnd(k.Fixture, id).State)
 	require.False(t, k.MustJob(k.root).Held)
+}
+
+func TestAFinalizerWaitsForThePartsWhenAnotherHolderLetsGo(t *testing.T) {
+	t.Parallel()
+	spec := carefully()
+	spec.Canary = nil
+	for holder, hold := range map[string]func(k largeTree) (letGo func() error){
+		"another retry": func(k largeTree) func() error {
+			id := k.MustStartBulk(spec).ID
+			k.second(id)
+			return func() error { return storetest.ErrorOf(bulk.Cancel(k.T.Context(), pgdb.Of(k), id, storetest.Actor())) }
+		},
+		"an operator": func(k largeTree) func() error {
+			require.NoError(k.T, storetest.ErrorOf(k.Hold(k.T.Context(), k.root, store.ScopeTree, storetest.Actor())))
+			return func() error {
+				return storetest.ErrorOf(k.Release(k.T.Context(), k.root, store.ScopeTree, storetest.Actor()))
+			}
+		},
+	} {
+		k := newLargeTree(t, tree.OnDead(tree.Proceed))
+		letGo := hold(k)
+		id := k.MustStartBulk(spec).ID
+		k.second(id)
+		k.second(id)
+		require.NoError(t, letGo())
+		k.FinishAll(k.w, tree.DefaultQueue)
+		require.Empty(t, k.MustClaim(k.w, "parents", 1), holder)
+		require.Equal(t, dlq.BulkDone, runToEnd(k.Fixture, id).State)
+		k.FinishAll(k.w, tree.DefaultQueue, "parents")
+		require.Equal(t, 45, k.MustJob(k.root).Counters.Completed, holder)
+		k.requireNothingLeft()
+	}
 }
 
 func TestAnOperatorsHoldOutlastsTheParts(t *testing.T) {
