@@ -11,12 +11,15 @@ func MissingChild(row string) string {
 		CASE WHEN ` + row + `.cancelled > 0 AND ` + RequiresChildren(row+".meta") + ` THEN 'a child that it requires was cancelled' END) END`
 }
 
-// LosesOrReturns is true of an audit row a that takes dead letters from a tree, or gives some back. LostJobs is an aggregate of such rows,
-// which is true if the tree still lacks any.
+// LosesOrReturns is true of an audit row a that takes dead letters from a tree, or gives some back. The others are aggregates of such rows.
 const (
 	LosesOrReturns = `a.action IN ('delete', 'purge', 'import')`
-	LostJobs       = `sum(CASE WHEN a.action = 'import' THEN -coalesce((a.detail ->> 'rejoined')::integer, 0)
+	// LostJobs is true if no import has put some of them back in their places.
+	LostJobs = `sum(CASE WHEN a.action = 'import' THEN -coalesce((a.detail ->> 'rejoined')::integer, 0) - coalesce((a.detail ->> 'orphans')::integer, 0)
 		ELSE coalesce(json_array_length(a.detail -> 'jobs'), 1) END) > 0`
+	// LacksJobs is also true if one is back as an orphan, and a parent below the root has not been reopened for it. It uses history_tree.
+	LacksJobs = `(` + LostJobs + ` OR CASE WHEN bool_or(a.action = 'import' AND a.detail ->> 'orphans' IS NOT NULL) THEN (
+		SELECT true FROM {s}.history h WHERE h.root_id = min(a.root_id) AND h.parent_id IS NOT NULL AND h.removed > 0 LIMIT 1) END)`
 )
 
 // LeavingColumns are what [FinalizersAbove] needs to know of a live or dead job that leaves its tree.

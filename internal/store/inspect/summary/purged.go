@@ -112,7 +112,7 @@ func (t purgedTrees) problem() Problem {
 	case t.UnderRepair:
 		next, command = "; a rerun is in progress", []string{"tree", "show", first.String()}
 	case t.repair == nil:
-		next = "; no rerun can bring those back, so insert their work again; this problem ends a day after the purge"
+		next = "; no rerun can bring those back, so import them if they were archived, or insert their work again; this problem ends a day after the purge"
 		command = []string{"audit", "--tree", first.String()}
 	}
 	return Problem{

@@ -99,7 +99,7 @@ const (
 // lostJobsBelow is true if dead letters of a tree were deleted, purged or dismissed before its root r finished. The root's counters show
 // that only for its own children. A rerun that reuses such a branch lacks the same work, and its copy of the branch keeps the counter.
 // It uses audit_tree, reruns_pkey and the indexes of trees.
-const lostJobsBelow = `((SELECT ` + jobsql.LostJobs + ` FROM {s}.audit a WHERE a.root_id = r.id AND ` + jobsql.LosesOrReturns + ` AND a.at <= r.finished_at) IS TRUE
+const lostJobsBelow = `((SELECT ` + jobsql.LacksJobs + ` FROM {s}.audit a WHERE a.root_id = r.id AND ` + jobsql.LosesOrReturns + ` AND a.at <= r.finished_at) IS TRUE
 	OR (SELECT true FROM {s}.dismissed_jobs WHERE root_id = r.id LIMIT 1) IS TRUE
 	OR CASE WHEN (SELECT true FROM {s}.audit a WHERE a.root_id = (SELECT work_id FROM {s}.reruns WHERE root_id = r.id AND work_id <> r.id)
 			AND a.action IN ('delete', 'purge') LIMIT 1)

@@ -46,7 +46,7 @@ const (
 
 // isPartial is true if run r completed without some of its jobs. The column does not show the dead letters that were deleted or purged
 // below a step. It uses audit_tree.
-const isPartial = `(r.partial OR CASE WHEN r.state = 'completed' THEN (SELECT ` + jobsql.LostJobs + ` FROM {s}.audit a
+const isPartial = `(r.partial OR CASE WHEN r.state = 'completed' THEN (SELECT ` + jobsql.LacksJobs + ` FROM {s}.audit a
 	WHERE a.root_id = r.root_id AND ` + jobsql.LosesOrReturns + ` AND a.at <= r.ended_at) END) IS TRUE`
 
 const (

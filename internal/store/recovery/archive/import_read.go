@@ -205,15 +205,12 @@ func (o *options) check() error {
 }
 
 // guessOptions returns the options of a record from before records had them. The job may have been once-only, so nothing repeats it unasked.
-// Its attempts show whether it was a finalizer. If it was stopped before it had any, it may have been one.
+// Its attempts show whether it was a finalizer. If it has none, it may have been one, or a step that waited for a signal or a need, and
+// would now run without that.
 func (r *incoming) guessOptions(meta map[string]string) *options {
-	o := &options{settings: settings{MaxAttempts: 1, OnLost: string(tree.LostDeadLetter), OnDead: string(tree.Wait), Sealed: true}}
-	wasStopped := slices.Contains([]tree.Reason{tree.ReasonFailFast, tree.ReasonNeverSealed, tree.ReasonByHand}, tree.Reason(r.Reason))
+	o := &options{settings: settings{Attempt: 1, MaxAttempts: 1, OnLost: string(tree.LostDeadLetter), OnDead: string(tree.Wait), Sealed: true}}
 	waited := slices.ContainsFunc(r.Attempts, func(a attempt) bool { return a.Round > 0 })
-	o.HadChildren = waited || meta[reserved.FannedOut] != "" || wasStopped && len(r.Attempts) == 0
-	if len(r.Attempts) > 0 {
-		o.Attempt = 1
-	}
+	o.HadChildren = waited || meta[reserved.FannedOut] != "" || len(r.Attempts) == 0
 	if r.Key == nil { // nothing can depend on it. Its parent's start shows whether that has reached another round.
 		o.ParentAtRound = 1
 	}

@@ -221,13 +221,43 @@ func TestAChildRejoinsItsParentUnlessThatHasGoneOn(t *testing.T) {
 			require.Equal(t, 2, k.retryAll(dlq.Options{}))
 			k.FinishAll(k.w, tree.DefaultQueue, "parents")
 			require.Equal(t, storetype.Counters{Completed: 2}, k.MustJob(1).Counters)
-			incomplete, err := control.IsTreeIncomplete(t.Context(), pgdb.Of(k), 1)
-			require.NoError(t, err)
-			require.False(t, incomplete)
-			status, err := k.letters.Status(t.Context(), dlq.StatusFilter{})
-			require.NoError(t, err)
-			require.False(t, slices.ContainsFunc(status.Problems, func(p dlq.StatusProblem) bool { return p.Type == "purged_children" }))
+			require.Zero(t, k.lacksWork(1))
 		})
+	}
+}
+
+// lacksWork reports whether a tree is incomplete, and whether the status blames a purge.
+func (k fixture) lacksWork(root tree.ID) [2]bool {
+	k.T.Helper()
+	incomplete, err := control.IsTreeIncomplete(k.T.Context(), pgdb.Of(k), root)
+	require.NoError(k.T, err)
+	status, err := k.letters.Status(k.T.Context(), dlq.StatusFilter{})
+	require.NoError(k.T, err)
+	return [2]bool{incomplete, slices.ContainsFunc(status.Problems, func(p dlq.StatusProblem) bool { return p.Type == "purged_children" })}
+}
+
+func TestATreeIsCompleteOnceEveryParentHasBeenReopenedForItsImportedOrphans(t *testing.T) {
+	t.Parallel()
+	for _, last := range []dlq.Options{{Reopen: true}, {Detach: true}} {
+		k := newFixture(t)
+		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.ParentOf(1, "parents"), storetest.ParentOf(1, "parents")))
+		k.Kill(k.w, tree.DefaultQueue, 2)
+		records := k.purge()
+		k.FinishAll(k.w, "parents")
+		require.Equal(t, [2]bool{true, true}, k.lacksWork(1))
+		k.mustImport(records)
+		require.Equal(t, [2]bool{true, false}, k.lacksWork(1), "the dead letters show what is missing")
+		records = k.purge()
+		require.Equal(t, [2]bool{true, true}, k.lacksWork(1))
+		k.mustImport(records)
+
+		child := tree.ID(k.QueryInt(`SELECT min(id) FROM coppice.dead_jobs`))
+		require.NoError(t, storetest.ErrorOf(k.letters.Retry(t.Context(), storetest.Actor(), dlq.Options{Reopen: true, Only: true}, child)))
+		k.FinishAll(k.w, tree.DefaultQueue, "parents")
+		require.Equal(t, [2]bool{true, false}, k.lacksWork(1))
+		require.Equal(t, 1, k.retryAll(last))
+		k.FinishAll(k.w, tree.DefaultQueue, "parents")
+		require.Equal(t, [2]bool{last.Detach, false}, k.lacksWork(1))
 	}
 }
 
@@ -243,6 +273,7 @@ func TestAnImportedOrphanCanReopenItsParent(t *testing.T) {
 	require.Equal(t, 1, k.retryAll(dlq.Options{Reopen: true}))
 	k.FinishAll(k.w, tree.DefaultQueue, "parents")
 	require.Equal(t, storetype.Counters{Completed: 2}, k.MustJob(1).Counters)
+	require.Zero(t, k.lacksWork(1))
 }
 
 func TestStepsReturnToADeadTreeTogether(t *testing.T) {
@@ -272,6 +303,20 @@ func TestAJobThatHadChildrenIsOnlyCounted(t *testing.T) {
 		got := k.mustImport(asWritten(k.purge()))
 		require.Equal(t, []int64{1, 1, 1}, []int64{got.Parents, got.Jobs, got.Orphans})
 	}
+}
+
+func TestASignalStepNeverReturnsAsAJobThatCanRun(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.WaitFor("approve", time.Hour, tree.Key("ok"))))
+	k.Exec(`UPDATE coppice.jobs SET seal_by = now(), queue = 'default' WHERE id = 2`)
+	require.NoError(t, storetest.ErrorOf(control.TerminateOverdue(t.Context(), pgdb.Of(k), 10)))
+	k.CompleteNext(k.w, "parents", 1)
+	records := k.purge()
+	require.Equal(t, dlq.Imported{Records: 1, Parents: 1}, k.mustImport(asOfRelease6(records)))
+	require.Equal(t, dlq.Imported{Records: 1, Jobs: 1, Orphans: 1}, k.mustImport(records))
+	require.Equal(t, 1, k.retryAll(dlq.Options{Reopen: true}))
+	k.RequireState(tree.Waiting, 2)
 }
 
 func TestAJobThatMayHaveCompletedIsUndecided(t *testing.T) {

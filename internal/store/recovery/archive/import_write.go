@@ -59,12 +59,14 @@ const (
 		ON CONFLICT (id, created_at) DO UPDATE SET imported_at = excluded.imported_at`
 
 	// auditSQL writes a row for each tree $2 and queue $3 of the dead letters $1. $4 is true for those that have rejoined their parents, and
-	// $5 has their ids in the records.
+	// $5 for the orphans that have kept their ids. $6 has the ids in the records.
 	auditSQL = `INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
-		SELECT root, 'import', queue, $6::text, $7::text, CASE WHEN bool_or(rejoined OR id <> was) THEN json_strip_nulls(json_build_object(
-				'jobs', json_agg(id), 'rejoined', nullif(count(*) FILTER (WHERE rejoined), 0), 'from', CASE WHEN bool_or(id <> was) THEN json_agg(was) END))
+		SELECT root, 'import', queue, $7::text, $8::text, CASE WHEN bool_or(rejoined OR orphan OR id <> was) THEN json_strip_nulls(json_build_object(
+				'jobs', json_agg(id), 'rejoined', nullif(count(*) FILTER (WHERE rejoined), 0), 'orphans', nullif(count(*) FILTER (WHERE orphan), 0),
+				'from', CASE WHEN bool_or(id <> was) THEN json_agg(was) END))
 			ELSE json_build_object('jobs', json_agg(id)) END
-		FROM unnest($1::bigint[], $2::bigint[], $3::text[], $4::boolean[], $5::bigint[]) AS u(id, root, queue, rejoined, was) GROUP BY root, queue`
+		FROM unnest($1::bigint[], $2::bigint[], $3::text[], $4::boolean[], $5::boolean[], $6::bigint[]) AS u(id, root, queue, rejoined, orphan, was)
+		GROUP BY root, queue`
 
 	// notePeriodsSQL has the records of periods read the dead letters $1 again. It uses the primary keys.
 	notePeriodsSQL = `WITH entries AS (
@@ -296,7 +298,8 @@ func (m *importer) write(ctx context.Context, by storetype.By) error {
 	}
 	audited := []any{
 		ids, pgdb.Column(m.letters, func(l *letter) int64 { return l.root }), names,
-		pgdb.Column(m.letters, func(l *letter) bool { return l.fate == rejoins }), recordIDs, by.Actor, pgdb.OrNull(by.Reason),
+		pgdb.Column(m.letters, func(l *letter) bool { return l.fate == rejoins }),
+		pgdb.Column(m.letters, func(l *letter) bool { return l.fate == returnsAsOrphan }), recordIDs, by.Actor, pgdb.OrNull(by.Reason),
 	}
 	err := pgdb.ExecSteps(ctx, pgdb.PgxTx(m.tx), []pgdb.Step{
 		{SQL: m.db.SQL(recordSQL), Args: []any{recordIDs, pgdb.Column(m.letters, func(l *letter) time.Time { return l.CreatedAt }), m.now}},

@@ -116,7 +116,7 @@ func describeImport(n archive.Imported, verb, end string) string {
 		text string
 	}{
 		{n.Rejoined, "back with their parents"},
-		{n.Orphans, "as orphans, because their parents have gone on; a retry needs --detach, or --reopen if the parent has ended"},
+		{n.Orphans, `as orphans, because their parents have gone on; "coppice dlq retry --orphans --dry-run" shows how to run them`},
 		{n.NewRoots, "as new roots, because their ids are taken or have not been issued"},
 		{n.Undecided, "undecided, because they may have completed; a retry needs --allow undecided"},
 		{n.Stored, "skipped: already stored"},
