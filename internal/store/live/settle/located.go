@@ -3,6 +3,7 @@ package settle
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -22,27 +23,48 @@ type Overrides struct{ MinLocated int }
 // that of another job, or 0.
 const batchIndex = `width_bucket(j.id, $1::bigint[])`
 
-// removeLocatedSQL is removeByIDSQL without its index lookups. It deletes the rows that are still at their locations
+// deleteLocatedSQL is deleteFencedSQL without its index lookups. It deletes the rows that are still at their locations
 // ($4), under a valid fence, and not locked. It never waits for a row, so lock order does not matter.
-//
-// A join with the batch would restart the scan for each row, which costs as much as the index. So each row looks up its
-// values in the arrays. The results are one string of bytes ($6) with their starts ($7) and sizes ($8), because
-// reaching the nth element of a text[] reads all elements before it.
-var removeLocatedSQL = `removed AS (
+const deleteLocatedSQL = `
 	DELETE FROM {s}.jobs j
 	WHERE j.ctid = ANY (ARRAY(
 		SELECT j.ctid FROM {s}.jobs j
 		WHERE j.ctid = ANY ($4::tid[]) AND j.worker_id + 0 = $3::bigint
 			AND j.id + 0 = ($1::bigint[])[` + batchIndex + `] AND j.claim_seq = ($2::bigint[])[` + batchIndex + `]
-		FOR UPDATE SKIP LOCKED))
-	RETURNING ($5::boolean[])[` + batchIndex + `] AS keep, 'completed'::text AS final_state,
+		FOR UPDATE SKIP LOCKED))`
+
+// locatedOutcome is the outcome of row j, in the columns of removeByIDSQL.
+//
+// A join with the batch would restart the scan for each row, which costs as much as the index. So each row looks up its
+// values in the arrays. The results are one string of bytes ($6) with their starts ($7) and sizes ($8), because
+// reaching the nth element of a text[] reads all elements before it.
+const locatedOutcome = `($5::boolean[])[` + batchIndex + `] AS keep, 'completed'::text AS final_state,
 		CASE WHEN $6::bytea IS NOT NULL THEN nullif(convert_from(
 			substr($6::bytea, ($7::integer[])[` + batchIndex + `], ($8::integer[])[` + batchIndex + `]),
 			pg_client_encoding()), '')::json END AS new_result,
-		NULL::text AS note, ` + removedColumns + `
-)`
+		NULL::text AS note`
 
-// locatedCompletions returns the outcomes that removeLocatedSQL can write, or nil if they are too few to be worth it.
+// completeLocatedSQL is completeByIDSQL for jobs that are found by location.
+//
+// Handing some seventy columns from the DELETE to the INSERT takes a fifth of the statement's time. So for standalone jobs, the history
+// is copied from the deleted rows themselves, which the statement's snapshot still sees. That is safe only here: a DELETE that waits
+// for a row may delete a newer version of it. Jobs in trees keep the wide form, since they would parse their results twice.
+var completeLocatedSQL = sync.OnceValue(func() completeVariants {
+	variants := newCompleteVariants(`removed AS (`+deleteLocatedSQL+`
+	RETURNING `+locatedOutcome+`, `+removedColumns+`
+)`, unparkSQL, workerVersion)
+	standalone := func(columns string) string {
+		return `WITH removed AS (` + deleteLocatedSQL + `
+	RETURNING j.ctid AS place, j.id, j.claim_seq, j.awaited` + columns + `
+), ` + historySQL(`(SELECT j.*, `+locatedOutcome+`
+		FROM {s}.jobs j WHERE j.ctid = ANY (ARRAY(SELECT place FROM removed))) ended`, workerVersion)
+	}
+	variants.standalone = standalone(``) + selectSettled
+	variants.keyed = standalone(`, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue`) + `, ` + unparkSQL + selectSettled
+	return variants
+})
+
+// locatedCompletions returns the outcomes that completeLocatedSQL can write, or nil if they are too few to be worth it.
 func locatedCompletions(db *pgdb.DB, batch []*Outcome) []*Outcome {
 	threshold := cmp.Or(pgdb.StateOf[Overrides](db).MinLocated, MinLocated)
 	if len(batch) < threshold {

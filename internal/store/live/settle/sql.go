@@ -155,14 +155,14 @@ var removeByIDSQL = `b AS (
 // deleted only after its jobs are settled.
 var workerVersion = jobsql.WorkerVersion(`$3::bigint`) //nolint:gochecknoglobals // SQL that is never changed
 
-// historySQL writes the history of the rows in removed, with an expression for their version.
-func historySQL(version string) string {
+// historySQL writes the history of some rows, which have the columns of removeByIDSQL. version is an expression for their version.
+func historySQL(rows, version string) string {
 	return `archived AS (
 	INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, result, skipped)
 	SELECT ` + jobsql.EndedColumns + `, worker_id,
 		` + version + `, final_state, dedup_key, note, new_result,
 		final_state = 'completed' AND note IS NOT NULL
-	FROM removed WHERE keep
+	FROM ` + rows + ` WHERE keep
 )`
 }
 
@@ -209,20 +209,15 @@ type completeVariants struct {
 	discards   string // the same if some of those keep no history
 }
 
-// The statements that complete jobs, found by id or by location.
-var (
-	completeByIDSQL = sync.OnceValue(func() completeVariants {
-		return newCompleteVariants(removeByIDSQL, unparkSQL, workerVersion)
-	})
-	completeLocatedSQL = sync.OnceValue(func() completeVariants {
-		return newCompleteVariants(removeLocatedSQL, unparkSQL, workerVersion)
-	})
-)
+// completeByIDSQL completes or cancels jobs that are found by id.
+var completeByIDSQL = sync.OnceValue(func() completeVariants {
+	return newCompleteVariants(removeByIDSQL, unparkSQL, workerVersion)
+})
 
 // newCompleteVariants returns the statements for a CTE named removed, which deletes the jobs, and one that writes their
 // unpark requests. version is as in historySQL.
 func newCompleteVariants(removed, unpark, version string) completeVariants {
-	with := `WITH ` + removed + `, ` + historySQL(version)
+	with := `WITH ` + removed + `, ` + historySQL(`removed`, version)
 	inTrees := `, ` + resultsSQL + `, ` + unpark + `, `
 	return completeVariants{
 		standalone: with + selectSettled,
