@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -89,6 +91,35 @@ func (t *trial) timeFirst(ctx context.Context) (float64, error) {
 		return 0, err
 	}
 	return 1_000 * t.first.Load().Sub(t.began).Seconds(), nil
+}
+
+// rateOfOwn returns the rate of the trial's own jobs, from the worker's start.
+func (t *trial) rateOfOwn(ctx context.Context) (float64, error) {
+	err := await(ctx, &t.ran, t.jobs)
+	return float64(t.jobs) / time.Since(t.began).Seconds(), err
+}
+
+// timeStarts inserts the jobs one at a time, at random moments, and returns their mean time from the insert to the handler.
+func (t *trial) timeStarts(ctx context.Context) (float64, error) {
+	if err := t.awaitBacklog(ctx); err != nil {
+		return 0, err
+	}
+	var total time.Duration
+	for n := range t.jobs {
+		if err := backoff.Sleep(ctx, rand.N(t.sleep)); err != nil {
+			return 0, err
+		}
+		t.first.Store(nil)
+		began := time.Now()
+		if _, err := t.client.Insert(ctx, t.node(n)); err != nil {
+			return 0, err
+		}
+		if err := await(ctx, &t.ran, n+1); err != nil {
+			return 0, err
+		}
+		total += t.first.Load().Sub(began)
+	}
+	return 1_000 * total.Seconds() / float64(t.jobs), nil
 }
 
 // shareOfSlots inserts the jobs, and returns the share of the slots' time that they get until the last has run.

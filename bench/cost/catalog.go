@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"time"
@@ -170,12 +171,16 @@ func fairCases() []Case {
 	}
 }
 
-// backlogCases show what a fair queue is for.
+// backlogCases time new work behind a backlog, which is what a fair queue is for.
 func backlogCases() []Case {
 	const tenants = 200
 	on := fair(tree.DefaultQueue)
 	smallTrees := all(on, trees(10), beside(200, wire.Wait, (*trial).timeTrees))
 	newWork := all(on, beside(4_000, wire.Share, (*trial).shareOfSlots))
+	limitedTenants := all(beside(20_000, wire.Rate, (*trial).rateOfOwn), keyLimits(1), func(t *trial) { t.load = t.insert })
+	throttled := all(largeTenant(brief, tree.Limit("throttled")), stored(func(ctx context.Context, s *store.Store) error {
+		return s.SetLimit(ctx, "throttled", store.Limit{Rate: 10}, actor())
+	}))
 	return []Case{
 		{
 			Name: "backlog/tree", Title: "Fair: a tree of 10 behind one of 90,000, against alone", Jobs: 90_000, Sleep: brief,
@@ -196,6 +201,19 @@ func backlogCases() []Case {
 			Name: "backlog/groups", Title: "Fair: 10 groups beside a tenant's 500 ms jobs, against alone", Jobs: 15_000, Sleep: brief,
 			Value: wire.Share, both: all(on, beside(2_000, wire.Share, (*trial).shareOfSlots), keys(tree.Group, 10)),
 			with: largeTenant(50 * brief),
+		},
+		{
+			Name: "backlog/throttled", Title: "300 tenants with limits behind 60,000 rate-limited jobs, against alone", Jobs: 60_000, Sleep: brief,
+			both: limitedTenants, with: throttled,
+		},
+		{
+			Name: "backlog/throttled-fair", Title: "The same in a fair queue", Jobs: 60_000, Sleep: brief,
+			both: all(on, limitedTenants, keys(tree.Share, 300)), with: throttled,
+		},
+		{
+			Name: "backlog/urgent", Title: "Until an urgent job starts, behind a backlog in 20 slots, against alone", Jobs: 10_000, Sleep: 5 * brief,
+			Value: wire.Wait, both: all(serves(tree.DefaultQueue, 20), onJobs(tree.Priority(-1)), beside(40, wire.Wait, (*trial).timeStarts)),
+			with: largeTenant(5 * brief),
 		},
 		{
 			Name: "million/tree", Title: "Fair: a tree of 10 behind one of a million, against alone", Jobs: 1_000_000, Sleep: brief,

@@ -29,6 +29,7 @@ const (
 	admitRound     roundKind = iota // admitSQL, which serves any queue
 	saturatedRound                  // saturatedSQL
 	passOverRound                   // passOverSQL
+	backlogRound                    // admitSQL, and then parkBacklogSQL
 )
 
 // keyedClaim is a keyed claim in progress (docs/internals/claim.md, Groups and limits).
@@ -38,6 +39,7 @@ type keyedClaim struct {
 	examine    int // maximum number of keyed jobs for the next round
 	unparked   unparkedQueues
 	shortRound bool // a round has returned fewer jobs than it wanted
+	backlog    int  // jobs that parkBacklogSQL has parked in the last round
 
 	// The queue's state after the last round.
 	leftHasLimit  bool // the job in Progress.Left has a limit
@@ -77,6 +79,9 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 			return err
 		}
 		before, after, c.examine = nil, nil, min(4*c.examine, maxExamine)
+		if c.backlog >= maxExamine { // the rest of it is cheaper to park in the same way
+			c.examine = minExamine
+		}
 		c.Jobs = append(c.Jobs, jobs...)
 		c.shortRound = c.shortRound || len(c.Jobs) < c.Limit
 		if len(jobs) > 0 && c.hints.Record != nil {
@@ -116,6 +121,8 @@ func (c *keyedClaim) kindOfRound(round int) roundKind {
 		return saturatedRound
 	case round == 0 && c.passesOver():
 		return passOverRound
+	case c.mayMeetBacklog(round):
+		return backlogRound
 	}
 	return admitRound
 }
@@ -164,6 +171,7 @@ func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []
 		return scanClaims(rows, &c.Request, true, &jobs)
 	}
 	worker, want, nextToken := int64(c.WorkerID), int64(c.Limit-len(c.Jobs)), int64(-1)
+	c.backlog = 0
 	switch kind {
 	case saturatedRound:
 		c.Examined += int(want)
@@ -172,18 +180,21 @@ func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []
 		read := min(readsPerJob*c.Limit, maxRead)
 		c.Examined += c.examine // reading these takes about as long as examining the usual number
 		steps = append(steps, c.searchStep(searchSQL{whole: passOverSQL()}, scanJobs, worker, want, int32(read), int64(c.free)), c.leftStep(&nextToken))
-	case admitRound:
+	case admitRound, backlogRound:
 		examine := c.capRows(c.examine)
 		c.Examined += int(examine)
-		steps = append(steps,
-			c.searchStep(admitSearchSQL(), scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches()),
-			c.leftStep(&nextToken))
+		steps = append(steps, c.searchStep(admitSearchSQL(), scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches()))
+		if kind == backlogRound {
+			steps = append(steps, c.searchStep(parkBacklogSearchSQL(), pgdb.ScanValue(&c.backlog), c.capRows(maxBacklog)))
+		}
+		steps = append(steps, c.leftStep(&nextToken))
 		if c.hints.SkipBlocked {
 			steps = append(steps, c.searchStep(unblockedSearchSQL(), c.scanUnblocked, c.capRows(maxExamine)))
 		}
 	}
 	if err = c.run(ctx, func() []Claim { return jobs }, steps, c.unparkedSteps(), after); err == nil {
 		c.dueInMillis(nextToken)
+		c.Examined += c.backlog
 	}
 	c.hints.UnparkedWithin += c.progress.Waited - waited // the next transaction counts back from its own start
 	return jobs, err

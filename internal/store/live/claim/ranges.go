@@ -142,12 +142,13 @@ type searchSQL struct {
 
 // The statements that search a queue.
 var (
-	plainSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(plainSQL) })
-	probeSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(probeSQL) })
-	admitSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(admitSQL) })
-	saturatedSearchSQL = sync.OnceValue(func() searchSQL { return newSearchSQL(saturatedSQL) })
-	leftSearchSQL      = sync.OnceValue(func() searchSQL { return newSearchSQL(leftSQL) })
-	unblockedSearchSQL = sync.OnceValue(func() searchSQL { return newSearchSQL(unblockedSQL) })
+	plainSearchSQL       = sync.OnceValue(func() searchSQL { return newSearchSQL(plainSQL) })
+	probeSearchSQL       = sync.OnceValue(func() searchSQL { return newSearchSQL(probeSQL) })
+	admitSearchSQL       = sync.OnceValue(func() searchSQL { return newSearchSQL(admitSQL) })
+	saturatedSearchSQL   = sync.OnceValue(func() searchSQL { return newSearchSQL(saturatedSQL) })
+	parkBacklogSearchSQL = sync.OnceValue(func() searchSQL { return newSearchSQL(parkBacklogSQL) })
+	leftSearchSQL        = sync.OnceValue(func() searchSQL { return newSearchSQL(leftSQL) })
+	unblockedSearchSQL   = sync.OnceValue(func() searchSQL { return newSearchSQL(unblockedSQL) })
 )
 
 // newSearchSQL builds the forms of a statement. The parameters of the ranges follow its own.
