@@ -35,8 +35,10 @@ func costsTable(s *record.Results) Table {
 
 // medianCPU returns the CPU time per job, or nothing if it is unknown.
 func medianCPU(runs []record.Run) string {
-	return number(summarize(runs, func(r record.Run) float64 { return r.Cost.CPUPerJob }).Median)
+	return number(summarize(runs, cpuPerJob).Median)
 }
+
+func cpuPerJob(r record.Run) float64 { return r.Cost.CPUPerJob }
 
 func costPairs(s *record.Results, c record.Case) Pairs {
 	return Pairs{of: c, ours: s.Of(c.Name, wire.With), theirs: s.Of(c.Name, wire.Without)}

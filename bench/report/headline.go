@@ -49,11 +49,11 @@ func Headline(s *record.Results) string {
 	}
 	table := Table{Header: []string{"Workload", "Fastest other system", "Others measured", "Coppice's rate ÷ its rate"}, Texts: 2}
 	for _, row := range headlineRows() {
-		lead, peer := row.lead(s)
+		_, peer := row.lead(s)
 		others := strconv.Itoa(len(otherSystems(s, row.name)))
-		table.Rows = append(table.Rows, []string{row.label, names[System(peer)], others, fmt.Sprintf("%.2f", lead)})
+		table.Rows = append(table.Rows, []string{row.label, names[System(peer)], others, factor(row.ratioTo(s, peer))})
 	}
-	return fmt.Sprintf("\n%s\nMedians of %d alternating rounds, with no-op jobs on %d cores (%s).\n", table.Markdown(), s.Rounds, s.Machine.Cores, date(s))
+	return fmt.Sprintf("\n%s\nMedians and ranges of %d alternating rounds, with no-op jobs on %d cores (%s).\n", table.Markdown(), s.Rounds, s.Machine.Cores, date(s))
 }
 
 // HeadlineRanges gives the rates and ranges behind [Headline], for docs/reference/performance.md.
@@ -68,4 +68,30 @@ func HeadlineRanges(s *record.Results) string {
 		})
 	}
 	return fmt.Sprintf("\n%s\nMeasured in %d rounds on %s%s. %s\n", table.Markdown(), s.Rounds, date(s), describeCommit(s), describeMachine(s.Machine))
+}
+
+// handlerRows are the cases of "bench costs" that the README quotes.
+func handlerRows() []summaryRow {
+	return []summaryRow{
+		{name: "river/50ms", label: "Handlers of 50 ms in 20 slots"},
+		{name: "river/100ms", label: "Handlers of 100 ms in 100 slots"},
+	}
+}
+
+// hasHandlers reports whether each of those cases has enough pairs.
+func hasHandlers(s *record.Results) bool {
+	return !slices.ContainsFunc(handlerRows(), func(row summaryRow) bool { return row.cpuRatio(s).N < headlineRounds })
+}
+
+func (row summaryRow) cpuRatio(s *record.Results) Spread {
+	return costPairs(s, record.Case{Name: row.name}).ratio(cpuPerJob)
+}
+
+// Handlers is the README's table for handlers that take time. Their slots limit the rate, so it compares the CPU time.
+func Handlers(s *record.Results) string {
+	table := Table{Header: []string{"Workload", "Coppice's CPU time ÷ River's"}, Texts: 1}
+	for _, row := range handlerRows() {
+		table.Rows = append(table.Rows, []string{row.label, factor(row.cpuRatio(s))})
+	}
+	return fmt.Sprintf("\n%s\nMedians and ranges of %d alternating pairs, for the worker and the database together (%s).\n", table.Markdown(), s.Rounds, date(s))
 }

@@ -13,10 +13,11 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 )
 
-// Markers around the generated part of a page. The table of costs and that of the README's cases have first markers of their own.
+// Markers around the generated part of a page. The table of costs and those of the README's cases have first markers of their own.
 const (
 	costsMarker    = "<!-- measured: costs -->"
 	headlineMarker = "<!-- measured: headline -->"
+	handlersMarker = "<!-- measured: handlers -->"
 	beginMarker    = "<!-- measured: begin -->"
 	endMarker      = "<!-- measured: end -->"
 )
@@ -36,6 +37,12 @@ func Write(s *record.Results, required []record.Case, root string) error {
 	if hasReadme {
 		err := errors.Join(fill(filepath.Join(root, "README.md"), beginMarker, Headline(s)), fill(performance, headlineMarker, HeadlineRanges(s)))
 		if err != nil {
+			return err
+		}
+	}
+	if hasHandlers(s) {
+		hasReadme = true
+		if err := fill(filepath.Join(root, "README.md"), handlersMarker, Handlers(s)); err != nil {
 			return err
 		}
 	}
