@@ -316,6 +316,11 @@ CREATE INDEX jobs_limit_shares ON "${COPPICE_SCHEMA:-coppice}".jobs (limit_key, 
     CASE WHEN parent_id IS NULL AND round = 0 THEN 0 ELSE root_id END) IS NOT NULL;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".limits ADD COLUMN last_shares jsonb NOT NULL DEFAULT '{}';
 
+-- Standalone jobs that are restored together share a row of the audit log.
+CREATE INDEX audit_shared_restores ON "${COPPICE_SCHEMA:-coppice}".audit
+  USING gist (int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]'))
+  WHERE action = 'restore' AND root_id IS NULL;
+
 -- (end of: facts that statements record.)
 
 

@@ -59,9 +59,9 @@ func (f AuditFilter) lists() []AuditLists {
 type AuditRow struct {
 	ID     int64           `db:"id"` // in write order, not commit order: poll with [Store.AuditAfter]
 	At     time.Time       `db:"at"`
-	Age    time.Duration   `db:"age"` // since At
-	RootID tree.ID         `db:"root_id"`
-	JobID  tree.ID         `db:"job_id"` // zero: no specific job
+	Age    time.Duration   `db:"age"`     // since At
+	RootID tree.ID         `db:"root_id"` // zero: none, or a restore of several standalone jobs, which Detail lists in ids
+	JobID  tree.ID         `db:"job_id"`  // zero: no specific job
 	Action string          `db:"action"`
 	Queue  string          `db:"queue"`
 	Actor  string          `db:"actor"`
@@ -114,10 +114,13 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	for _, l := range f.lists() {
 		var trees []int64
 		if len(l.RootIDs) == 1 {
-			q = q.Where(sq.Eq{"a.root_id": int64(l.RootIDs[0])}) // audit_tree then has the rows in order
+			root := int64(l.RootIDs[0])
+			from = withSharedRestores(sq.Select("*").From("{s}.audit").Where(sq.Eq{"root_id": root}), []int64{root}) // audit_tree has the rows in order
 		} else if l.RootIDs != nil {
-			trees = slices.Compact(slices.Sorted(slices.Values(pgdb.Bigints(l.RootIDs))))
-			q = q.Where("a.root_id = ANY (?::bigint[])", pgdb.Bigints(l.RootIDs))
+			trees = pgdb.SortedUnique(pgdb.Bigints(l.RootIDs))
+		}
+		if l.RootIDs != nil {
+			q = q.Where("(a.root_id = ANY (?::bigint[]) OR "+sharedByAny+")", pgdb.Bigints(l.RootIDs), pgdb.Bigints(l.RootIDs))
 		}
 		if l.JobIDs != nil {
 			condition, jobTrees, err := s.auditOfJobs(ctx, l.JobIDs)
@@ -127,8 +130,8 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 			q, trees = q.Where(condition), jobTrees
 		}
 		if trees != nil {
-			from = sq.Select("a.*").FromSelect(sq.Select().Column("unnest(?::bigint[]) AS root", trees), "t").
-				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a")
+			from = withSharedRestores(sq.Select("a.*").FromSelect(sq.Select().Column("unnest(?::bigint[]) AS root", trees), "t").
+				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a"), trees)
 		}
 		for column, values := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
 			if values != nil {
@@ -158,6 +161,16 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 		}
 	}
 	return queryBuilt[AuditRow](ctx, s.db, q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit))
+}
+
+// sharedByAny is true if audit row a records the restore of several standalone jobs, and one of them is in the parameter.
+const sharedByAny = `CASE WHEN a.action = 'restore' AND a.root_id IS NULL
+	THEN ARRAY(SELECT json_array_elements_text(a.detail -> 'ids')::bigint) && ?::bigint[] END`
+
+// withSharedRestores adds to the audit rows of some trees those that they share with other standalone jobs. It uses audit_shared_restores.
+func withSharedRestores(own sq.SelectBuilder, trees []int64) sq.SelectBuilder {
+	return own.Suffix(`UNION ALL (SELECT DISTINCT ON (a.id) a.* FROM unnest(?::bigint[]) AS t(root)
+		CROSS JOIN LATERAL (`+jobsql.SharedRestoresOf("t.root")+`) a)`, trees)
 }
 
 // auditOfJobs returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
@@ -192,6 +205,7 @@ func (s *Store) auditOfJobs(ctx context.Context, jobs []tree.ID) (condition sq.O
 func listedInAudit(id tree.ID) string {
 	return fmt.Sprintf(`CASE WHEN a.action IN ('keep', 'unkeep', 'delete', 'purge', 'dismiss', 'undismiss', 'complete')
 		THEN a.detail::jsonb -> 'jobs' @> '%[1]d'
+		WHEN a.action = 'restore' THEN (a.detail -> 'ids')::jsonb @> '%[1]d'
 		WHEN a.action = 'drop_keys' THEN a.detail::jsonb -> 'keys' @> '[{"job": %[1]d}]' END`, id)
 }
 
@@ -210,7 +224,8 @@ const ancestorsSQL = `WITH RECURSIVE path AS (
 func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancestors []int64, err error) {
 	root, err = pgdb.QueryOne(ctx, s.db, pgdb.AdHoc(), pgx.RowTo[int64], deadletter.RootSQL, int64(id))
 	if err == nil && root == 0 {
-		root, err = pgdb.QueryOne(ctx, s.db, pgdb.AdHoc(), pgx.RowTo[int64], `SELECT coalesce((SELECT a.root_id FROM {s}.audit a
+		root, err = pgdb.QueryOne(ctx, s.db, pgdb.AdHoc(), pgx.RowTo[int64], `SELECT coalesce(
+			(SELECT $1::bigint FROM (`+jobsql.SharedRestoresOf("$1::bigint")+`) a LIMIT 1), (SELECT a.root_id FROM {s}.audit a
 			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR `+listedInAudit(id)+`) ORDER BY a.id DESC LIMIT 1), 0)`, int64(id))
 	}
 	if err != nil {

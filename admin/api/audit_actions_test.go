@@ -30,7 +30,7 @@ func TestAuditActionsShowABulkOperationAsOneEntry(t *testing.T) {
 	require.Len(t, all.Actions, 3)
 	assert.Empty(t, all.Next)
 	entry := all.Actions[1]
-	assert.Equal(t, []any{retry.ID, "bulk_start", 30, false}, []any{entry.Bulk, entry.Row.Action, entry.Counts["restore"], entry.More})
+	assert.Equal(t, []any{retry.ID, "bulk_start", 1, false}, []any{entry.Bulk, entry.Row.Action, entry.Counts["restore"], entry.More})
 
 	// Every row is counted on exactly one page, and the parts of the operation share a key.
 	keys := map[string]bool{}

@@ -18,6 +18,11 @@ CREATE INDEX audit_tree ON coppice.audit (root_id, id);
 
 CREATE INDEX audit_at ON coppice.audit (at, id);
 
+-- Standalone jobs that are restored together share a row, which lists them in ascending order. This finds the rows that may list an id.
+CREATE INDEX audit_shared_restores ON coppice.audit
+  USING gist (int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]'))
+  WHERE action = 'restore' AND root_id IS NULL;
+
 -- The dedup keys that an audit row of the action drop_keys lists.
 CREATE FUNCTION coppice.dropped_keys(detail json) RETURNS text[]
 LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS

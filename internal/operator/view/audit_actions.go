@@ -148,10 +148,13 @@ type auditGroup struct {
 
 // isLaterBatchOf reports whether the group goes on to do to other jobs what an earlier row did.
 func (g *auditGroup) isLaterBatchOf(r store.AuditRow) bool {
-	isOnJobs := g.Bulk == 0 && g.lead.RootID != 0 && r.RootID != 0
+	isOnJobs := g.Bulk == 0 && namesJobs(g.lead) && namesJobs(r)
 	isSameIntent := g.lead.Actor == r.Actor && g.lead.Reason == r.Reason && g.Counts[r.Action] > 0
 	return isOnJobs && isSameIntent && g.Since.Sub(r.At) <= maxBatchGap
 }
+
+// namesJobs reports whether a row is about a tree, or about standalone jobs that were restored together.
+func namesJobs(r store.AuditRow) bool { return r.RootID != 0 || r.Action == "restore" }
 
 func (g *auditGroup) add(r store.AuditRow) {
 	g.Counts[r.Action]++

@@ -40,6 +40,9 @@ const (
 	FailsOnStall = `meta::text ~ '"` + reserved.OnFailureWhenPattern + `": *"[a-z,]*stalled'`
 	// MayHaveSchedule is true of all jobs of a scheduled run, not only of its root. Parse the metadata to be sure.
 	MayHaveSchedule = `strpos(meta::text, '` + reserved.Schedule + `') > 0`
+	// HasRelatives is true of a root whose retry matters to other trees: it may be a scheduled run, a rerun or a failure job, or have one.
+	HasRelatives = `(` + MayHaveSchedule + ` OR ` + HasFailureJob + ` OR strpos(meta::text, '"` + reserved.FailedTree + `":') > 0
+		OR strpos(meta::text, '"` + reserved.RerunOf + `":') > 0)`
 	// MetaToInherit is the text of the metadata if it may have a key that new children inherit, and otherwise NULL.
 	MetaToInherit = `CASE WHEN strpos(meta::text, '` + reserved.Subject + `') > 0 OR strpos(meta::text, '` + reserved.Origin + `') > 0
 		OR strpos(meta::text, '` + reserved.Share + `') > 0 OR ` + MayHaveSchedule + ` THEN meta::text END`

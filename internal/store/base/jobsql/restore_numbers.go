@@ -22,9 +22,9 @@ const (
 
 // restoreEventsSQL reads the events of job $1, in no order. It returns none for a job that was never restored: one
 // without age_from, or with a dedup key, which a restore drops. It uses jobs_pkey, dead_jobs_pkey, history_id,
-// job_errors_job and, for the newest 10,000 audit rows of the job's tree, audit_tree. It takes no locks.
+// job_errors_job, audit_shared_restores and, for the newest 10,000 audit rows of the job's tree, audit_tree. It takes no locks.
 // Unblocking sets age_from too, so that of a dependent counts only with another sign of a restore.
-const restoreEventsSQL = `WITH job AS MATERIALIZED (
+var restoreEventsSQL = `WITH job AS MATERIALIZED (
 	SELECT age_from, dedup_key, restores, meta FROM {s}.jobs WHERE id = $1::bigint
 	UNION ALL SELECT age_from, dropped_key, restores, meta FROM {s}.dead_jobs WHERE id = $1::bigint
 	UNION ALL SELECT age_from, dedup_key, restores, meta FROM {s}.history WHERE id = $1::bigint
@@ -41,7 +41,9 @@ SELECT CASE a.action WHEN 'drop_keys' THEN '` + eventKeyDropped + `' ELSE '` + e
 FROM (SELECT root_id FROM failed LIMIT 1) t
 CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id BETWEEN t.root_id AND t.root_id ORDER BY root_id DESC, id DESC LIMIT 10000) a
 WHERE CASE WHEN a.action = 'drop_keys' THEN t.root_id = $1::bigint AND a.detail -> 'keys' -> 0 ->> 'job' = $1::bigint::text
-	ELSE a.action IN ('restore', 'reopen') AND a.job_id = $1::bigint END`
+	ELSE a.action IN ('restore', 'reopen') AND a.job_id = $1::bigint END
+UNION ALL
+SELECT '` + eventAudited + `', at, 0, 0, '' FROM (` + SharedRestoresOf("$1::bigint") + `) a WHERE EXISTS (SELECT FROM failed)`
 
 // restoreEvent is a row of restoreEventsSQL. The last three fields are set for an error.
 type restoreEvent struct {

@@ -174,9 +174,10 @@ func readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, links []link, lock b
 	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runsSQL), args, pgdb.ScanEach(targets, func() { runs[original] = append(runs[original], r) }))
 }
 
-// restoredSQL also uses audit_tree, without locks.
-const restoredSQL = `SELECT u.original, r.root` + eachRun + `WHERE (SELECT true FROM {s}.audit WHERE root_id = r.root
-	AND CASE WHEN action = 'restore' THEN detail ->> 'bulk' = $2::bigint::text END LIMIT 1)`
+// restoredSQL also uses audit_tree and audit_shared_restores, without locks.
+var restoredSQL = `SELECT u.original, r.root` + eachRun + `WHERE (SELECT true
+	FROM (SELECT * FROM {s}.audit WHERE root_id = r.root UNION ALL ` + jobsql.SharedRestoresOf("r.root") + `) a
+	WHERE CASE WHEN action = 'restore' THEN detail ->> 'bulk' = $2::bigint::text END LIMIT 1)`
 
 // RestoredBy returns a run that a bulk operation has restored, for each of the originals that has one.
 func RestoredBy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, originals []tree.ID) (map[tree.ID]tree.ID, error) {

@@ -44,7 +44,7 @@ func TestBulkRetryRestoresInitialMatchesOldestFirst(t *testing.T) {
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
 	require.Equal(t, "bulk_start ann, bulk_done coppice",
 		k.QueryText(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
-	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann'
+	require.Equal(t, 2503, k.QueryInt(`SELECT sum((detail ->> 'jobs')::integer) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann'
 		AND detail ->> 'bulk' = $1::text`, "1"))
 	require.Equal(t, dlq.BulkDone, k.MustStepBulk(b.ID).State, "a step after the end does nothing")
 }

@@ -106,9 +106,9 @@ func countEach(roots []int64) map[int64]int {
 // be waiting for children that are still dead. And a finalizer that adds page after page has proved itself once the page after its
 // restore is complete, which is two rounds later than in $8. Neither it, nor the jobs below it, nor those that wait for it count as live.
 //
-// It uses jobs_bulk, dead_jobs_bulk, jobs_pkey, jobs_tree, dead_jobs_pkey, audit_tree, queues_pkey and bulk_holds_pkey. It reads a tree's
-// history (history_id, history_tree) only if more elements would pass than before.
-const canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
+// It uses jobs_bulk, dead_jobs_bulk, jobs_pkey, jobs_tree, dead_jobs_pkey, audit_tree, audit_shared_restores, queues_pkey and bulk_holds_pkey. It reads
+// a tree's history (history_id, history_tree) only if more elements would pass than before.
+var canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
 		SELECT root, count(*) AS size FROM unnest($2::bigint[]) AS u(root) GROUP BY root
 	), died_again AS MATERIALIZED (
 		SELECT root_id, count(*) AS jobs FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint GROUP BY root_id
@@ -133,8 +133,12 @@ const canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
 		WHERE id NOT IN (SELECT id FROM proved) AND coalesce(parent_id, 0) NOT IN (SELECT id FROM proved)
 			AND NOT (state = 'waiting' AND root_id IN (SELECT root_id FROM proved))
 		GROUP BY root_id
+	), restored_by_others AS MATERIALIZED (
+		SELECT json_array_elements_text(detail -> 'ids')::bigint AS root FROM (SELECT min(root), max(root) FROM trees) t CROSS JOIN LATERAL (
+			SELECT at, detail FROM {s}.audit WHERE ` + jobsql.SharedRestoresWithin("t.min", "t.max") + ` OFFSET 0) a
+		WHERE CASE WHEN at >= $3::timestamptz THEN (detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text END
 	), judged AS MATERIALIZED (
-		SELECT t.root, t.size, n.live, CASE WHEN t.root IN (SELECT root_id FROM watched WHERE failed) OR EXISTS (
+		SELECT t.root, t.size, n.live, CASE WHEN t.root IN (SELECT root_id FROM watched WHERE failed UNION ALL TABLE restored_by_others) OR EXISTS (
 				SELECT FROM {s}.audit a WHERE a.root_id = t.root AND a.at >= $3::timestamptz AND (
 					a.action IN ('delete', 'dismiss', 'complete', 'cancel', 'discard', 'deadline')
 					OR a.action = 'purge' AND (SELECT ` + deadletter.DeadRetention + ` FROM {s}.queues q WHERE q.name = a.queue) < a.at - $3::timestamptz

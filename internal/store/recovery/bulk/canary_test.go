@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -44,6 +45,20 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 		try(rerun(), dlq.BulkDone)
 	}
 	require.Equal(t, 4, f.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_canary_passed'`))
+}
+
+func TestCanaryFailsIfItsJobsDieAndAreRetriedTogetherBeforeItLooks(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.InsertDead(w, 4)
+	spec := storetest.RetryAll()
+	spec.Canary = &bulk.Canary{Trees: 2}
+	id := k.MustStartBulk(spec).ID
+	require.Equal(t, 2, k.MustStepBulk(id).Taken)
+	k.Kill(w, tree.DefaultQueue, 2)
+	require.Equal(t, 2, k.MustRestore(deadletter.RestoreOptions{}, ids[:2]...).Jobs)
+	require.Equal(t, dlq.BulkStopped, k.RunBulk(id).State)
 }
 
 func TestASkippedTreeDoesNotPassACanary(t *testing.T) {

@@ -78,7 +78,7 @@ func (k *prefetchFixture) requireRestored(b *bulk.Bulk, n int64) {
 	require.Equal(k.T, []int64{n, n, n, n}, []int64{b.Done - b.Failed, b.Entries, b.Trees, b.Jobs})
 	requireRestoredOnce(k.Fixture, int(n))
 	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(k.bulk)))
-	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
+	require.EqualValues(k.T, n, k.QueryInt(`SELECT sum((detail ->> 'jobs')::integer) FROM coppice.audit WHERE action = 'restore'`))
 }
 
 const (

@@ -116,7 +116,7 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	require.Equal(t, dlq.BulkDone, got.State)
 	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})
 	requireRestoredOnce(k, 2500)
-	require.Equal(t, 2500, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
+	require.Equal(t, 2500, k.QueryInt(`SELECT sum((detail ->> 'jobs')::integer) FROM coppice.audit WHERE action = 'restore'`))
 }
 
 func TestInterruptedStepIsRolledBack(t *testing.T) {

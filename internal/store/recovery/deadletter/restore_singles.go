@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgtype"
@@ -16,12 +17,13 @@ import (
 // leave. They have no finalizer to suspend, and lose their dedup keys in the same way. It locks and moves the given rows by their
 // ctids, in id order, and returns how many jobs it moved in each queue, and how many keys it dropped in all. A row that has changed
 // since it was looked up is not inserted, though it may be deleted, so the caller must roll back unless every job is counted.
-// id + 0 keeps the planner from choosing dead_jobs_pkey.
+// Jobs of one queue share their audit rows ([jobsql.SharedRestoresOf]). id + 0 keeps the planner from choosing dead_jobs_pkey.
 var restoreSinglesSQL = sync.OnceValue(func() statement {
 	return named(`WITH deleted AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id, unnest(@versions::bigint[]) AS seq, unnest(@ctids::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at,
+		CASE WHEN ` + jobsql.HasRelatives + ` THEN d.id END AS apart
 ), ` + jobsql.SaveDeadlines("deleted") + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, dropped_key, dedup_ms, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
@@ -42,9 +44,12 @@ var restoreSinglesSQL = sync.OnceValue(func() statement {
 		json_build_object('keys', json_build_array(json_build_object('job', id, 'key', dropped_key)))
 	FROM deleted WHERE dropped_key IS NOT NULL
 	UNION ALL
-	SELECT id, id, 'restore', queue, @actor::text, @reason::text,
-		CASE WHEN dropped_key IS NULL THEN (SELECT @detail_without_key::text::json) ELSE (SELECT @detail_with_key::text::json) END
-	FROM deleted
+	SELECT only_id, only_id, 'restore', queue, @actor::text, @reason::text, concat('{"jobs":', cardinality(ids),
+		CASE WHEN keyed THEN ',"keys":' || cardinality(ids) END, CASE WHEN only_id IS NULL THEN ',"ids":' || to_json(ids) END, @rest_of_detail::text)::json
+	FROM (SELECT queue, dropped_key IS NOT NULL AS keyed, array_agg(id ORDER BY id) AS all_ids FROM deleted GROUP BY queue, keyed, apart) alike
+	CROSS JOIN LATERAL generate_series(1, cardinality(all_ids), ` + jobsql.MaxSharedRestores + `) AS first
+	CROSS JOIN LATERAL (SELECT all_ids[first : first + ` + jobsql.MaxSharedRestores + ` - 1] AS ids OFFSET 0) part
+	CROSS JOIN LATERAL (SELECT CASE WHEN cardinality(ids) = 1 THEN ids[1] END AS only_id) one
 )
 SELECT queue, count(*), (SELECT count(dropped_key) FROM deleted) FROM restored GROUP BY queue`)
 })
@@ -56,9 +61,8 @@ func (o *RestoreOptions) allowsSingles() bool {
 
 // moveSingles restores trees that are one job each.
 func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
-	withoutKey, errWithout := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 0))
-	withKey, errWith := r.o.encodeAudit(r.o.auditDetail("", 1, 0, 1))
-	if err := cmp.Or(errWithout, errWith); err != nil {
+	detail, err := r.o.encodeAudit(r.o.auditDetail("", 0, 0, 0))
+	if err != nil {
 		return err
 	}
 	ids := slices.Clone(roots)
@@ -68,12 +72,11 @@ func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
 	var queue string
 	var jobs int
 	read := pgdb.ScanEach([]any{&queue, &jobs, &out.Keys}, func() { out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs })
-	err := restoreSinglesSQL().query(ctx, r.db, r.tx, read, r.requestParams(), params{
-		"ids":                ids,
-		"versions":           pgdb.Column(infos, func(at entryInfo) int64 { return at.seq }),
-		"ctids":              pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }),
-		"detail_without_key": string(withoutKey),
-		"detail_with_key":    string(withKey),
+	err = restoreSinglesSQL().query(ctx, r.db, r.tx, read, r.requestParams(), params{
+		"ids":            ids,
+		"versions":       pgdb.Column(infos, func(at entryInfo) int64 { return at.seq }),
+		"ctids":          pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }),
+		"rest_of_detail": strings.TrimPrefix(string(detail), `{"jobs":0`), // the statement supplies the counts
 	})
 	if err != nil || out.Jobs != len(ids) {
 		return cmp.Or(err, pgdb.ErrTreeChanged)

@@ -17,7 +17,7 @@ import (
 // A refusal suggests repeating the retry with one more option. By then, all dead letters that have the field of SupersededBy may have
 // been restored or skipped. Those jobs still show that the field is not misspelled.
 
-// maxRecentRetries bounds the audit rows whose trees are searched for such a job.
+// maxRecentRetries bounds the entries of the audit log whose trees are searched for such a job.
 const maxRecentRetries = 1_000
 
 // continuesRetry reports whether o has an option that overcomes a refusal, and a recently retried or skipped job has its field.
@@ -46,8 +46,9 @@ func continuesRetry(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, o RestoreOptio
 
 // selectRetriedWith selects true if such a job is in the table. It uses audit_at and the indexes of ids and trees, without locks.
 func selectRetriedWith(field where.Field, table where.Table, since time.Time, queues []string) sq.Sqlizer {
-	recent := sq.Select("root_id", "job_id").From("{s}.audit").Where("at >= ? AND action IN ('restore', 'skip_superseded')", since).
-		OrderBy("at DESC").Limit(maxRecentRetries)
+	recent := sq.Select("coalesce(root_id, shared::bigint) AS root_id", "coalesce(job_id, shared::bigint) AS job_id").From("{s}.audit").
+		LeftJoin("LATERAL json_array_elements_text(detail -> 'ids') AS shared ON true").
+		Where("at >= ? AND action IN ('restore', 'skip_superseded')", since).OrderBy("at DESC").Limit(maxRecentRetries)
 	trees := sq.Select("root_id", "array_agg(job_id) AS entries").FromSelect(recent, "a").GroupBy("root_id")
 	from := "SELECT * FROM {s}." + string(table)
 	values := valueColumns(sq.Select(), field, table).FromSelect(trees, "t").

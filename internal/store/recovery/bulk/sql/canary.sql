@@ -23,8 +23,13 @@ WITH RECURSIVE trees AS MATERIALIZED (
 		WHERE id NOT IN (SELECT id FROM proved) AND coalesce(parent_id, 0) NOT IN (SELECT id FROM proved)
 			AND NOT (state = 'waiting' AND root_id IN (SELECT root_id FROM proved))
 		GROUP BY root_id
+	), restored_by_others AS MATERIALIZED (
+		SELECT json_array_elements_text(detail -> 'ids')::bigint AS root FROM (SELECT min(root), max(root) FROM trees) t CROSS JOIN LATERAL (
+			SELECT at, detail FROM "coppice".audit WHERE action = 'restore' AND root_id IS NULL
+		AND int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]') && int8range(t.min, t.max, '[]') OFFSET 0) a
+		WHERE CASE WHEN at >= $3::timestamptz THEN (detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text END
 	), judged AS MATERIALIZED (
-		SELECT t.root, t.size, n.live, CASE WHEN t.root IN (SELECT root_id FROM watched WHERE failed) OR EXISTS (
+		SELECT t.root, t.size, n.live, CASE WHEN t.root IN (SELECT root_id FROM watched WHERE failed UNION ALL TABLE restored_by_others) OR EXISTS (
 				SELECT FROM "coppice".audit a WHERE a.root_id = t.root AND a.at >= $3::timestamptz AND (
 					a.action IN ('delete', 'dismiss', 'complete', 'cancel', 'discard', 'deadline')
 					OR a.action = 'purge' AND (SELECT CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END FROM "coppice".queues q WHERE q.name = a.queue) < a.at - $3::timestamptz

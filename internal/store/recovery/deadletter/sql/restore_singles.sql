@@ -1,7 +1,9 @@
 WITH deleted AS (
 	DELETE FROM "coppice".dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at,
+		CASE WHEN (strpos(meta::text, 'coppice.schedule') > 0 OR strpos(meta::text, '"coppice.on_failure":') > 0 OR strpos(meta::text, '"coppice.failed_tree":') > 0
+		OR strpos(meta::text, '"coppice.rerun_of":') > 0) THEN d.id END AS apart
 ), saved_deadlines AS (
 	INSERT INTO "coppice".lifted_deadlines (job_id, deadline)
 	SELECT id, deadline_at - created_at FROM deleted WHERE isfinite(deadline_at) ON CONFLICT DO NOTHING
@@ -23,8 +25,11 @@ WITH deleted AS (
 		json_build_object('keys', json_build_array(json_build_object('job', id, 'key', dropped_key)))
 	FROM deleted WHERE dropped_key IS NOT NULL
 	UNION ALL
-	SELECT id, id, 'restore', queue, $8::text, $9::text,
-		CASE WHEN dropped_key IS NULL THEN (SELECT $10::text::json) ELSE (SELECT $11::text::json) END
-	FROM deleted
+	SELECT only_id, only_id, 'restore', queue, $8::text, $9::text, concat('{"jobs":', cardinality(ids),
+		CASE WHEN keyed THEN ',"keys":' || cardinality(ids) END, CASE WHEN only_id IS NULL THEN ',"ids":' || to_json(ids) END, $10::text)::json
+	FROM (SELECT queue, dropped_key IS NOT NULL AS keyed, array_agg(id ORDER BY id) AS all_ids FROM deleted GROUP BY queue, keyed, apart) alike
+	CROSS JOIN LATERAL generate_series(1, cardinality(all_ids), 1000) AS first
+	CROSS JOIN LATERAL (SELECT all_ids[first : first + 1000 - 1] AS ids OFFSET 0) part
+	CROSS JOIN LATERAL (SELECT CASE WHEN cardinality(ids) = 1 THEN ids[1] END AS only_id) one
 )
 SELECT queue, count(*), (SELECT count(dropped_key) FROM deleted) FROM restored GROUP BY queue
