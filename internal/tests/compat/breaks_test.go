@@ -78,15 +78,14 @@ func report(t testing.TB, area string, problems []string) {
 }
 
 // unexplained says what the entries lack.
-func unexplained(entries []deliberateBreak, changelog string) (problems []string) {
-	_, unreleased, _ := strings.Cut(changelog, "\n## [Unreleased]")
-	unreleased, _, _ = strings.Cut(unreleased, "\n## ")
-	unreleased = strings.Join(strings.Fields(unreleased), " ")
+func unexplained(entries []deliberateBreak, page string) (problems []string) {
+	steps, _, _ := strings.Cut(page, "\n## Steps for older releases\n")
+	steps = strings.ToLower(strings.Join(strings.Fields(steps), " "))
 	for _, entry := range entries {
 		if len(entry.patterns) == 0 || entry.why == "" || entry.step == "" {
 			problems = append(problems, fmt.Sprintf("%q needs the lines break, why and step", entry.patterns))
-		} else if !strings.Contains(unreleased, entry.step) {
-			problems = append(problems, fmt.Sprintf("the changelog has no upgrade step with %q under Unreleased", entry.step))
+		} else if !strings.Contains(steps, strings.ToLower(entry.step)) {
+			problems = append(problems, fmt.Sprintf("%s has no upgrade step from the last release with %q", upgradePage, entry.step))
 		}
 		for _, pattern := range entry.patterns {
 			if area, _, _ := strings.Cut(pattern, ": "); !slices.Contains(areas(), area) {
@@ -99,7 +98,7 @@ func unexplained(entries []deliberateBreak, changelog string) (problems []string
 
 func TestEveryBreakHasAReasonAndAnUpgradeStep(t *testing.T) {
 	t.Parallel()
-	assert.Empty(t, unexplained(parseBreaks(readFile(t, "breaks.txt")), readFile(t, filepath.Join(compat.Root(t), "CHANGELOG.md"))))
+	assert.Empty(t, unexplained(parseBreaks(readFile(t, "breaks.txt")), readFile(t, filepath.Join(compat.Root(t), upgradePage))))
 }
 
 func TestEveryUpgradedCopyIsAListedBreak(t *testing.T) {
@@ -118,7 +117,7 @@ func TestABreakPassesOnlyIfItIsListedAndExplained(t *testing.T) {
 		unlisted(entries, "go", []string{"dlq.Letters.Old: removed (was func())", "dlq.Old: removed"}))
 
 	const step = "- Call `New`\n  instead.\n"
-	assert.Empty(t, unexplained(entries, "\n## [Unreleased]\n"+step+"\n## [0.1.0]\n"))
-	assert.Len(t, unexplained(entries, "\n## [Unreleased]\n\n## [0.1.0]\n"+step), 1)
-	assert.Len(t, unexplained(parseBreaks("break: golang: dlq.Old\nstep: Call\n"), "\n## [Unreleased]\n"+step), 2)
+	assert.Empty(t, unexplained(entries, step+"\n## Steps for older releases\n"))
+	assert.Len(t, unexplained(entries, "\n## Steps for older releases\n"+step), 1)
+	assert.Len(t, unexplained(parseBreaks("break: golang: dlq.Old\nstep: Call\n"), step), 2)
 }

@@ -23,10 +23,12 @@ type manual struct {
 // commandReference is generated, and also lists aliases.
 const commandReference = "docs/reference/commands.md"
 
+const upgradePage = "docs/reference/compatibility.md"
+
 // isPage leaves out the page on upgrading, which shows the names of earlier releases.
 func isPage(name string) bool {
 	isInternal := strings.HasPrefix(name, "docs/internals/") || strings.HasPrefix(name, "docs/model/")
-	return path.Ext(name) == ".md" && !isInternal && name != "docs/reference/compatibility.md"
+	return path.Ext(name) == ".md" && !isInternal && name != upgradePage
 }
 
 func readManual(t testing.TB, source string, c *checkout) manual {
