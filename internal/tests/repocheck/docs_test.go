@@ -70,9 +70,9 @@ func TestChangelogHasAnUnreleasedSection(t *testing.T) {
 }
 
 // Programs compare with these values, so the manual must list all of them.
-func TestSemanticsListsEveryReason(t *testing.T) {
+func TestManualListsEveryReason(t *testing.T) {
 	t.Parallel()
-	page := read(t, "docs/reference/semantics.md")
+	page := read(t, "docs/reference/semantics.md") + read(t, "docs/reference/findings.md")
 	found := map[string]bool{"Reason": false, "Outcome": false, "State": false, "Because": false, "RefusedBecause": false} // by type
 	for _, f := range goFiles(t) {
 		if f.isTest() || !f.under("tree", "store", "internal/store") ||
