@@ -84,7 +84,8 @@ func hasHandlers(s *record.Results) bool {
 }
 
 func (row summaryRow) cpuRatio(s *record.Results) Spread {
-	return costPairs(s, record.Case{Name: row.name}).ratio(cpuPerJob)
+	pairs := costPairs(s, record.Case{Name: row.name})
+	return pairs.ratio(cpuPerJob)
 }
 
 // Handlers is the README's table for handlers that take time. Their slots limit the rate, so it compares the CPU time.

@@ -153,7 +153,7 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 		return string(text)
 	}
 	pages := map[string]string{
-		"README.md":                     "| Independent jobs | pg-boss | 2 | 0.75 |",
+		"README.md":                     "| Independent jobs | pg-boss | 2 | 0.75 (0.50–1.12) |",
 		"docs/reference/performance.md": "| `flat` | 3,000 (2,000–4,500) | 1,000 (1,000–1,000) | pgboss: 4,000 (4,000–4,000) | 0.75 (0.50–1.12) |",
 		"bench/RESULTS.md":              "![Drain rate as the history grows](plots/growth.svg)",
 	}
@@ -180,6 +180,24 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 	for name, want := range pages {
 		require.Contains(t, read(root, name), want)
 	}
+
+	require.NoError(t, Write(handlersRun(100, 150, 120), sample().Cases, root))
+	require.Contains(t, read(root, "README.md"), "| Handlers of 50 ms in 20 slots | 0.60 (0.50–0.75) |")
+}
+
+// handlersRun has a pair of the README's cases with real handlers for each CPU time of Coppice.
+func handlersRun(times ...float64) *record.Results {
+	s := &record.Results{Rounds: len(times), Size: record.Costs}
+	for i, ours := range times {
+		for _, row := range handlerRows() {
+			for side, cpu := range map[string]float64{wire.With: ours, wire.Without: 200} {
+				run := measured(row.name, side, nil)
+				run.Round, run.Cost.CPUPerJob = i+1, cpu
+				s.Runs = append(s.Runs, run)
+			}
+		}
+	}
+	return s
 }
 
 // headlineRun has a round of the README's cases for each rate of Coppice.
