@@ -121,6 +121,7 @@ func repairWrongDay(b *tab, day string) {
 	b.seeIn("h1", "Downstream")
 	b.seeStates("Completed", "orders", "revenue", "dashboard")
 	b.seeStates("Outdated", "payouts")
+	b.seeIn("main .notice", "1 completed run has outdated steps.")
 	b.review("nightly-progress")
 
 	b.activate(day + ": outdated")

@@ -72,6 +72,53 @@ func TestOldDaysAreTriggeredAndBackfilled(t *testing.T) {
 	b.review("backfill-failed")
 }
 
+func TestACalendarWithoutRecentPeriodsOpensOnItsNewest(t *testing.T) {
+	s := newNightlySite(t, "orders")
+	b := openTab(t, s.url)
+	b.load("/schedules/orders")
+	b.click("Trigger")
+	b.fill("day", "2079-11-15")
+	b.click("Trigger")
+	b.seeIn(".toasts", "Started job")
+	s.runAll(t, "", "orders")
+	b.load("/schedules/orders")
+	b.seeDays("2079-11-15: completed")
+	b.see("November 2079")
+	b.click("Later weeks")
+	b.find(".weeks button", "", "2080-03-01")
+	b.seeCount(".weeks [data-mark]", 0)
+}
+
+func TestPlansOfOneRunMarkOnceOnlyWork(t *testing.T) {
+	s := newNightlySite(t, "orders")
+	s.addNightly(t, schedule.Definition{Name: "pay", Job: pipelineRun("pay", step("load"), step("send", "load").With(tree.Once()))})
+	s.runAfter(t, 24*time.Hour)
+	s.runAll(t, "", "pay")
+	const marked = "send (once-only, not repeated)"
+	b := openTab(t, s.url)
+	b.load("/schedules/pay")
+	b.click("Trigger")
+	b.seeIn("dialog .plan-work", marked)
+
+	stored, err := s.scheduler.Get(t.Context(), "pay")
+	require.NoError(t, err)
+	run := fmt.Sprint("/trees/", stored.Last.JobID)
+	b.visit(run)
+	b.click("Rerun")
+	b.seeIn("dialog .plan-work", marked)
+	b.click("Repeat once-only work")
+	b.click("Repeat send")
+	b.until("!" + textOf("dialog .plan-work") + js(".includes(%s)", marked))
+
+	// An effect that a handler has recorded refuses the plan, until the user accepts it.
+	s.fixture(t).Exec(`UPDATE coppice.history SET steps = '{"charge": 1}' WHERE child_key = 'load'`)
+	b.visit(run)
+	b.click("Rerun")
+	b.seeExactly("dialog [type=submit]:disabled", "Rerun")
+	b.click("Repeat once-only effects")
+	b.find("button", "", "Rerun 3 jobs")
+}
+
 func TestRunsThatLackAStepAreNotDone(t *testing.T) {
 	s := newNightlySite(t, "orders")
 	tolerant := pipelineRun("feeds", step("prices"), step("stock")).With(tree.OnDead(tree.Proceed))

@@ -81,7 +81,7 @@ function Subject({ row }: { row: Row }) {
   const { schedule } = detailOf(row);
   if (schedule && row.action.startsWith("schedule_"))
     return (
-      <a class="wrap" href={scheduleLink(schedule)}>
+      <a class="pipeline-name" href={scheduleLink(schedule)}>
         {schedule}
       </a>
     );

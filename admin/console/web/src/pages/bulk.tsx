@@ -19,7 +19,7 @@ import { bulkTitle } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { Lifts } from "./lifts";
-import { RepairProgress } from "./repair-progress";
+import { OutdatedRuns, RepairProgress, useRepair } from "./repair-progress";
 import { RetryDialog } from "./retry-dialog";
 
 type Bulk = Schema["Bulk"];
@@ -204,6 +204,7 @@ export function BulkPage({ id }: { id: string }) {
   const [active, setActive] = useState(true);
   const query = useQuery("/bulks/{id}", { id }, { every: 1, poll: active });
   const bulk = query.data;
+  const pipelines = useRepair(bulk);
   const settled =
     Boolean(bulk?.finished_at) && bulk?.progress.state !== "started" && bulk?.outcomes?.final !== false && !bulk?.rerun?.outcomes?.live;
   useEffect(() => setActive(!settled), [settled]);
@@ -229,6 +230,7 @@ export function BulkPage({ id }: { id: string }) {
       <Loaded query={query}>
         {(bulk) => (
           <>
+            <OutdatedRuns pipelines={pipelines} />
             <div class="columns">
               <div class="stack">
                 <Progress bulk={bulk} />
@@ -239,7 +241,7 @@ export function BulkPage({ id }: { id: string }) {
               </div>
               <Settings bulk={bulk} />
             </div>
-            {bulk.rerun && <RepairProgress id={bulk.id} />}
+            <RepairProgress pipelines={pipelines} />
             {bulk.finished_at && !bulk.live && !bulk.rerun && <WhatIsLeft />}
           </>
         )}

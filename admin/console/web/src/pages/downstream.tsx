@@ -12,7 +12,7 @@ import { Findings, Headline, PlanDialog, useAllow, type PlanParts } from "../ui/
 import { Table, type Column } from "../ui/table";
 import { Names } from "../ui/values";
 import { RepairGraph } from "./pipeline-graph";
-import { stepsDone, useRepeatOnce } from "./repeat-once";
+import { notRepeated, stepsDone, useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput } from "./step-input";
 
 type Plan = Schema["Downstream"];
@@ -26,11 +26,7 @@ export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_
 }
 
 /** The reasons for running a step that the reader may not expect. */
-const surprises: Record<string, string> = {
-  input: " (for its result)",
-  unfinished: " (unfinished)",
-  once_only: " (once-only, not repeated)",
-};
+const surprises: Record<string, string> = { input: " (for its result)", unfinished: " (unfinished)", once_only: notRepeated };
 
 function stepsOf({ steps }: Run): string {
   return steps.map(({ name, why }) => (name || "The whole run") + (surprises[why] ?? "")).join(", ");

@@ -1,9 +1,10 @@
 import type { Schema } from "../data/api";
-import { count, sum } from "../data/format";
+import { count, plural, sum } from "../data/format";
 import { periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
-import { Card } from "../ui/layout";
+import { Button } from "../ui/button";
+import { Card, Notice } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table, type Column } from "../ui/table";
 import { graphLink, RepairGraph } from "./pipeline-graph";
@@ -50,9 +51,29 @@ const columns: Column<Pipeline>[] = [
   { name: "Runs", cell: describeCounts },
 ];
 
+/** Reads the scheduled runs of an operation, if it is a rerun. */
+export function useRepair(bulk?: Schema["Bulk"]): Pipeline[] {
+  return useQuery("/bulks/{id}/schedules", bulk?.rerun ? { id: bulk.id } : null, { every: 2, poll: true }).data?.schedules ?? [];
+}
+
+/** The bar counts an outdated run as completed, so this stands above it. */
+export function OutdatedRuns({ pipelines }: { pipelines: Pipeline[] }) {
+  const first = pipelines.find(({ counts }) => counts.outdated);
+  if (!first) return null;
+  const total = sum(pipelines.map(({ counts }) => counts.outdated ?? 0));
+  const period = first.runs.find(({ state }) => state === "outdated")?.period;
+  return (
+    <Notice tone="warn">
+      <div class="row finding">
+        <span class="grow">{`${plural(total, "completed run has", "completed runs have")} outdated steps.`}</span>
+        <Button href={graphLink(first.schedule, period)}>Show why</Button>
+      </div>
+    </Notice>
+  );
+}
+
 /** The scheduled runs of a bulk rerun: the picture of its plan, and each pipeline's periods. */
-export function RepairProgress({ id }: { id: number }) {
-  const pipelines = useQuery("/bulks/{id}/schedules", { id }, { every: 2, poll: true }).data?.schedules ?? [];
+export function RepairProgress({ pipelines }: { pipelines: Pipeline[] }) {
   if (pipelines.length === 0) return null;
   const nodes = pipelines.map(({ schedule, state }) => ({ name: schedule, mark: state }));
   const linkTo = (name: string) => graphLink(name, pipelines.find(({ schedule }) => schedule === name)?.runs[0]?.period);

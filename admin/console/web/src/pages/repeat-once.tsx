@@ -9,6 +9,14 @@ export function stepsDone(findings: Findings): Schema["StepRef"][] {
   return (findings ?? []).flatMap(({ code, steps }) => (code === "once_only" ? (steps ?? []) : []));
 }
 
+export const notRepeated = " (once-only, not repeated)";
+
+/** Marks those steps in the list of one run's steps. */
+export function markDone(names: string[], findings: Findings): string[] {
+  const done = new Set(stepsDone(findings).map(({ step }) => step));
+  return names.map((name) => (done.has(name) ? name + notRepeated : name));
+}
+
 /**
  * Offers to repeat such steps after all. repeat is the request's option, and a step stays on offer once it is in there. A repair of
  * several pipelines names each step with its pipeline.

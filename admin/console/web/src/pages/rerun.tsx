@@ -16,7 +16,7 @@ import { Findings, Headline, PlanDialog, useAllow, useSticky, type PlanParts } f
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
 import { Replaced, useDownstream } from "./downstream";
-import { useRepeatOnce } from "./repeat-once";
+import { markDone, useRepeatOnce } from "./repeat-once";
 import { SkipStepsInput, useSteps } from "./step-input";
 
 type Job = Schema["Job"];
@@ -40,7 +40,7 @@ function partsOf(plan: Schema["Rerun"], remedy: ComponentChildren): PlanParts {
             : "in a new tree."}
         </Headline>
         {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
-        <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
+        <Names label="Repeats" names={markDone(plan.jobs.map(nameOf), plan.findings)} total={plan.repeated} />
         <Names label="Skips" names={plan.skipped?.map(nameOf)} />
       </>
     ),

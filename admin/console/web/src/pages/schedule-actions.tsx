@@ -16,6 +16,7 @@ import { Names } from "../ui/values";
 import { BackfillDialog } from "./backfill";
 import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
+import { markDone } from "./repeat-once";
 import { overlapPolicies, ScheduleDialog } from "./schedule-dialog";
 import { describeDefault } from "./schedule-params";
 import type { Step } from "./step-input";
@@ -94,6 +95,7 @@ function TriggerDialog({ schedule }: Props) {
   const cancels = form.overlap === "cancel" ? busy - (preview.data?.undoing ?? 0) : 0;
   const inTurn = form.overlap === "queue" || form.overlap === "wait";
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
+  const names = steps.map(({ key, kind }) => key ?? kind ?? "signal");
   const parts = preview.data && {
     work: (
       <>
@@ -102,7 +104,7 @@ function TriggerDialog({ schedule }: Props) {
         ) : (
           <Headline count="1 run">{`of ${name}, ${busy > 0 && inTurn ? "after those in progress" : "even if it is paused"}. Its ticks stay as they are.`}</Headline>
         )}
-        <Names label="Steps" names={steps.map(({ key, kind }) => key ?? kind ?? "signal")} />
+        <Names label="Steps" names={markDone(names, preview.data.findings)} />
       </>
     ),
     stopped: isStopped(preview.data.findings),

@@ -1,5 +1,5 @@
 import { ChevronLeft, ChevronRight, Workflow } from "lucide";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { edits, type Schema } from "../data/api";
 import { addDays, daysFrom, formatDay, type Row } from "../data/calendar";
 import { periodName } from "../data/periods";
@@ -32,6 +32,10 @@ function clicked(range: Range | undefined, day: string): Range | undefined {
 
 function firstMonday(from: string): string {
   return addDays(from, (8 - new Date(from).getUTCDay()) % 7);
+}
+
+function endOfWeek(day: string): string {
+  return addDays(day, (7 - new Date(day).getUTCDay()) % 7);
 }
 
 interface WeeksProps {
@@ -81,12 +85,27 @@ function Weeks({ calendar, row, range, onClick }: WeeksProps) {
   );
 }
 
+interface Props {
+  name: string;
+  /** The day of its newest period. The calendar opens there if the latest weeks are empty. */
+  newest?: string;
+  isLinked: boolean;
+  hasDependents: boolean;
+}
+
 /** Some weeks of a schedule's periods. The days that are selected there are those of a backfill. */
-export function ScheduleCalendar({ name, isLinked, hasDependents }: { name: string; isLinked: boolean; hasDependents: boolean }) {
+export function ScheduleCalendar({ name, newest, isLinked, hasDependents }: Props) {
   const [lasts, setLasts] = useState<string[]>([]); // of the earlier weeks that the reader has turned to
   const [range, setRange] = useState<Range>();
   useEffect(() => edits.subscribe(() => setRange(undefined)), []); // a selection has served its purpose once an action is confirmed
   const query = useQuery("/calendar", { schedule: name, days, last: lasts.at(-1) }, { every: 3, poll: true });
+  const hasOpened = useRef(false);
+  useEffect(() => {
+    if (!query.data || hasOpened.current) return;
+    hasOpened.current = true;
+    const isEmpty = query.data.schedules[0]?.spans.length === 0;
+    if (isEmpty && newest && newest < query.data.first) setLasts([endOfWeek(newest)]);
+  }, [query.data, newest]);
   const earlier = () => query.data && setLasts([...lasts, addDays(firstMonday(query.data.first), -1)]);
   return (
     <Card
@@ -94,6 +113,7 @@ export function ScheduleCalendar({ name, isLinked, hasDependents }: { name: stri
       title="Periods"
       actions={
         <>
+          {lasts.length > 0 && <span class="muted">{formatDay(lasts.at(-1)!, { month: "long", year: "numeric" })}</span>}
           <Button kind="quiet" icon={ChevronLeft} label="Earlier weeks" onClick={earlier} />
           <Button
             kind="quiet"

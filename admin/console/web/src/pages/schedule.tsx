@@ -182,7 +182,12 @@ export function SchedulePage({ id: name }: { id: string }) {
             {schedule.backfill && <BackfillCard schedule={schedule} backfill={schedule.backfill} />}
             <div class="pictures">
               {(schedule.cron !== manual || periodParam(schedule)) && (
-                <ScheduleCalendar name={name} isLinked={!!(needs ?? needed_by)} hasDependents={!!needed_by} />
+                <ScheduleCalendar
+                  name={name}
+                  newest={schedule.recent?.at(-1)?.period.slice(0, 10)}
+                  isLinked={!!(needs ?? needed_by)}
+                  hasDependents={!!needed_by}
+                />
               )}
               <ResultChart grid={grid.query.data} />
             </div>
