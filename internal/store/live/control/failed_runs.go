@@ -40,8 +40,12 @@ func HasStopped(root string) string {
 // WasResumed returns an expression that is true for a tree in which a dead letter has been retried or otherwise resolved. It uses
 // audit_tree.
 func WasResumed(root string) string {
+	return hasAction(root, `'restore', 'complete', 'dismiss', 'delete'`)
+}
+
+func hasAction(root, actions string) string {
 	return `((SELECT true FROM {s}.audit WHERE root_id = ` + root + `
-		AND action IN ('restore', 'complete', 'dismiss', 'delete') LIMIT 1) IS TRUE)`
+		AND action IN (` + actions + `) LIMIT 1) IS TRUE)`
 }
 
 // RootContinuesOnFailure is true if the root r is a run of a schedule that continues on failure. It uses the primary keys.
@@ -60,12 +64,14 @@ func isFileRun() string {
 
 // outlivesDeadline is true if job r is the root of a failed run that must stay retryable: that of a pipeline file on workers, or of a
 // schedule that continues on failure. A retry lifts the deadline of a dead job. Such a root has only stalled, so its deadline would
-// otherwise cancel it before or during the retry.
+// otherwise cancel it before or during the retry. The run of a file ends when it loses a dead letter that blocks it. So if it has
+// outlived a dismissal or a deletion, as of an optional step, that is no sign of a failure.
 //
 //nolint:gochecknoglobals // SQL that is never changed
 var outlivesDeadline = `CASE WHEN r.parent_id IS NOT NULL OR r.round = 0 THEN false
 	WHEN ` + isFileRun() + ` OR ` + RootContinuesOnFailure() + `
-	THEN ` + WasResumed("r.id") + ` OR ` + HasStopped("r.id") + ` ELSE false END`
+	THEN CASE WHEN ` + isFileRun() + ` THEN ` + hasAction("r.id", `'restore', 'complete'`) + ` ELSE ` + WasResumed("r.id") + ` END
+		OR ` + HasStopped("r.id") + ` ELSE false END`
 
 // liftDeadlinesSQL examines the first $1 entries of jobs_deadline, and locks roots by jobs_pkey with SKIP LOCKED.
 var liftDeadlinesSQL = `WITH failed AS MATERIALIZED (
