@@ -2,12 +2,16 @@ package deadletter
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/coppicehq/coppice/engine/schedule/scheduletype"
 	runparams "github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
@@ -27,15 +31,18 @@ type lateRuns struct {
 }
 
 // addLaterRuns adds a finding for each pipeline file with such runs. A superseded run has other findings.
-func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, roots []int64) error {
-	roots = pgdb.Without(roots, func(root int64) bool { return c.trees[root].Find(endstate.Superseded) != nil })
-	if len(roots) == 0 {
-		return nil
+func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, scheduled, branched []int64) error {
+	isSuperseded := func(root int64) bool { return c.trees[root].Find(endstate.Superseded) != nil }
+	records, err := c.readInsertedRuns(ctx, pgdb.Without(branched, func(root int64) bool { return c.scheduled[root] || isSuperseded(root) }))
+	if scheduled = pgdb.Without(scheduled, isSuperseded); err == nil && len(scheduled) > 0 {
+		var recorded map[tree.ID]period.Run
+		recorded, err = period.OfTrees(ctx, c.db, c.tx, treeIDs(scheduled))
+		maps.Copy(records, recorded)
 	}
-	records, err := period.OfTrees(ctx, c.db, c.tx, treeIDs(roots))
-	if err != nil {
+	if err != nil || len(records) == 0 {
 		return err
 	}
+	roots := pgdb.Bigints(slices.Sorted(maps.Keys(records)))
 	names := pgdb.Column(slices.Collect(maps.Values(records)), func(r period.Run) string { return r.Schedule })
 	completed, inputs, err := readCompletedRuns(ctx, c.db, c.tx, names, roots)
 	if err != nil {
@@ -77,19 +84,45 @@ func (c *stateCheck) addLaterRuns(ctx context.Context, outlook *gate.Outlook, ro
 	return nil
 }
 
-// newerWorkSQL finds later runs for each of the runs $1, whose roots have the kinds $2, that readCompletedRuns does not know. One of the schedule
-// counts if it is under way, because the retry would then follow it, or if it has completed a step that the retry would run. An inserted run
-// has no record, so the newest 10,000 trees of each table are searched for one. It uses period_runs_period, jobs_roots, history_roots and the
-// primary keys, without locks.
-const newerWorkSQL = `WITH inserted AS MATERIALIZED (SELECT id, kind, created_at FROM (
+// insertedRunsSQL finds the runs of pipeline files on workers among the trees $1, with their schedules. It looks nothing up while there is no
+// schedule. It uses history_id and the primary keys, without locks.
+const insertedRunsSQL = `SELECT u.id, s.name, r.created_at, coalesce(s.params::text, '[]') FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT kind, queue, created_at FROM {s}.jobs WHERE id = u.id
+		UNION ALL SELECT kind, queue, created_at FROM {s}.dead_jobs WHERE id = u.id
+		UNION ALL SELECT kind, queue, created_at FROM {s}.history WHERE id = u.id LIMIT 1) r
+	CROSS JOIN LATERAL (SELECT name, params FROM {s}.schedules WHERE starts_with(r.kind, '` + runparams.RootKindPrefix + `')
+		AND name = substr(r.kind, length('` + runparams.RootKindPrefix + `') + 1) AND kind = r.kind OFFSET 0) s
+	WHERE (SELECT true FROM {s}.schedules ORDER BY name DESC LIMIT 1) AND NOT starts_with(r.queue, '` + jobsql.LocalRunPrefix + `')`
+
+// readInsertedRuns makes up the records of those trees that are inserted runs of a file without a date. The insert counts as the tick.
+func (c *stateCheck) readInsertedRuns(ctx context.Context, roots []int64) (map[tree.ID]period.Run, error) {
+	runs := map[tree.ID]period.Run{}
+	if len(roots) == 0 {
+		return runs, nil
+	}
+	var run period.Run
+	var text string
+	err := pgdb.QueryTx(ctx, c.tx, c.db.SQL(insertedRunsSQL), []any{roots}, pgdb.ScanEach([]any{&run.Root, &run.Schedule, &run.Tick, &text}, func() {
+		var declared []scheduletype.Param
+		if json.Unmarshal([]byte(text), &declared) == nil && !slices.ContainsFunc(declared, scheduletype.Param.FromClock) {
+			runs[run.Root] = run
+		}
+	}))
+	return runs, err
+}
+
+// newerWorkSQL finds later runs for each of the runs $1 that readCompletedRuns does not know. $2 to $4 are their kinds, schedules and ticks. One
+// of the schedule counts if it is under way, because the retry would then follow it, or if it has completed a step that the retry would run.
+// An inserted run has no record, so the newest 10,000 trees of each table are searched for the last 100. It uses period_runs_period, jobs_roots,
+// history_roots and the primary keys, without locks.
+const newerWorkSQL = `WITH inserted AS MATERIALIZED (SELECT id, kind, created_at, row_number() OVER (PARTITION BY kind ORDER BY id DESC) AS nth FROM (
 		(SELECT id, kind, created_at, stalled_at IS NULL AND closing IS NULL AS counts FROM {s}.jobs
 			WHERE parent_id IS NULL AND round > 0 AND id > (SELECT min(id) FROM unnest($1::bigint[]) AS u(id)) ORDER BY id DESC LIMIT 10000)
 		UNION ALL (SELECT id, kind, created_at, state = 'completed' FROM {s}.history
 			WHERE parent_id IS NULL AND round > 0 AND id > (SELECT min(id) FROM unnest($1::bigint[]) AS u(id)) ORDER BY id DESC LIMIT 10000)) t
 	WHERE counts AND kind = ANY ($2::text[]) AND (SELECT true FROM {s}.period_runs WHERE root_id = t.id) IS NULL
 ), own AS MATERIALIZED (
-	SELECT r.root_id, r.schedule, r.tick, u.kind FROM unnest($1::bigint[], $2::text[]) AS u(id, kind)
-	CROSS JOIN LATERAL (SELECT root_id, schedule, tick FROM {s}.period_runs WHERE root_id = u.id OFFSET 0) r
+	SELECT * FROM unnest($1::bigint[], $2::text[], $3::text[], $4::timestamptz[]) AS u(root_id, kind, schedule, tick)
 ), unfinished AS MATERIALIZED (
 	SELECT r.* FROM (SELECT DISTINCT schedule FROM own) s CROSS JOIN LATERAL (SELECT root_id, schedule, tick, state FROM {s}.period_runs
 		WHERE schedule = s.schedule AND state NOT IN ('completed', 'ended') AND NOT undone ORDER BY tick DESC LIMIT 100) r)
@@ -97,15 +130,17 @@ SELECT own.root_id, r.root_id, r.tick FROM own JOIN unfinished r ON r.schedule =
 WHERE r.state = 'running' OR EXISTS (SELECT FROM {s}.period_steps done WHERE done.root_id = r.root_id AND done.state = 'completed'
 	AND (SELECT bool_or(state NOT IN ('completed', 'skipped')) FROM {s}.period_steps WHERE root_id = own.root_id AND name = done.name))
 UNION ALL SELECT own.root_id, i.id, greatest(i.created_at, own.tick + interval '1 microsecond') FROM own
-CROSS JOIN LATERAL (SELECT * FROM inserted WHERE kind = own.kind AND id > own.root_id ORDER BY id DESC LIMIT 100) i`
+JOIN inserted i ON i.kind = own.kind AND i.id > own.root_id AND i.nth <= 100`
 
 // readNewerWork returns such runs for each run of a pipeline file without a date, and adds their inputs.
 func (c *stateCheck) readNewerWork(ctx context.Context, records map[tree.ID]period.Run, inputs map[int64]runInput) (map[int64][]completedRun, error) {
 	var roots, others []int64
-	var kinds []string
-	for root := range records {
+	var kinds, schedules []string
+	var ticks []time.Time
+	for root, run := range records {
 		if own := inputs[int64(root)]; own.record.value == "" && strings.HasPrefix(own.kind, runparams.RootKindPrefix) {
 			roots, kinds = append(roots, int64(root)), append(kinds, own.kind)
+			schedules, ticks = append(schedules, run.Schedule), append(ticks, run.Tick)
 		}
 	}
 	newer := map[int64][]completedRun{}
@@ -114,7 +149,8 @@ func (c *stateCheck) readNewerWork(ctx context.Context, records map[tree.ID]peri
 	}
 	var own int64
 	var later completedRun
-	err := pgdb.QueryTx(ctx, c.tx, c.db.SQL(newerWorkSQL), []any{roots, kinds}, pgdb.ScanEach([]any{&own, &later.root, &later.tick}, func() {
+	args := []any{roots, kinds, schedules, ticks}
+	err := pgdb.QueryTx(ctx, c.tx, c.db.SQL(newerWorkSQL), args, pgdb.ScanEach([]any{&own, &later.root, &later.tick}, func() {
 		newer[own], others = append(newer[own], later), append(others, later.root)
 	}))
 	if err != nil || len(others) == 0 {

@@ -47,7 +47,7 @@ func (c *stateCheck) judge(ctx context.Context, rs *readSet, singles []int64) (g
 	runs := c.scheduledAmong(slices.Concat(rs.chosen, singles))
 	outlook, err := c.assessRuns(ctx, rs, runs, len(singles) > 0)
 	if err == nil {
-		err = c.addLaterRuns(ctx, &outlook, runs)
+		err = c.addLaterRuns(ctx, &outlook, runs, rs.chosen)
 	}
 	if err == nil {
 		err = c.addKeptKeys(ctx, &outlook, rs, singles)
