@@ -21,8 +21,12 @@ func (r *backfillRules) intent(c *BackfillPeriod, turn *gate.Turn) gate.Intent {
 		in.Steps = append(in.Steps, gate.Step{Name: name, Action: gate.Skip})
 	}
 	for _, s := range c.steps {
-		if c.Continues() && slices.Contains([]period.State{period.Completed, period.Skipped, period.Dismissed}, s.State) {
+		switch {
+		case !c.Continues():
+		case slices.Contains([]period.State{period.Completed, period.Skipped, period.Dismissed}, s.State):
 			in.Steps = append(in.Steps, gate.Step{Name: s.Name, Action: gate.Reuse})
+		case s.Children > 0 && !slices.Contains(c.Skip, s.Name):
+			in.Steps = append(in.Steps, gate.Step{Name: s.Name, Action: gate.Run, Resumes: true})
 		}
 	}
 	return in

@@ -95,6 +95,83 @@ func TestALaterRunNeedNotHaveCompletedToStopARetry(t *testing.T) {
 	}
 }
 
+func TestALaterRunStopsTheRetryOfAnInsertedRunWithTheSameParams(t *testing.T) {
+	t.Parallel()
+	for name, startLater := range map[string]func(*pipelineDir){
+		"inserted":  func(d *pipelineDir) { d.insertRun("shop=eu") },
+		"triggered": func(d *pipelineDir) { d.runWords("schedule trigger p").ok() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newServedDir(t, "name: p\nparams: {shop: eu}\nsteps:\n"+loadStep)
+			d.serveFile()
+			d.write("broken", "load")
+			d.insertRun("shop=eu")
+			d.insertRun("shop=us")
+			d.serveFile()
+			same := d.column("SELECT min(id) FROM {s}.dead_jobs")
+			d.runWords("dlq retry --all --yes --dry-run --strict").ok()
+			d.write("broken", "")
+			startLater(d)
+			d.serveFile()
+			d.requireStop("dlq retry --all --yes", tree.FindingLaterRun)
+			assert.Equal(t, same, d.column("SELECT id FROM {s}.dead_jobs"), "the other shop is other work")
+			d.runWords("dlq retry " + same).ok()
+		})
+	}
+}
+
+// newHalfDoneRows returns a report of which one row has completed and one has failed. What they need has run again since.
+func newHalfDoneRows(t *testing.T) linkedPipelines {
+	t.Helper()
+	testspeed.Slow(t)
+	d := newLinkedPipelines(t, loadStep, nil, "2025-01-01")
+	d.write("q.yaml", strings.Replace(yearlyPeriodsHeader, "name: p", "name: q", 1)+`  rows: {needs: ["p:load"], each: [a, b], command: [sh, do, "{}"]}
+  mail: {after: rows, command: [sh, do, mail]}
+`)
+	d.flags = []string{"--config", d.path("q.yaml")}
+	d.serve()
+	d.write("broken", "b")
+	d.do("schedule backfill q --period 2025-01-01 --yes")
+	d.write("broken", "")
+	d.runWords("dlq retry --all --dry-run --strict").ok()
+	d.do("schedule backfill p --period 2025-01-01 --rerun --yes")
+	d.ran("a b load")
+	return d
+}
+
+func TestAStepThatIsHalfDoneOnOldWorkDoesNotGoOn(t *testing.T) {
+	t.Parallel()
+	d := newHalfDoneRows(t)
+	row, run := d.firstDead(), d.column("SELECT root_id FROM {s}.dead_jobs")
+	d.requireStop("dlq retry --all --yes", tree.FindingOutdatedInput)
+	d.requireStop("dlq retry "+row, tree.FindingOutdatedInput)
+	d.requireStop("tree rerun "+run+" --from id:"+row+" --replace --yes", tree.FindingOutdatedInput)
+	assert.NotContains(t, d.runWords("status").ok(), "dlq retry")
+
+	d.runWords("tree cancel " + run + " --yes").ok()
+	d.requireStop("schedule backfill q --period 2025-01-01 --yes", tree.FindingOutdatedInput)
+	d.do("schedule backfill q --period 2025-01-01 --downstream --no-wait --yes")
+	d.do("reaper run")
+	d.ran("a b mail")
+	assert.Empty(t, d.outdatedSteps())
+}
+
+func TestARunKeepsItsDeadlineWhenAnOptionalStepIsDismissed(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "deadline: 1h\n"+yearlyPeriodsHeader+`  rates: {optional: true, command: [sh, do, rates]}
+  approve: {after: rates, wait_for: ok}
+`)
+	d.serveFile()
+	d.write("broken", "rates")
+	d.runAndServe(triggerPayday)
+	run := d.column("SELECT root_id FROM {s}.dead_jobs")
+	d.runWords("dlq dismiss --all --why unwanted --yes").ok()
+	d.exec(`UPDATE {s}.jobs SET deadline_at = now() WHERE parent_id IS NULL`)
+	d.runAndServe("reaper run --drain")
+	assert.Equal(t, "cancelled", d.column("SELECT state FROM {s}.history WHERE id = "+run))
+}
+
 // newOutdatedMails returns two days whose mails have failed, and the first of them.
 func newOutdatedMails(t *testing.T) (feeders, tree.ID) {
 	t.Helper()

@@ -179,7 +179,7 @@ func (c *runCase) completeSteps() {
 			position[s.Name] = len(all)
 			all = append(all, s)
 		case len(s.Inputs) == 0:
-			all[i].Action = s.Action
+			all[i].Action, all[i].Resumes = s.Action, s.Resumes
 		default:
 			all[i] = s
 		}

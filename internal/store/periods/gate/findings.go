@@ -137,17 +137,35 @@ func (c *runCase) outdatedInputs() (found []tree.Finding) {
 			found = append(found, c.findingOfNeeds(usesOutdated, s.Name, needed))
 		}
 	}
-	if steps := c.runningThat(c.goesOnOutdated); len(steps) > 0 {
+	if steps := c.goingOnOutdated(found); len(steps) > 0 {
 		found = append(found, c.finding(tree.FindingOutdatedInput, own, steps, c.outdated[steps[0]],
 			"%s would go on, although it began on work that has changed since", c.name(steps...)))
 	}
 	return pgdb.Column(append(found, c.foreseenInputs()...), func(f tree.Finding) tree.Finding { return c.judge(f, Facts{}) })
 }
 
-// goesOnOutdated reports whether an outdated step keeps what it has done, such as half of its rows. One that had not begun would have
-// been blocked again, and is then not outdated.
-func (c *runCase) goesOnOutdated(step string) bool {
-	return c.Path == unpause && c.isOutdated(step)
+// goingOnOutdated returns the outdated steps that keep what they have done, unless a finding names them already. Suppose that half of the rows
+// had read Monday's orders when the others failed, and that the orders were then loaded again. A retry would add up old and new rows.
+func (c *runCase) goingOnOutdated(found []tree.Finding) (steps []string) {
+	for _, s := range c.running() {
+		isNamed := slices.ContainsFunc(found, func(f tree.Finding) bool { return slices.Contains(f.Steps, c.ownStep(s.Name)) })
+		if c.isOutdated(s.Name) && c.resumes(s) && !isNamed {
+			steps = append(steps, s.Name)
+		}
+	}
+	return steps
+}
+
+// resumes reports whether a step goes on with work that it has begun, instead of starting over.
+func (c *runCase) resumes(s Step) bool {
+	switch was := c.selected().step(s.Name); {
+	case c.Path == unpause: // a step that had not begun would have been blocked again, and is then not outdated
+		return true
+	case c.Path.isInPlace():
+		return was.State == period.Stalled || was.Children > 0
+	default:
+		return s.Resumes
+	}
 }
 
 // foreseenInputs finds the steps that would be outdated once the earlier requests have had their turn. The remedy is to wait for those.

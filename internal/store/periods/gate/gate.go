@@ -63,6 +63,9 @@ type Step struct {
 	Name   string // its key, or else its kind
 	Action Action
 	Inputs []string // the steps in its after and if; if there are none, those in the record or definition count
+
+	// Resumes says that a step which runs does not start over in the new tree, but keeps its rows or children. In place, the record tells.
+	Resumes bool
 }
 
 // Intent is what an action would do to one run.

@@ -299,7 +299,8 @@ func (r *run) intent() gate.Intent {
 		case slices.ContainsFunc(r.byName[s.Name], (*step).Runs): // the gate knows steps by their names
 			continue
 		}
-		intent.Steps = append(intent.Steps, gate.Step{Name: s.Name, Action: action, Inputs: s.After})
+		resumes := slices.ContainsFunc(r.dryRun.Intent.Steps, func(planned gate.Step) bool { return planned.Resumes && planned.Name == s.Name })
+		intent.Steps = append(intent.Steps, gate.Step{Name: s.Name, Action: action, Inputs: s.After, Resumes: resumes})
 	}
 	return intent
 }

@@ -116,7 +116,7 @@ func (d *draft) intent() gate.Intent {
 		switch {
 		case j.parentRound != 0:
 		case j.repeatsWork():
-			intent.Steps = append(intent.Steps, gate.Step{Name: j.stepName(), Action: gate.Run, Inputs: j.after})
+			intent.Steps = append(intent.Steps, gate.Step{Name: j.stepName(), Action: gate.Run, Inputs: j.after, Resumes: j.next.action == resume})
 		case j.isSkippedStep():
 			intent.Steps = append(intent.Steps, gate.Step{Name: j.stepName(), Action: gate.Skip})
 		}
