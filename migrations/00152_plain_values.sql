@@ -1565,6 +1565,44 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}"._note_changed_inputs(changed "${COPPICE_SCHEMA:-coppice}".period_runs, root bigint, previous bigint) RETURNS void
+LANGUAGE plpgsql AS
+-- +goose ENVSUB OFF
+$$ DECLARE
+  run period_runs := changed;
+BEGIN
+  IF run.rerun_of IS NULL AND (SELECT true FROM audit WHERE root_id = run.root_id UNION ALL SELECT true FROM period_runs o
+      WHERE (o.schedule, o.starts_at, o.position) = (run.schedule, run.starts_at, run.position) AND o.root_id <> run.root_id LIMIT 1) IS NULL THEN
+    RETURN; -- it is alone in its period, and was never retried
+  END IF;
+  IF root <> changed.root_id THEN
+    SELECT * INTO run FROM period_runs WHERE root_id = root;
+    PERFORM _keep_lacking_steps(run, changed.root_id); -- an older run goes on beside the current one
+  END IF;
+  IF previous <> root THEN
+    PERFORM _keep_lacking_steps(run, previous);
+    UPDATE period_steps s SET accepted_inputs = o.accepted_inputs, accepted_at = o.accepted_at, accepted_run = o.accepted_run,
+      outdated_by = coalesce(s.outdated_by, o.outdated_by),
+      outdated_at = coalesce(s.outdated_at, o.outdated_at), unrepaired = o.unrepaired AND s.state = 'completed'
+    FROM (SELECT * FROM period_steps WHERE root_id = previous AND (num_nonnulls(accepted_at, outdated_at) > 0 OR unrepaired) IS TRUE OFFSET 0) o
+    WHERE s.root_id = root AND s.name = o.name;
+  END IF;
+  IF previous = changed.root_id AND previous <> root THEN -- the cancelled run may have been a repair; review_unrepaired finds out
+    UPDATE period_steps SET unrepaired = true WHERE root_id = root AND state = 'completed'
+      AND (name IN (SELECT name FROM period_steps WHERE root_id = previous AND state = 'cancelled')) IS TRUE;
+  END IF;
+  WITH found_inputs AS MATERIALIZED (
+    SELECT coalesce(c.job, s.job_id) AS job, c.inputs FROM _changed_inputs(run) c
+    FULL JOIN (SELECT job_id, outdated_by FROM period_steps WHERE root_id = root AND outdated_at IS NOT NULL) s ON s.job_id = c.job
+    WHERE c.inputs IS DISTINCT FROM s.outdated_by
+  ) UPDATE period_steps s SET outdated_by = f.inputs, outdated_at = CASE WHEN f.inputs <@ s.outdated_by THEN s.outdated_at WHEN f.inputs IS NOT NULL THEN now() END
+  FROM found_inputs f WHERE s.root_id = root AND s.job_id = ANY (ARRAY[f.job]);
+  INSERT INTO need_checks (root_id) SELECT root_id FROM period_steps WHERE root_id = root AND unrepaired LIMIT 1;
+END $$;
+-- +goose ENVSUB ON
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE OR REPLACE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_runs() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 -- +goose ENVSUB OFF
