@@ -18,11 +18,6 @@ CREATE INDEX audit_tree ON coppice.audit (root_id, id);
 
 CREATE INDEX audit_at ON coppice.audit (at, id);
 
--- Standalone jobs that are restored together share a row, which lists them in ascending order. This finds the rows that may list an id.
-CREATE INDEX audit_shared_restores ON coppice.audit
-  USING gist (int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]'))
-  WHERE action = 'restore' AND root_id IS NULL;
-
 -- The dedup keys that an audit row of the action drop_keys lists.
 CREATE FUNCTION coppice.dropped_keys(detail json) RETURNS text[]
 LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS
@@ -47,3 +42,8 @@ CREATE INDEX audit_dropped_keys ON coppice.audit
 -- The purges that took children from a tree, however many plain jobs were purged after them.
 CREATE INDEX audit_purged_children ON coppice.audit (at)
   WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;
+
+-- Standalone jobs that are restored together share a row, which lists them in ascending order. This finds the rows that may list an id.
+CREATE INDEX audit_shared_restores ON coppice.audit
+  USING gist (int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]'))
+  WHERE action = 'restore' AND root_id IS NULL;
