@@ -32,6 +32,8 @@ const (
 	crowded    = "crowded"
 )
 
+const notCounted = "&pg_stat_statements.track=none"
+
 // firstID is above any other number in an operation's output, so that the ids can be found there.
 const firstID = 7_000_000_000
 
@@ -81,7 +83,7 @@ func newBench(t *testing.T, unrelated int) *bench {
 		var err error
 		b.server, err = pglocal.Start(t.Context(), options)
 		require.NoError(t, err)
-		b.admin, err = pgxpool.New(t.Context(), b.server.URL()+"&pg_stat_statements.track=none")
+		b.admin, err = pgxpool.New(t.Context(), b.server.URL()+notCounted)
 		require.NoError(t, err)
 	}
 	stop := func() {
@@ -95,16 +97,18 @@ func newBench(t *testing.T, unrelated int) *bench {
 	b.exec(t, `ALTER SYSTEM SET autovacuum = off`)
 	stop()
 	start()
+	b.exec(t, `ALTER SYSTEM SET pg_stat_statements.track_planning = on`)
+	b.exec(t, `SELECT pg_reload_conf()`)
 
 	b.exec(t, `CREATE DATABASE `+unanalyzed)
-	k := b.open(t, unanalyzed)
+	k := b.open(t, unanalyzed, "")
 	runProgram(t, []string{"COPPICE_DATABASE_URL=" + k.DB.URL}, "", b.binary, "migrate", "up")
 	_, err := retention.EnsurePartitions(t.Context(), pgdb.Of(k))
 	require.NoError(t, err)
 	k.Pool().Close()
 
 	b.copy(t, unanalyzed, crowded)
-	k = b.open(t, crowded)
+	k = b.open(t, crowded, "")
 	require.NoError(t, consolebench.Load(t.Context(), k.Pool(), unrelated))
 	k.SeedDue(unrelated, "-1 day")
 	k.Exec(`VACUUM ANALYZE`)
@@ -129,9 +133,9 @@ func (b *bench) copy(t *testing.T, from, to string) {
 	b.exec(t, sql)
 }
 
-func (b *bench) open(t *testing.T, database string) *storetest.Fixture {
+func (b *bench) open(t *testing.T, database, params string) *storetest.Fixture {
 	t.Helper()
-	db := &testdb.DB{URL: b.server.URL() + "&dbname=" + database, Name: database, Schema: testdb.Schema}
+	db := &testdb.DB{URL: b.server.URL() + "&dbname=" + database + params, Name: database, Schema: testdb.Schema}
 	var err error
 	db.Pool, err = pgxpool.New(t.Context(), db.URL)
 	require.NoError(t, err)
@@ -147,12 +151,14 @@ func (b *bench) runCase(t *testing.T, op operation, via way, data string, items 
 	database := "case" + strconv.Itoa(b.copies)
 	b.copy(t, data, database)
 	t.Cleanup(func() { b.exec(t, `DROP DATABASE `+database+` WITH (FORCE)`) })
-	s := newSite(t, b, b.open(t, database))
+	s := newSite(t, b, database)
 	s.Exec(`SELECT setval('coppice.job_ids', $1)`, firstID)
 
+	items /= max(1, op.slower)
+	items = min(items, cmp.Or(via.maxItems, items))
 	var costs []cost
 	for i, n := range []int{2, items / 10, items} {
-		r := &run{site: s, queue: "run" + strconv.Itoa(i), n: max(2, n/max(1, op.slower))}
+		r := &run{site: s, queue: "run" + strconv.Itoa(i), n: max(2, n)}
 		if op.given != nil {
 			op.given(r)
 		}
@@ -172,6 +178,12 @@ func (b *bench) runCase(t *testing.T, op operation, via way, data string, items 
 	return sizes{costs[1], costs[2]}
 }
 
+const statementsSQL = `SELECT sum(calls), sum(pages), string_agg(line, '' ORDER BY place) FILTER (WHERE place <= 6) FROM (
+	SELECT calls, pages, row_number() OVER (ORDER BY total_plan_time + total_exec_time DESC) AS place,
+		format(E'\n%5s calls, %5s ms, %4s plans, %5s ms to plan, %7s pages: %s', calls, round(total_exec_time), plans, round(total_plan_time),
+			pages, left(regexp_replace(query, '\s+', ' ', 'g'), 160)) AS line
+	FROM pg_stat_statements, LATERAL (SELECT shared_blks_hit + shared_blks_read AS pages) p) s`
+
 func (b *bench) measure(t *testing.T, items int, work func()) cost {
 	t.Helper()
 	b.exec(t, `SELECT pg_stat_statements_reset()`)
@@ -179,10 +191,7 @@ func (b *bench) measure(t *testing.T, items int, work func()) cost {
 	before := testcpu.Of(server) + clientCPU(t)
 	work()
 	c := cost{items: items, cpu: clientCPU(t) + testcpu.Of(server) - before}
-	require.NoError(t, b.admin.QueryRow(t.Context(), `SELECT sum(calls), sum(pages), string_agg(line, '' ORDER BY place) FILTER (WHERE place <= 3)
-		FROM (SELECT calls, shared_blks_hit + shared_blks_read AS pages, row_number() OVER (ORDER BY total_exec_time DESC) AS place,
-			format(E'\n%5s calls, %5s ms, %7s pages: %s', calls, round(total_exec_time), shared_blks_hit + shared_blks_read,
-				left(regexp_replace(query, '\s+', ' ', 'g'), 200)) AS line FROM pg_stat_statements) s`).Scan(&c.statements, &c.pages, &c.costliest))
+	require.NoError(t, b.admin.QueryRow(t.Context(), statementsSQL).Scan(&c.statements, &c.pages, &c.costliest))
 	return c
 }
 

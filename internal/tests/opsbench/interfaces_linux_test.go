@@ -33,6 +33,7 @@ const token = "the-token-of-the-benchmark-of-operations"
 // site is the database of a case, with everything that can operate on it.
 type site struct {
 	*storetest.Fixture
+	uncounted *storetest.Fixture // its statements are not counted
 	bench     *bench
 	worker    tree.WorkerID
 	client    *engine.Client
@@ -41,8 +42,9 @@ type site struct {
 	api       *httptest.Server
 }
 
-func newSite(t *testing.T, b *bench, k *storetest.Fixture) *site {
+func newSite(t *testing.T, b *bench, database string) *site {
 	t.Helper()
+	k := b.open(t, database, "")
 	quiet := slog.New(slog.DiscardHandler)
 	client, err := engine.NewClient(k.Pool(), engine.ClientConfig{})
 	require.NoError(t, err)
@@ -53,7 +55,7 @@ func newSite(t *testing.T, b *bench, k *storetest.Fixture) *site {
 	require.NoError(t, err)
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	return &site{k, b, k.Worker(), client, dlq.New(k.Store), schedule.ForStore(k.Store, quiet), server}
+	return &site{k, b.open(t, database, notCounted), b, k.Worker(), client, dlq.New(k.Store), schedule.ForStore(k.Store, quiet), server}
 }
 
 // way is an operation through one interface.
@@ -63,12 +65,13 @@ type way struct {
 	prepare func(*run) func()
 	// singlyDivisor reduces the items of an operation that takes a call for each.
 	singlyDivisor int
+	maxItems      int // 0: any number
 }
 
 func (op operation) interfaces() (ways []way) {
 	add := func(exists bool, name string, singlyDivisor int, prepare func(*run) func()) {
 		if exists {
-			ways = append(ways, way{name, prepare, singlyDivisor})
+			ways = append(ways, way{name: name, prepare: prepare, singlyDivisor: singlyDivisor})
 		}
 	}
 	// send expands the template of each call beforehand.
@@ -87,6 +90,9 @@ func (op operation) interfaces() (ways []way) {
 	}
 	add(op.inGo != nil, "go", 20, op.throughGo)
 	add(op.command != "", "command", 200, send(op.command, (*run).runCommand))
+	if strings.Contains(op.command, "--limit {n}") {
+		ways[len(ways)-1].maxItems = pageSize
+	}
 	add(op.api != "", "api", 20, send(op.api, (*run).request))
 	add(op.sql != "", "sql", 20, send(op.sql, func(r *run, sql string) { r.Exec(sql) }))
 	clients := os.Getenv(pythonEnv) != ""
@@ -152,7 +158,7 @@ func (r *run) request(line string) {
 		}
 		_ = json.Unmarshal(text, &answer) // an export is not one document
 		if answer.Bulk.ID != 0 {
-			r.awaitBulk(answer.Bulk.ID)
+			r.awaitBulks()
 		}
 		if post || answer.Next == "" {
 			return
@@ -161,13 +167,13 @@ func (r *run) request(line string) {
 	}
 }
 
-func (r *run) awaitBulk(id dlqtype.BulkID) {
-	for polls := time.Tick(25 * time.Millisecond); ; <-polls {
-		b, err := r.letters.Bulk(r.T.Context(), id)
-		require.NoError(r.T, err)
-		if !b.FinishedAt.IsZero() {
-			return
-		}
+// awaitBulks polls with a cheap statement, because the number of polls depends on the machine's load.
+func (r *run) awaitBulks() {
+	const unfinished = `SELECT count(*) FROM (SELECT finished_at FROM coppice.bulks UNION ALL SELECT finished_at FROM coppice.job_bulks
+		UNION ALL SELECT finished_at FROM coppice.rerun_bulks) b WHERE finished_at IS NULL`
+	polls := time.Tick(25 * time.Millisecond)
+	for r.uncounted.QueryInt(unfinished) > 0 {
+		<-polls
 	}
 }
 

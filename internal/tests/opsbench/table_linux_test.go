@@ -24,10 +24,11 @@ func (c cost) each(total int) float64 { return float64(total) / float64(max(1, c
 
 func (c cost) microseconds() float64 { return c.each(int(c.cpu.Microseconds())) }
 
-// exceeds reports whether an item costs more than in the other run by a factor, in time or in pages. A few milliseconds or pages are noise.
+// exceeds reports whether an item costs more than in the other run by a factor in time, or by three in pages, of which a deeper index
+// alone can need twice as many. A few milliseconds or pages are noise.
 func (c cost) exceeds(other cost, factor float64) bool {
 	slower := c.cpu > 30*time.Millisecond && c.microseconds() > factor*other.microseconds()
-	readsMore := c.pages > 1000 && c.each(c.pages) > factor*other.each(other.pages)
+	readsMore := c.pages > 1000 && c.each(c.pages) > 3*other.each(other.pages)
 	return other.items > 0 && (slower || readsMore)
 }
 
