@@ -1,6 +1,7 @@
 package deadletter_test
 
 import (
+	"context"
 	"encoding/json"
 	"testing"
 	"time"
@@ -50,6 +51,23 @@ func TestDeleteRemovesWholeTree(t *testing.T) {
 	got := k.MustDeleteDead(ids[3], ids[0], ids[1], ids[0], 999_999, ids[2])
 	require.Equal(t, 4, got.Entries)
 	require.Equal(t, []deadletter.Refusal{{ID: 999_999, Because: deadletter.RefusedNotDead}}, got.Refused)
+}
+
+func TestDeleteDoesNotReadTheResultsOfOtherTrees(t *testing.T) {
+	t.Parallel()
+	k := storetest.NewWithoutAutovacuum(t)
+	w := k.Worker()
+	work := func() float64 {
+		ids := k.InsertDead(w, 20)
+		return k.WorkOf(func(ctx context.Context, s *store.Store) error {
+			return storetest.ErrorOf(deadletter.DeleteDead(ctx, pgdb.Of(s), ids, storetest.Actor()))
+		}).Rows
+	}
+	alone := work()
+	k.MustInsert(storetest.ParentOf(500, "parents"))
+	k.CompleteNext(w, tree.DefaultQueue, 500)
+	k.Exec(`ANALYZE coppice.results`)
+	require.Less(t, work(), alone+500)
 }
 
 func TestDeletedParentLeavesOrphans(t *testing.T) {

@@ -44,7 +44,8 @@ var (
 	// remains (@with_parent), it keeps the child key so that a fan-out does not recreate them. It lowers the dead counts of
 	// @parents by @removed_children, and unblocks those with nothing left to wait for. It uses the primary keys and
 	// job_errors_job; all jobs are already locked. A purge notes the queue of a live root (jobs_pkey), because the status
-	// reports that tree even if it leaves no history.
+	// reports that tree even if it leaves no history. The results are not joined with @ids: if most belong to one wide tree, the
+	// planner expects that many for any parent, and compares each of them with each id.
 	removeSQL = sync.OnceValue(func() statement {
 		return named(`WITH deleted AS (
 			DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
@@ -53,7 +54,7 @@ var (
 		), deleted_logs AS (
 			DELETE FROM {s}.job_logs l USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE l.job_id = ANY (ARRAY[u.id])
 		), deleted_results AS (
-			DELETE FROM {s}.results r USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE r.parent_id = u.id
+			DELETE FROM {s}.results WHERE parent_id = ANY (@ids::bigint[])
 		), kept_keys AS (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM deleted WHERE child_key IS NOT NULL

@@ -5,7 +5,7 @@ WITH deleted AS (
 		), deleted_logs AS (
 			DELETE FROM "coppice".job_logs l USING (SELECT unnest($1::bigint[]) AS id) u WHERE l.job_id = ANY (ARRAY[u.id])
 		), deleted_results AS (
-			DELETE FROM "coppice".results r USING (SELECT unnest($1::bigint[]) AS id) u WHERE r.parent_id = u.id
+			DELETE FROM "coppice".results WHERE parent_id = ANY ($1::bigint[])
 		), kept_keys AS (
 			INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM deleted WHERE child_key IS NOT NULL
