@@ -17,6 +17,10 @@ import (
 // cascadeChunk bounds the rows of one transaction of a cascade.
 const cascadeChunk = 2_000
 
+// maxNarrow is the most live children of a finalizer that [CascadeMany] ends. More are worth a cascade of their own, which reads
+// them in pages and starts with the newest.
+const maxNarrow = 100
+
 // A step of a cascade toward the root includes at most minClimb more jobs, plus climbGrowth for each job that the cascade
 // has ended. A deep tree thus takes few transactions, and a cascade that cannot get far locks few rows in vain.
 const (
@@ -43,10 +47,10 @@ func CascadeWaiting(ctx context.Context, db *pgdb.DB, root tree.ID) error {
 	return (&terminator{db: db}).cascade(ctx, root)
 }
 
-// CascadeMany does the part of [Cascade] that can be batched across trees: it ends terminating jobs without live
-// children, from the leaves up. After an outage, a hundred thousand small trees may need nothing more. It returns the
-// trees that still need a Cascade. After an error, the result reports the work done, and the list may also include
-// finished trees.
+// CascadeMany does the part of [Cascade] that can be batched across trees: it goes down narrow branches, and ends terminating
+// jobs without live children, from the leaves up. After an outage or a bulk cancellation, a hundred thousand small trees may need
+// nothing more. It returns the trees that still need a Cascade. After an error, the result reports the work done, and the list may
+// also include finished trees.
 func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (storetype.Swept, []tree.ID, error) {
 	t := newBackgroundTerminator(db)
 	var unfinished []tree.ID
@@ -68,11 +72,18 @@ func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (storetype.S
 	return t.total, unfinished, err
 }
 
-// endInTrees ends terminating jobs from the leaves up, in all the trees at once.
+// endInTrees is cascade for all the trees at once, without the children of wide finalizers.
 func (t *terminator) endInTrees(ctx context.Context, roots []int64) error {
 	for {
 		before := t.ended()
 		if err := failLast(ctx, t.db, failedInTreesSQL, roots); err != nil {
+			return err
+		}
+		below, err := t.list(ctx, narrowBranchesSQL, roots, int32(maxNarrow), int32(cascadeChunk))
+		if err != nil {
+			return err
+		}
+		if _, err := t.terminateAll(ctx, below, nil); err != nil {
 			return err
 		}
 		endable, err := t.list(ctx, endableInTreesSQL, roots, int32(cascadeChunk))
@@ -254,6 +265,16 @@ const (
 		WHERE root_id = $1::bigint AND closing IS NOT NULL AND state <> 'running'
 			AND id < CASE WHEN $2::bigint = 0 THEN 9223372036854775807 ELSE $2::bigint END
 		ORDER BY id DESC LIMIT $3::integer`
+	// narrowBranchesSQL lists what is not yet terminating below the terminating finalizers of the trees $1, level by level. It does not
+	// go below a finalizer with more than $2 live children. It uses jobs_closing and jobs_tree, and takes no locks.
+	narrowBranchesSQL = `WITH RECURSIVE below AS (
+			SELECT j.*, true AS marked FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+				SELECT id, root_id, pending FROM {s}.jobs WHERE root_id = u.root AND closing IS NOT NULL AND state = 'waiting' OFFSET 0) j
+			UNION ALL
+			SELECT c.*, false FROM below b CROSS JOIN LATERAL (
+				SELECT id, root_id, pending FROM {s}.jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id AND c.closing IS NULL OFFSET 0) c
+			WHERE b.pending BETWEEN 1 AND $2::integer
+		) SELECT id FROM below WHERE NOT marked LIMIT $3::integer`
 	// endableInTreesSQL uses jobs_closing, tree by tree.
 	endableInTreesSQL = `
 		SELECT j.id FROM unnest($1::bigint[]) AS u(root)

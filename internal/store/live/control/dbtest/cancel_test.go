@@ -356,11 +356,11 @@ func TestLockedJobsDoNotBlockOtherTerminations(t *testing.T) {
 	k.RequireState(tree.Ready, locked[0], below[1], below[2])
 	got, left, err := control.CascadeMany(ctx, pgdb.Of(k), []tree.ID{dying[0]})
 	require.NoError(t, err)
-	require.Zero(t, got.Cancelled)
+	require.Equal(t, 2, got.Cancelled)
 	require.Equal(t, dying[:1], left)
 	got, err = control.Cascade(ctx, pgdb.Of(k), dying[0])
 	require.NoError(t, err)
-	require.Equal(t, 2, got.Cancelled)
+	require.Zero(t, got.Cancelled)
 	k.RequireState(tree.Ready, dying[2])
 
 	commit()

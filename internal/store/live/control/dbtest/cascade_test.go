@@ -45,6 +45,25 @@ func TestCascadeWorkIsLinearInTreeDepth(t *testing.T) {
 	}
 }
 
+func TestSmallTreesAreCancelledTogether(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	statements := func(trees int) int {
+		var nodes []*tree.Node
+		for range trees {
+			nodes = append(nodes, storetest.Tree(storetest.ParentsOfTwo(2)...))
+		}
+		k.MustInsert(nodes...)
+		roots, err := k.QueryIDs(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE parent_id IS NULL RETURNING id`)
+		require.NoError(t, err)
+		s, r := k.WithRecorder()
+		control.FinishCancellations(t.Context(), pgdb.Of(s), roots)
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
+		return len(r.Sent)
+	}
+	require.Equal(t, statements(2), statements(40))
+}
+
 func TestFailurePropagatesAsIfOneLevelAtATime(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
