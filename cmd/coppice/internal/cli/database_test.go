@@ -36,7 +36,21 @@ func TestUnreachableDatabaseHasItsOwnExitCode(t *testing.T) {
 	}
 }
 
-func TestOnlyDemoAndBenchUsePreparedStatements(t *testing.T) {
+func TestOnlyCommandsThatWorkInBatchesPrepareStatements(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.admin(`CREATE FUNCTION public.note_prepared() RETURNS trigger LANGUAGE plpgsql AS $$
+		BEGIN NEW.reason := EXISTS (SELECT FROM pg_prepared_statements); RETURN NEW; END $$`,
+		`CREATE TRIGGER note_prepared BEFORE INSERT ON coppice.audit FOR EACH ROW EXECUTE FUNCTION public.note_prepared()`)
+	const prepared = `SELECT reason FROM coppice.audit ORDER BY id DESC LIMIT 1`
+	f.run("job", "insert", "--kind", "a").ok()
+	f.run("job", "hold", "--all", "--yes").ok()
+	require.Equal(t, "true", f.text(prepared))
+	f.run("queue", "pause", "default").ok()
+	require.Equal(t, "false", f.text(prepared))
+}
+
+func TestAPoolPreparesStatementsOnlyIfAsked(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	mode := func(url string, prepare bool) pgx.QueryExecMode {

@@ -29,6 +29,7 @@ type App struct {
 	Flags      CommonFlags
 	Invocation Invocation
 	family     string // the first word of the command, such as "dlq"
+	inBatches  bool   // the command can change many jobs, and then repeats its statements
 	settings   packageSettings
 	rawOut     io.Writer    // Out without escaping
 	DB         *Database    // nil until the command connects

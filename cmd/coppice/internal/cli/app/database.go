@@ -158,7 +158,7 @@ func (a *App) Connect(ctx context.Context, runsJobs bool) (*Database, error) {
 		}
 		db.Server, url = server, server.URL()
 	}
-	if db.Pool, err = ConnectPool(ctx, url, runsJobs); err != nil {
+	if db.Pool, err = ConnectPool(ctx, url, runsJobs || a.inBatches); err != nil {
 		return nil, err
 	}
 	if a.Flags.Node != 0 {
@@ -212,7 +212,7 @@ func StartError(err error) error {
 	return &DatabaseError{Err: err}
 }
 
-// ConnectPool uses prepared statements only if prepare is set and the connection is direct: few commands run a statement
+// ConnectPool uses prepared statements only if prepare is set and the connection is direct: most commands run no statement
 // twice, and a PgBouncer in transaction mode may not be able to keep them. A mode that the URL names always applies.
 func ConnectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, error) {
 	config, err := parseURL(url)
@@ -230,21 +230,22 @@ func ConnectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, 
 	if strings.Contains(url, "default_query_exec_mode") {
 		return OpenPool(ctx, config)
 	}
-	unprepared := config.Copy()
-	unprepared.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
-	pool, err := OpenPool(ctx, unprepared)
-	if err != nil || !prepare || !IsDirect(ctx, pool) {
-		return pool, err
+	if prepare {
+		pool, err := OpenPool(ctx, config.Copy())
+		if err != nil || IsDirect(ctx, pool) {
+			return pool, err
+		}
+		pool.Close()
 	}
-	pool.Close()
+	conn.DefaultQueryExecMode = pgx.QueryExecModeExec
 	return OpenPool(ctx, config)
 }
 
 // IsDirect reports whether the pool's connections lead straight to PostgreSQL. A pooler announces a process ID of its
-// own at login, since the client has no single backend.
+// own at login, since the client has no single backend. It prepares no statement.
 func IsDirect(ctx context.Context, pool *pgxpool.Pool) (direct bool) {
 	err := pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
-		return conn.QueryRow(ctx, `SELECT pg_backend_pid() = $1::bigint`, conn.Conn().PgConn().PID()).Scan(&direct)
+		return conn.QueryRow(ctx, `SELECT pg_backend_pid() = $1::bigint`, pgx.QueryExecModeExec, conn.Conn().PgConn().PID()).Scan(&direct)
 	})
 	return err == nil && direct
 }
