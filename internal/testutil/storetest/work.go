@@ -85,3 +85,18 @@ func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) ServerWork {
 	}
 	return take()
 }
+
+// Replanned repeats an operation on one connection, and returns the statements that the server plans again each time. It does so
+// five times for any statement, before it considers keeping a plan.
+func (k *Fixture) Replanned(run ScaleRun) []string {
+	k.T.Helper()
+	const repeats = 8
+	s := k.WithPoolSize(1)
+	for range repeats {
+		require.NoError(k.T, run(k.T.Context(), s))
+	}
+	rows, _ := s.Pool().Query(k.T.Context(), `SELECT statement FROM pg_prepared_statements WHERE custom_plans >= $1`, repeats)
+	statements, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(k.T, err)
+	return statements
+}

@@ -41,7 +41,7 @@ func ReadStandings(ctx context.Context, db *pgdb.DB, ids ...tree.ID) (map[tree.I
 	var id tree.ID
 	var s Standing
 	read := pgdb.ScanEach([]any{&id, &s.Orphan, &s.PurgeAt}, func() { found[id] = s })
-	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{
 		SQL: db.SQL(standingsSQL), Args: []any{pgdb.Bigints(ids)}, Rows: func(rows pgx.Rows) error { return read(rows) },
 	})
 	if err != nil {
