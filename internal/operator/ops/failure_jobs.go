@@ -19,8 +19,12 @@ import (
 // failureJobsFunc names the failure job that an action on a job and its descendants would start.
 type failureJobsFunc func(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error)
 
-func afterCancel(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error) {
-	return onfailure.AfterRemoval(ctx, db, db.Autocommit(), []int64{int64(id)})
+func afterCancel(ctx context.Context, db *pgdb.DB, id tree.ID) (p *tree.FailurePreview, err error) {
+	err = pgdb.Pipeline(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, func(tx pgdb.Tx) (err error) {
+		p, err = onfailure.AfterRemoval(ctx, db, tx, []int64{int64(id)})
+		return err
+	})
+	return p, err
 }
 
 func afterDeath(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -51,7 +52,11 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		}
 	}
 	p := newPlan(s, view.NewJobAction(r.Name, id, r.Scope, reach, s.DryRun), 1)
-	if r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree || r.Bulk == store.BulkMove || r.Bulk == store.BulkRelease {
+	cancelsPart := r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree
+	switch {
+	case cancelsPart && id == reach.RootID: // no finalizer is above it, and planning the search would cost more than the cancellation
+		p.Result.Above.First = []control.FinalizerAbove{}
+	case cancelsPart, r.Bulk == store.BulkMove, r.Bulk == store.BulkRelease:
 		spec := bulk.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}, To: r.To}
 		if err := spec.Check(); err != nil {
 			return nil, invalid(err)

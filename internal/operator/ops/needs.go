@@ -83,8 +83,12 @@ func (s *Session) blockedByDead(ctx context.Context, f deadletter.DeadFilter) (*
 
 // planCancelledNeeds adds to the plan of a cancellation what becomes of the steps that wait for the selected step or run.
 func (s *Session) planCancelledNeeds(ctx context.Context, a *view.JobAction) error {
-	runs, err := records.OfTrees(ctx, s.db(), s.db().Autocommit(), []tree.ID{a.Tree})
-	if len(runs) == 0 {
+	var runs map[tree.ID]records.Run
+	err := pgdb.Pipeline(ctx, s.db(), pgdb.TxOptions{Plan: pgdb.CachedPlan}, func(tx pgdb.Tx) (err error) {
+		runs, err = records.OfTrees(ctx, s.db(), tx, []tree.ID{a.Tree})
+		return err
+	})
+	if err != nil || len(runs) == 0 {
 		return err
 	}
 	isWhole := a.Scope == store.ScopeTree || a.Job == a.Tree

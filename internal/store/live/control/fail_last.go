@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -37,7 +39,7 @@ const (
 
 // failLast starts the termination of the jobs that one of the queries above lists.
 func failLast(ctx context.Context, db *pgdb.DB, query string, arg any) error {
-	ids, err := db.QueryIDs(ctx, query, arg)
+	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowTo[int64], query, arg)
 	if err != nil {
 		return err
 	}

@@ -230,7 +230,8 @@ CROSS JOIN LATERAL (SELECT parent_id, closing FROM {s}.jobs j WHERE j.id = u.id 
 
 // readParents maps each job that has a parent to that parent, and reports whether any of these jobs is failing fast.
 func readParents(ctx context.Context, db *pgdb.DB, ids []int64) (parentOf map[int64]int64, failing bool, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(parentsOfSQL), Args: []any{ids}, Rows: func(rows pgx.Rows) error {
+	o := pgdb.TxOptions{Plan: pgdb.CachedPlan}
+	err = db.Batch(ctx, o, pgdb.Step{SQL: db.SQL(parentsOfSQL), Args: []any{ids}, Rows: func(rows pgx.Rows) error {
 		parentOf, failing = make(map[int64]int64, len(ids)), false
 		var id, parent int64
 		var fails bool
