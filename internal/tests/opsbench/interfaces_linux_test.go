@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,17 +154,18 @@ func (r *run) request(line string) {
 		r.output = append(r.output, string(text))
 
 		var answer struct {
-			Next string
+			Next json.RawMessage // a string or a number
 			Bulk struct{ ID dlqtype.BulkID }
 		}
 		_ = json.Unmarshal(text, &answer) // an export is not one document
 		if answer.Bulk.ID != 0 {
 			r.awaitBulks()
 		}
-		if post || answer.Next == "" {
+		next := strings.Trim(string(answer.Next), `"`)
+		if post || slices.Contains([]string{"", "0", "null"}, next) {
 			return
 		}
-		cursor = "&cursor=" + url.QueryEscape(answer.Next)
+		cursor = "&cursor=" + url.QueryEscape(next)
 	}
 }
 
