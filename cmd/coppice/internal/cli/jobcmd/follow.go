@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
@@ -101,7 +102,11 @@ func (f *follower) poll(ctx context.Context, timeout time.Duration) (none view.J
 	} else if err != nil {
 		return none, err
 	}
-	status := summarizeTree(&view.TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More})
+	morePages, err := jobsql.ReadMorePages(ctx, pgdb.Of(f.store), job.RootID)
+	if err != nil {
+		return none, err
+	}
+	status := summarizeTree(&view.TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More, MorePages: morePages})
 	if job.State != tree.Waiting && sum(counts.States) == 1 {
 		status = fmt.Sprintf("job %d: %s", f.id, job.State) + app.TextIf(job.Held, ", held") +
 			app.TextIf(job.Attempt > 0, fmt.Sprintf(", attempt %d of %d", job.Attempt, job.MaxAttempts))
