@@ -39,6 +39,8 @@ const (
 	Last = "coppice.last"
 	// OnceRows marks a step of a pipeline file whose rows have once-only steps. It is "true", or OnceRowsRead.
 	OnceRows = "coppice.once_rows"
+	// InnerAfter has, in a step of a pipeline file, the dependencies of its inner steps, as a JSON object of lists.
+	InnerAfter = "coppice.inner_after"
 
 	// Signal is the name of the signal that a step waits for.
 	Signal = "coppice.signal"

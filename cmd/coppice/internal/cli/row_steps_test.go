@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/coppicehq/coppice/tree"
 )
 
 const courseSteps = `  list: {script: cat courses}
@@ -287,6 +289,39 @@ func TestInnerStepThatBecomesOnceOnlyProtectsOldRuns(t *testing.T) {
 	d.ran("export-a export-b")
 	assert.Len(t, d.undecided(), 2)
 	assert.Contains(t, d.column("SELECT error FROM {s}.dead_jobs"), "before the step was once-only")
+}
+
+func TestRowsThatLackANewConditionAreStopped(t *testing.T) {
+	t.Parallel()
+	d := newCourses(t)
+	d.write("broken", "export-b")
+	d.runAndServe(triggerPayday)
+	d.ran("export-a export-b notify-a")
+	d.write("broken", "")
+	d.edit("      notify: {", "      wanted: {script: 'test $1 = b && echo no || echo yes'}\n      notify: {if: wanted, ")
+	d.serveFile()
+
+	rerun := "tree rerun --yes --replace " + d.currentRun() + " --from "
+	d.requireStop("dlq retry --yes "+d.firstDead(), tree.FindingChangedDefinition)
+	d.requireStop("dlq retry --yes --all", tree.FindingChangedDefinition)
+	d.requireStop(rerun+"id:"+d.rowJob("a", "p:courses"), tree.FindingChangedDefinition)
+	d.runAndServe(rerun + "courses") // which lists new rows
+	d.ran("export-a export-b notify-a sum")
+	d.runAndServe("tree rerun --yes " + d.currentRun() + " --from id:" + d.rowJob("a", "p:courses"))
+	d.ran("export-a notify-a sum")
+}
+
+func TestRowsAreRetriedIfOnlyCompletedStepsHaveANewDependency(t *testing.T) {
+	t.Parallel()
+	d := newCourses(t)
+	d.write("broken", "notify-b")
+	d.runAndServe(triggerPayday)
+	d.ran("export-a export-b notify-a notify-b")
+	d.write("broken", "")
+	d.edit("      export: {", "      prepare: {script: 'true'}\n      export: {after: prepare, ")
+	d.serveFile()
+	d.runAndServe("dlq retry --yes --all")
+	d.ran("notify-b sum")
 }
 
 func TestLocalRunContinuesItsRows(t *testing.T) {

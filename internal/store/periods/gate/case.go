@@ -58,6 +58,7 @@ type schedule struct {
 
 	onceRows   map[string]string   // by step, its reserved.OnceRows
 	conditions map[string][]string // by step, those that it names in "if"
+	inner      []innerStep
 
 	kind   string // of its root
 	params []scheduletype.Param

@@ -45,7 +45,7 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	if err := r.readOnce(ctx); err != nil {
 		return nil, err
 	}
-	for _, read := range []func(context.Context) error{r.readWithoutResult, r.readExpiredNeeds, r.readGainedNeeds} {
+	for _, read := range []func(context.Context) error{r.readWithoutResult, r.readExpiredNeeds, r.readGainedNeeds, r.readInnerInputs} {
 		if err := read(ctx); err != nil {
 			return nil, err
 		}
@@ -134,6 +134,7 @@ func (s schedule) withDefinition(document string) schedule {
 			s.conditions[spec.ChildKey] = conditions
 			s.optional[spec.ChildKey] = spec.Meta[reserved.Optional] != ""
 			s.onceRows[spec.ChildKey] = spec.Meta[reserved.OnceRows]
+			s.inner = append(s.inner, innerStepsOf(spec)...)
 			s.signals[spec.ChildKey] = spec.Kind == tree.SignalKind
 			s.once[spec.ChildKey] = s.once[spec.ChildKey] || (spec.Once && spec.ChildKey != "")
 		}

@@ -368,7 +368,12 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	}
 	note("it lacks ", added)
 	note("it still has ", removed)
-	note("it has other dependencies for ", rewired)
+	inner := c.innerLackingInputs()
+	innerNames := pgdb.Column(inner, innerStep.String)
+	note("it has other dependencies for ", slices.Concat(rewired, innerNames))
+	rewired = c.runningThat(func(step string) bool {
+		return slices.Contains(rewired, step) || slices.ContainsFunc(inner, func(s innerStep) bool { return s.outer == step })
+	})
 	if len(changes) == 0 {
 		return nil
 	}
@@ -381,6 +386,7 @@ func (c *runCase) changedDefinition() []tree.Finding {
 	lacking := c.runningThat(func(step string) bool {
 		return slices.Contains(c.gainedNeeds, step) || c.lacksInput(step, old, defined)
 	})
+	lacking = append(lacking, innerNames...)
 	if len(lacking) > 0 {
 		f.Text += "; so " + list(lacking) + " would run without an approval or an input that is now required"
 		i := slices.IndexFunc(added, func(step string) bool { return allBefore(lacking[0], defined)[step] })

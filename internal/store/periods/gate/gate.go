@@ -93,6 +93,8 @@ type Intent struct {
 	Repeat []string
 	// Repeats reports whether a job of Tree runs again. It is optional, for a path that can repeat one row of a step without the others.
 	Repeats func(job tree.ID) bool
+	// InnerInputs has, by kind, the dependencies of the inner steps that run in rows which Tree has already. For a retry, the gate reads them.
+	InnerInputs map[string][]string
 }
 
 // Turn says that a backfill or a bulk rerun has reached a period, perhaps days after it was planned. Requests that have come since do not

@@ -284,6 +284,7 @@ func (r *run) intent() gate.Intent {
 	intent.Replaces = r.replacesTree()
 	intent.Repeat = r.repeat
 	intent.Repeats = r.dryRun.Intent.Repeats
+	intent.InnerInputs = r.dryRun.Intent.InnerInputs
 	for _, s := range r.steps {
 		action := gate.Reuse
 		switch {

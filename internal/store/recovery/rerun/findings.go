@@ -104,6 +104,7 @@ func (d *draft) intent() gate.Intent {
 		}
 	}
 	intent := gate.Intent{Path: gate.Rerun, Asked: d.asked, Tree: d.jobs[0].ID, Replaces: d.Replace, Repeats: func(id tree.ID) bool { return !left[id] }}
+	intent.InnerInputs = d.innerInputs()
 	intent.Repeat = slices.Clone(d.Repeat)
 	for _, j := range those(d.jobs, d.isToRepeat) { // the gate knows only steps, and only by their names
 		for j.parent != nil && j.parent.parent != nil {
@@ -122,4 +123,16 @@ func (d *draft) intent() gate.Intent {
 		}
 	}
 	return intent
+}
+
+// innerInputs returns [gate.Intent.InnerInputs]. A step that starts over lists new rows, so the jobs below it do not run.
+func (d *draft) innerInputs() map[string][]string {
+	const innerDepth = 3 // below a step and a row
+	inputs := map[string][]string{}
+	for _, j := range d.jobs {
+		if j.depth == innerDepth && j.runs() && j.skippedWith == nil {
+			inputs[j.Kind] = j.after
+		}
+	}
+	return inputs
 }

@@ -117,6 +117,7 @@ func (r *Repair) copyOld(ctx context.Context, d *draft, by storetype.By) error {
 	}
 	intent := r.Intent
 	intent.Repeats = d.out.Intent.Repeats
+	intent.InnerInputs = d.out.Intent.InnerInputs
 	_, err = d.writeInBulk(ctx, intent, r.Turn, by)
 	return err
 }

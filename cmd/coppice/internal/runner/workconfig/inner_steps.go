@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -138,12 +139,27 @@ func (l *pipelineLoader) readInnerSteps(s *Step, outer, steps value, command *co
 	}
 	inner.findSilentConditions()
 	s.prioritize()
+	s.recordInnerAfter()
 	if s.ReadsOnce() {
 		put(&s.Job.Meta, reserved.OnceRows, reserved.OnceRowsRead)
 	} else if s.HasOnce() {
 		put(&s.Job.Meta, reserved.OnceRows, "true")
 	}
 	return nil
+}
+
+// recordInnerAfter puts the dependencies of the inner steps into the definition, so that a plan can tell that older rows lack one.
+func (s *Step) recordInnerAfter() {
+	after := map[string][]string{}
+	for _, inner := range s.Steps {
+		if len(inner.Job.After) > 0 {
+			after[inner.Name] = inner.Job.After
+		}
+	}
+	if len(after) > 0 {
+		text, _ := json.Marshal(after) // strings always encode
+		put(&s.Job.Meta, reserved.InnerAfter, string(text))
+	}
 }
 
 // innerDefaults returns the options that inner steps take from the outer step, and from the defaults of the file.
