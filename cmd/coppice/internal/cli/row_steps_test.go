@@ -254,6 +254,24 @@ func TestOnceOnlyInnerStepIsKnownByItsNameAndRow(t *testing.T) {
 	assert.Len(t, d.undecided(), 2, "it may be the same work under another name")
 }
 
+func TestRepairOfAToleratedRowRunsItsOnceOnlyStep(t *testing.T) {
+	t.Parallel()
+	d := newCourses(t, outerOptions, outerOptions+"    tolerate: 2\n", "notify: {", onceNotify)
+	d.write("courses", "a\nb\nc\n")
+	d.write("broken", "export-b\nnotify-c")
+	d.runAndServe(triggerPayday)
+	d.ran("export-a export-b export-c notify-a notify-c sum")
+
+	d.write("broken", "")
+	d.runAndServe("tree rerun --yes " + d.currentRun() + " --from id:" + d.rowJob("b", "p:courses/export"))
+	d.ran("export-b notify-b sum") // notify-c may have happened
+	assert.JSONEq(t, `{"courses": ["export-a sent", "export-b sent", null]}`, d.read("inputs"))
+
+	d.write("courses", "a\nb\nc\nd\n")
+	d.runAndServe(backfillPayday)
+	d.ran("export-a export-b export-c export-d sum") // and d may be an old row in another form
+}
+
 func TestRenamedOuterStepAsksAboutItsOnceOnlySteps(t *testing.T) {
 	t.Parallel()
 	d := newCourses(t, "notify: {", onceNotify)

@@ -108,6 +108,7 @@ type pastStep struct {
 	hasResult bool
 	hasRows   bool
 	at        time.Time
+	tolerated map[string]bool // see readToleratedRows
 }
 
 // pastStepsSQL reads the step $4 in the runs of the schedule $1 that name the period $2, $3, and in the reruns of the tree $6, apart from
@@ -150,6 +151,9 @@ func readPastSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) er
 			if err := pgdb.QueryTx(ctx, tx, db.SQL(pastStepsSQL), args, pgdb.ScanEach(targets, func() { read[key] = append(read[key], s) })); err != nil {
 				return err
 			}
+			if err := readToleratedRows(ctx, db, tx, read[key]); err != nil {
+				return err
+			}
 		}
 		j.events = append(j.events, j.pastEvents(read[key])...)
 	}
@@ -185,6 +189,8 @@ func (j *job) pastEvents(steps []pastStep) (found []event) {
 				continue
 			}
 		case !j.isStep && j.hasRecord && s.wasOnce: // the record says how this row ended, as when the step has tolerated its failure
+			continue
+		case s.tolerated[j.work.item]:
 			continue
 		case !j.isStep:
 			e.kind = stepCompleted

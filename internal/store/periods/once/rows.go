@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -63,6 +64,33 @@ func readLackingRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) 
 		if e.job != 0 && !j.hasRecord {
 			j.events = append(j.events, e)
 		}
+	}
+	return nil
+}
+
+// toleratedRowsSQL lists the once-only dead letters of the tree $1 that have no open question. It uses dead_jobs_tree, without locks.
+var toleratedRowsSQL = `SELECT kind, args FROM {s}.dead_jobs d
+	WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND once_ms = 0 AND NOT ` + jobsql.HasOnceEffect("d")
+
+// readToleratedRows finds the rows without which steps have completed. Suppose that a row's "export" has failed, so that its "pay" never
+// started, and has no record. The repair of that row should pay without a question, since the completed run had this very job.
+func readToleratedRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, steps []pastStep) error {
+	for i, s := range steps {
+		if s.state != period.Completed || !s.hasRows {
+			continue
+		}
+		items := map[string]bool{}
+		var kind string
+		var args []byte
+		err := pgdb.QueryTx(ctx, tx, db.SQL(toleratedRowsSQL), []any{int64(s.ranIn)}, pgdb.ScanEach([]any{&kind, &args}, func() {
+			if item, readable := itemOf(db, kind, args); readable {
+				items[item] = true
+			}
+		}))
+		if err != nil {
+			return err
+		}
+		steps[i].tolerated = items
 	}
 	return nil
 }
