@@ -93,7 +93,7 @@ func (a *App) ConfigureRoot(root *cobra.Command) {
 		if words := strings.Fields(cmd.CommandPath()); len(words) > 1 {
 			a.family = words[1]
 		}
-		a.inBatches = cmd.Flags().Lookup("yes") != nil && cmp.Or(cmd.Flags().Lookup("all"), cmd.Flags().Lookup("no-wait")) != nil
+		a.inBatches = cmd.Flags().Lookup("yes") != nil && cmp.Or(cmd.Flags().Lookup("where"), cmd.Flags().Lookup("no-wait")) != nil
 		a.loadPackageSettings()
 		a.setInvocation(a.Flags.databaseURL, a.Flags.Schema)
 		return a.checkCommonFlags(cmd)
