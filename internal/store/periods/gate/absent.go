@@ -27,6 +27,13 @@ func (c *runCase) absentInputs() (found []tree.Finding) {
 	report("skipped", Facts{NoResult: true}, func(input string) bool { return c.isSkipped(input) && c.withoutResult[input] })
 	report("expired", Facts{}, c.hasExpired)
 	report("its condition has expired", Facts{}, c.losesCondition)
+	for _, s := range c.Steps { // one that asks runs if an operator says so, and the plan of that retry cannot see what has expired
+		lost := pgdb.Without(s.Inputs, func(input string) bool { return !c.hasExpired(input) })
+		if len(lost) > 0 && c.willAsk(s.Name) {
+			found = append(found, c.judge(c.finding(tree.FindingAbsentInput, own, []string{s.Name}, tree.Remedy{},
+				"%s would wait for your decision without the result of %s (expired)", c.name(s.Name), list(lost)), Facts{}))
+		}
+	}
 	for _, s := range c.running() {
 		// A step further down a branch has the branch's condition, although it does not name it.
 		lost := pgdb.Without(c.schedule.conditions[s.Name], func(name string) bool { return !c.hasExpired(name) })

@@ -64,6 +64,11 @@ func (c *runCase) isStoppedByOnce(step string) bool {
 	return slices.ContainsFunc(c.notRun, func(a onceAnswer) bool { return a.step == step })
 }
 
+// willAsk reports whether that check will make a dead letter of the job.
+func (c *runCase) willAsk(step string) bool {
+	return slices.ContainsFunc(c.notRun, func(a onceAnswer) bool { return a.step == step && a.Verdict == once.Ask })
+}
+
 // Changing returns those of the steps to run in a selected tree whose work will change, with "" for the run as a whole.
 func (a Assessed) Changing(root tree.ID, steps []string) []string {
 	steps = slices.Concat([]string{""}, steps)
