@@ -135,7 +135,18 @@ func operationsOf(rows []store.AuditRow) map[transaction]operation {
 			}
 		}
 	}
+	addSideEffects(found)
 	return found
+}
+
+// addSideEffects gives an operation the rows that coppice wrote in its transactions, such as the hold of a run that must wait for its turn.
+func addSideEffects(found map[transaction]operation) {
+	for tx, op := range maps.Clone(found) {
+		own := transaction{tx.at, "coppice"}
+		if _, isKnown := found[own]; !isKnown {
+			found[own] = op
+		}
+	}
 }
 
 type auditGroup struct {

@@ -73,6 +73,13 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 			},
 			want: []string{"row 5: rerun map[rerun:1]", "bulk 4: bulk_start map[bulk_done:1 bulk_start:1 rerun:2]"},
 		},
+		"an operation has what coppice did in its transactions": {
+			rows: []store.AuditRow{
+				onJob(20, "coppice", "release", ""), onJob(10, "coppice", "hold", ""), onJob(10, "ann", "rerun", `{"from": 1}`),
+				onJob(1, "ann", "bulk_start", `{"bulk": 4, "kind": "rerun", "matched": 1}`),
+			},
+			want: []string{"row 4: release map[release:1]", "bulk 4: bulk_start map[bulk_start:1 hold:1 rerun:1]"},
+		},
 		"a backfill has the reruns of its schedule": {
 			rows: []store.AuditRow{
 				byBackfill(90, "orders"), byBackfill(60, "other"), byBackfill(30, "orders"),
