@@ -56,6 +56,9 @@ $$ BEGIN
   LEFT JOIN elsewhere o ON o.root_id = (u.work).root_id AND o.name = i.name
   CROSS JOIN LATERAL (SELECT CASE WHEN (u.work).root_id = run.root_id THEN i.step ELSE o.step END AS given) g WHERE CASE
     WHEN (i.done).job_id IS NULL OR i.changed_in IS NULL THEN false
+    WHEN i.name = (u.step).name AND NOT (u.step).by_operator AND EXISTS (SELECT FROM steps c -- no acceptance covers a later false condition
+      WHERE c.name = ANY ((u.step).conditions) AND c.standing = 'completed' AND c.changed_at > (u.step).accepted_at
+        AND c.changed_in IS DISTINCT FROM (u.step).accepted_run) THEN true
     WHEN i.name = ANY ((u.step).accepted_inputs) AND (i.changed_at <= (u.step).accepted_at OR i.changed_in = (u.step).accepted_run) THEN false
     WHEN i.name = (u.step).name AND i.standing = 'completed' THEN true
     WHEN i.standing = 'undone' THEN (i.step).state <> 'skipped' AND NOT run.undone
