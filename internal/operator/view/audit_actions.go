@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // AuditAction is the rows of the audit log that one action has written, such as the thousands of a bulk retry.
@@ -110,6 +111,7 @@ func operationsOf(rows []store.AuditRow) map[transaction]operation {
 	}
 	found := map[transaction]operation{}
 	open := map[intent]*progress{}
+	copies := map[tree.ID]bool{} // the new tree of a rerun has a row for each tree that it takes steps from
 	for _, r := range slices.Backward(rows) {
 		var d auditDetail
 		_ = json.Unmarshal(r.Detail, &d) // many rows have no detail
@@ -131,7 +133,10 @@ func operationsOf(rows []store.AuditRow) map[transaction]operation {
 		default:
 			if p := open[intent{r.Actor, r.Reason, r.Action}]; d.Bulk == 0 && p != nil && p.left > 0 {
 				found[tx] = p.operation
-				p.left -= d.size()
+				if r.Action != "rerun" || !copies[r.RootID] {
+					p.left -= d.size()
+				}
+				copies[r.RootID] = d.To == nil && r.Action == "rerun"
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAuditRowsAreGroupedByAction(t *testing.T) {
@@ -16,6 +17,11 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 	// onJob returns a row that was written some seconds into the day.
 	onJob := func(second int64, actor, action, detail string) store.AuditRow {
 		return store.AuditRow{At: time.Unix(second, 0), Actor: actor, Action: action, RootID: 1, Detail: []byte(detail)}
+	}
+	rerunAs := func(second int64, root tree.ID, detail string) store.AuditRow {
+		row := onJob(second, "ann", "rerun", detail)
+		row.RootID = root
+		return row
 	}
 	onQueue := func(second int64) store.AuditRow {
 		return store.AuditRow{At: time.Unix(second, 0), Actor: "ann", Action: "pause"}
@@ -72,6 +78,13 @@ func TestAuditRowsAreGroupedByAction(t *testing.T) {
 				onJob(10, "ann", "rerun", `{"from": 1}`), onJob(1, "ann", "bulk_start", `{"bulk": 4, "kind": "rerun", "matched": 3}`),
 			},
 			want: []string{"row 5: rerun map[rerun:1]", "bulk 4: bulk_start map[bulk_done:1 bulk_start:1 rerun:2]"},
+		},
+		"a rerun that takes steps from two trees counts once": {
+			rows: []store.AuditRow{
+				rerunAs(30, 9, `{"from": 4}`), rerunAs(20, 8, `{"from": 3}`), rerunAs(10, 7, `{"from": 2}`), rerunAs(10, 7, `{"from": 1}`),
+				onJob(1, "ann", "bulk_start", `{"bulk": 4, "kind": "rerun", "matched": 2}`),
+			},
+			want: []string{"row 5: rerun map[rerun:1]", "bulk 4: bulk_start map[bulk_start:1 rerun:3]"},
 		},
 		"an operation has what coppice did in its transactions": {
 			rows: []store.AuditRow{
