@@ -44,24 +44,29 @@ const locatedOutcome = `($5::boolean[])[` + batchIndex + `] AS keep, 'completed'
 			pg_client_encoding()), '')::json END AS new_result,
 		NULL::text AS note`
 
-// completeLocatedSQL is completeByIDSQL for jobs that are found by location.
+// completeLocatedSQL is completeByIDSQL for completions that are found by location.
 //
-// Handing some seventy columns from the DELETE to the INSERT takes a fifth of the statement's time. So for standalone jobs, the history
-// is copied from the deleted rows themselves, which the statement's snapshot still sees. That is safe only here: a DELETE that waits
-// for a row may delete a newer version of it. Jobs in trees keep the wide form, since they would parse their results twice.
+// Handing some seventy columns from the DELETE to the INSERT takes a fifth of the statement's time. So the history is copied from the
+// deleted rows themselves, which the statement's snapshot still sees. That is safe only here: a DELETE that waits for a row may delete a
+// newer version of it. Jobs in trees pay for a join, because their parents need the results too, which would otherwise be parsed twice.
 var completeLocatedSQL = sync.OnceValue(func() completeVariants {
-	variants := newCompleteVariants(`removed AS (`+deleteLocatedSQL+`
-	RETURNING `+locatedOutcome+`, `+removedColumns+`
-)`, unparkSQL, workerVersion)
-	standalone := func(columns string) string {
+	const (
+		keys       = `, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue`
+		links      = `, j.parent_id, j.round, j.child_key, j.parent_round, j.kind, ` + locatedOutcome
+		standalone = `(SELECT j.*, ` + locatedOutcome + `
+		FROM {s}.jobs j WHERE j.ctid = ANY (ARRAY(SELECT place FROM removed))) ended`
+		inTrees = `(SELECT j.*, r.keep, r.final_state, r.new_result, r.note FROM removed r JOIN {s}.jobs j ON j.ctid = r.place) ended`
+	)
+	with := func(columns, ended string) string {
 		return `WITH removed AS (` + deleteLocatedSQL + `
 	RETURNING j.ctid AS place, j.id, j.claim_seq, j.awaited` + columns + `
-), ` + historySQL(`(SELECT j.*, `+locatedOutcome+`
-		FROM {s}.jobs j WHERE j.ctid = ANY (ARRAY(SELECT place FROM removed))) ended`, workerVersion)
+), ` + historySQL(ended, workerVersion)
 	}
-	variants.standalone = standalone(``) + selectSettled
-	variants.keyed = standalone(`, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue`) + `, ` + unparkSQL + selectSettled
-	return variants
+	return completeVariants{
+		standalone: with(``, standalone) + selectSettled,
+		keyed:      with(keys, standalone) + `, ` + unparkSQL + selectSettled,
+		trees:      with(links+keys, inTrees) + `, ` + resultsSQL + `, ` + unparkSQL + `, ` + countCompletedSQL + selectSettledAndParents,
+	}
 })
 
 // locatedCompletions returns the outcomes that completeLocatedSQL can write, or nil if they are too few to be worth it.
@@ -104,8 +109,9 @@ func locatedArgs(worker tree.WorkerID, outcomes []*Outcome) []any {
 	ids, seqs := fenceArgs(outcomes)
 	return []any{
 		ids, seqs, int64(worker),
-		pgdb.Column(outcomes, func(o *Outcome) pgtype.TID { return jobsql.TID(o.Location) }),
-		pgdb.Column(outcomes, func(o *Outcome) bool { return o.Keep }),
+		// pgx encodes plain slices of these types by reflection.
+		pgtype.FlatArray[pgtype.TID](pgdb.Column(outcomes, func(o *Outcome) pgtype.TID { return jobsql.TID(o.Location) })),
+		pgtype.FlatArray[bool](pgdb.Column(outcomes, func(o *Outcome) bool { return o.Keep })),
 		results, starts, sizes,
 	}
 }

@@ -75,7 +75,7 @@ func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
 	err = restoreSinglesSQL().query(ctx, r.db, r.tx, read, r.requestParams(), params{
 		"ids":            ids,
 		"versions":       pgdb.Column(infos, func(at entryInfo) int64 { return at.seq }),
-		"ctids":          pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }),
+		"ctids":          pgtype.FlatArray[pgtype.TID](pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) })),
 		"rest_of_detail": strings.TrimPrefix(string(detail), `{"jobs":0`), // the statement supplies the counts
 	})
 	if err != nil || out.Jobs != len(ids) {
