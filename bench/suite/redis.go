@@ -82,7 +82,7 @@ func stopStaleRedis(ctx context.Context, folder string) error {
 
 // stop ends the server and deletes its data.
 func (r *redis) stop() error {
-	_ = r.cmd.Process.Kill() // its data is deleted anyway
+	_ = syscall.Kill(-r.cmd.Process.Pid, syscall.SIGKILL) // with any child that is rewriting its log; its data is deleted anyway
 	_ = r.cmd.Wait()
 	return os.RemoveAll(r.folder)
 }
