@@ -8,7 +8,8 @@
 //   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one, and
 //     other_names.go whether the work may be on record under another name.
 //   - decide.go, a pure function, says whether the job runs.
-//   - start.go is the transaction around them. complete.go records what an operator has done by hand.
+//   - start.go is the transaction around them, and lost_results.go keeps a skip from losing a result.
+//     complete.go records what an operator has done by hand.
 //   - plans.go gives the same answer to a plan in advance, and records that an operator wants a repeat.
 //
 // The end of a job is recorded by a trigger (migrations/schema/28_once.sql), so that it is part of whichever commit ends the job.

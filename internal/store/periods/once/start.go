@@ -128,6 +128,9 @@ func (s *starter) run(ctx context.Context, worker tree.WorkerID, requests []Requ
 	if err := s.readResults(ctx, others); err != nil {
 		return err
 	}
+	if err := s.askAboutLostResults(ctx, others); err != nil {
+		return err
+	}
 	return s.write(ctx, begin, others, locked)
 }
 
