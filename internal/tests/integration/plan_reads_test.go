@@ -61,7 +61,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 		},
 		{
 			"a job's errors", func() error { _, err := f.Errors(t.Context(), 305, 10); return err },
-			[]string{"job_errors_job", "jobs_pkey", "dead_jobs_pkey", "history_id", "audit_tree"},
+			[]string{"job_errors_job", "jobs_pkey", "dead_jobs_pkey", "history_id", "audit_tree", "audit_shared_restores"},
 		},
 		{"a page of a small tree's children", func() error {
 			_, _, err := f.Children(t.Context(), 300, 300, 310, 10)

@@ -2,6 +2,7 @@ package jobsql
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -24,7 +25,8 @@ const (
 // without age_from, or with a dedup key, which a restore drops. It uses jobs_pkey, dead_jobs_pkey, history_id,
 // job_errors_job, audit_shared_restores and, for the newest 10,000 audit rows of the job's tree, audit_tree. It takes no locks.
 // Unblocking sets age_from too, so that of a dependent counts only with another sign of a restore.
-var restoreEventsSQL = `WITH job AS MATERIALIZED (
+var restoreEventsSQL = sync.OnceValue(func() string {
+	return `WITH job AS MATERIALIZED (
 	SELECT age_from, dedup_key, restores, meta FROM {s}.jobs WHERE id = $1::bigint
 	UNION ALL SELECT age_from, dropped_key, restores, meta FROM {s}.dead_jobs WHERE id = $1::bigint
 	UNION ALL SELECT age_from, dedup_key, restores, meta FROM {s}.history WHERE id = $1::bigint
@@ -44,6 +46,7 @@ WHERE CASE WHEN a.action = 'drop_keys' THEN t.root_id = $1::bigint AND a.detail 
 	ELSE a.action IN ('restore', 'reopen') AND a.job_id = $1::bigint END
 UNION ALL
 SELECT '` + eventAudited + `', at, 0, 0, '' FROM (` + SharedRestoresOf("$1::bigint") + `) a WHERE EXISTS (SELECT FROM failed)`
+})
 
 // restoreEvent is a row of restoreEventsSQL. The last three fields are set for an error.
 type restoreEvent struct {
@@ -90,7 +93,7 @@ func restoreTimes(events []restoreEvent) (times []time.Time) {
 
 // restoreNumbersStep returns a step that sets Restore in the errors of a job, which an earlier step has read.
 func restoreNumbersStep(db *pgdb.DB, id tree.ID, failed *[]storetype.AttemptError) pgdb.Step {
-	return pgdb.Step{SQL: db.SQL(restoreEventsSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) error {
+	return pgdb.Step{SQL: db.SQL(restoreEventsSQL()), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) error {
 		events, err := pgx.CollectRows(rows, pgx.RowToStructByPos[restoreEvent])
 		times := restoreTimes(events)
 		for i := range *failed { // newest first

@@ -9,15 +9,14 @@ package jobsql
 // MaxSharedRestores is how many jobs one such row lists.
 const MaxSharedRestores = "1000"
 
-// SharedRestoresWithin returns the condition that an audit row is shared by jobs whose range of ids overlaps the one from first to last. It uses
+// SharedRestoresOverlap begins the condition that an audit row is shared by jobs whose range of ids overlaps another, which follows. It uses
 // audit_shared_restores.
-func SharedRestoresWithin(first, last string) string {
-	return `action = 'restore' AND root_id IS NULL
-		AND int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]') && int8range(` + first + `, ` + last + `, '[]')`
-}
+const SharedRestoresOverlap = `action = 'restore' AND root_id IS NULL
+		AND int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]') && `
 
-// SharedRestoresOf returns a query of the shared audit rows that list a job. It uses audit_shared_restores.
+// SharedRestoresOf returns a query of the shared audit rows that list a job. It uses audit_shared_restores. A range cannot end at the highest bigint.
 func SharedRestoresOf(id string) string {
-	return `SELECT * FROM (SELECT * FROM {s}.audit WHERE ` + SharedRestoresWithin(id, id) + ` OFFSET 0) near
+	return `SELECT * FROM (SELECT * FROM {s}.audit
+			WHERE ` + SharedRestoresOverlap + `int8range(` + id + `, nullif(` + id + `, 9223372036854775807), '[]') OFFSET 0) near
 		WHERE (detail -> 'ids')::jsonb @> to_jsonb(` + id + `)`
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -175,15 +176,17 @@ func readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, links []link, lock b
 }
 
 // restoredSQL also uses audit_tree and audit_shared_restores, without locks.
-var restoredSQL = `SELECT u.original, r.root` + eachRun + `WHERE (SELECT true
+var restoredSQL = sync.OnceValue(func() string {
+	return `SELECT u.original, r.root` + eachRun + `WHERE (SELECT true
 	FROM (SELECT * FROM {s}.audit WHERE root_id = r.root UNION ALL ` + jobsql.SharedRestoresOf("r.root") + `) a
 	WHERE CASE WHEN action = 'restore' THEN detail ->> 'bulk' = $2::bigint::text END LIMIT 1)`
+})
 
 // RestoredBy returns a run that a bulk operation has restored, for each of the originals that has one.
 func RestoredBy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, originals []tree.ID) (map[tree.ID]tree.ID, error) {
 	found := map[tree.ID]tree.ID{}
 	var original, root tree.ID
-	return found, pgdb.QueryTx(ctx, tx, db.SQL(restoredSQL), []any{pgdb.Bigints(originals), bulk},
+	return found, pgdb.QueryTx(ctx, tx, db.SQL(restoredSQL()), []any{pgdb.Bigints(originals), bulk},
 		pgdb.ScanEach([]any{&original, &root}, func() { found[original] = root }))
 }
 

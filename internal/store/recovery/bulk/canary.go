@@ -108,7 +108,7 @@ func countEach(roots []int64) map[int64]int {
 //
 // It uses jobs_bulk, dead_jobs_bulk, jobs_pkey, jobs_tree, dead_jobs_pkey, audit_tree, audit_shared_restores, queues_pkey and bulk_holds_pkey. It reads
 // a tree's history (history_id, history_tree) only if more elements would pass than before.
-var canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
+const canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
 		SELECT root, count(*) AS size FROM unnest($2::bigint[]) AS u(root) GROUP BY root
 	), died_again AS MATERIALIZED (
 		SELECT root_id, count(*) AS jobs FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint GROUP BY root_id
@@ -135,7 +135,7 @@ var canarySQL = `WITH RECURSIVE trees AS MATERIALIZED (
 		GROUP BY root_id
 	), restored_by_others AS MATERIALIZED (
 		SELECT json_array_elements_text(detail -> 'ids')::bigint AS root FROM (SELECT min(root), max(root) FROM trees) t CROSS JOIN LATERAL (
-			SELECT at, detail FROM {s}.audit WHERE ` + jobsql.SharedRestoresWithin("t.min", "t.max") + ` OFFSET 0) a
+			SELECT at, detail FROM {s}.audit WHERE ` + jobsql.SharedRestoresOverlap + `int8range(t.min, t.max, '[]') OFFSET 0) a
 		WHERE CASE WHEN at >= $3::timestamptz THEN (detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text END
 	), judged AS MATERIALIZED (
 		SELECT t.root, t.size, n.live, CASE WHEN t.root IN (SELECT root_id FROM watched WHERE failed UNION ALL TABLE restored_by_others) OR EXISTS (
