@@ -131,6 +131,7 @@ func signOutInAnotherTab(t *testing.T, b *tab) {
 	}
 	evaluate[bool](b, `(fetch = ((real) => (url, ...rest) => url.endsWith("/session") ? real(url, ...rest) : new Promise(() => {}))(fetch), true)`)
 	other.click("Sign out") // the first tab makes no other request from which it could learn of that
+	other.seeExactly("h1", "Sign in")
 	cancel()
 	b.seeExactly("h1", "Sign in")
 	b.load("/")
