@@ -79,8 +79,11 @@ func table(title string, rows []row) string {
 
 func TestGrowthIsMarked(t *testing.T) {
 	t.Parallel()
-	of := func(small, large time.Duration, largePages int) sizes {
-		return sizes{cost{items: 100, cpu: small * time.Millisecond, pages: 500}, cost{items: 1000, cpu: large * time.Millisecond, pages: largePages}}
+	of := func(small, large, largePages int) sizes {
+		return sizes{
+			cost{items: 100, cpu: time.Duration(small) * time.Millisecond, pages: 500},
+			cost{items: 1000, cpu: time.Duration(large) * time.Millisecond, pages: largePages},
+		}
 	}
 	linear := of(10, 100, 5000)
 	for name, c := range map[string]struct {

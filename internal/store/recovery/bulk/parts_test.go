@@ -292,7 +292,7 @@ func TestAFinalizerWaitsForThePartsWhenAnotherHolderLetsGo(t *testing.T) {
 		require.Empty(t, k.MustClaim(k.w, "parents", 1), holder)
 		require.Equal(t, dlq.BulkDone, runToEnd(k.Fixture, id).State)
 		k.FinishAll(k.w, tree.DefaultQueue, "parents")
-		require.Equal(t, 45, k.MustJob(k.root).Counters.Completed, holder)
+		require.Equal(t, 45, k.MustJob(k.root).Completed, holder)
 		k.requireNothingLeft()
 	}
 }
