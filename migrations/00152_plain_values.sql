@@ -170,6 +170,8 @@ DROP TABLE "${COPPICE_SCHEMA:-coppice}".archived_jobs;
 
 -- A worker of an earlier release writes reads_inputs, and its scheduler writes needs_schema, so neither can work from here on.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers DROP reads_inputs, DROP checks_once, ADD file_mistakes text[];
+-- Its reaper may wake in the middle of a pass, after it has checked the version. Its rescue begins by reading lost_jobs.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers RENAME lost_jobs TO running_at_death;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules DROP needs_schema, DROP outdated_program, DROP outdated_at;
 
 -- Release 0.5.0 may have left a step waiting for a period that never existed, because its schedule's expression has changed since.

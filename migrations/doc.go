@@ -67,7 +67,7 @@
 //   - The migration is one transaction. If it fails or is interrupted, the old programs still work, and it can be repeated.
 //
 //   - A worker whose lease has expired may only be frozen. The migration gives its row and its running jobs a new worker ID, so it can
-//     neither renew, claim nor settle when it wakes. A reaper rescues those jobs.
+//     neither renew, claim nor settle when it wakes. A new reaper rescues those jobs; an old one cannot.
 //
 //   - Schedulers and servers hold no lease, so the migration cannot find them. Since version 152 they check the version as they run,
 //     as workers do, and exit.

@@ -30,7 +30,7 @@ CREATE TABLE coppice.workers (
   reserved_id          bigint, -- the latest job that was to run alone on this worker; NULL: there was none
   reserved_seq         bigint, -- jobs.claim_seq of that job, as claimed
   reserved_at          timestamptz, -- since when the worker claims nothing else for its sake; NULL: it claims as usual
-  lost_jobs            integer, -- how many jobs may have been running when it died; set only if its rescue takes several transactions
+  running_at_death     integer, -- how many jobs may have been running when it died; set only if its rescue takes several transactions
   app_version          text, -- the version of the application, not of Coppice; NULL: it gave none
   params               jsonb, -- the names of the params that its pipeline files declare, by pipeline; NULL: none
   -- Only a worker that loads files ("coppice work") has the rest.

@@ -96,8 +96,8 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 // rescued. That is also so if it has no row, since the lease then cannot be renewed. It also returns what earlier
 // transactions of the rescue have counted.
 const lockExpiredSQL = `
-WITH mine AS MATERIALIZED (SELECT lost_jobs FROM {s}.workers WHERE id = $1::bigint AND ` + leaseEndSQL + ` < now() FOR UPDATE SKIP LOCKED)
-SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint), coalesce((SELECT lost_jobs FROM mine), 0)`
+WITH mine AS MATERIALIZED (SELECT running_at_death FROM {s}.workers WHERE id = $1::bigint AND ` + leaseEndSQL + ` < now() FOR UPDATE SKIP LOCKED)
+SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint), coalesce((SELECT running_at_death FROM mine), 0)`
 
 // lostJobsSQL lists $2 jobs of worker $1 above the id $3. It uses jobs_running and takes no locks.
 const lostJobsSQL = `SELECT ` + lostColumns + ` FROM {s}.jobs
@@ -156,7 +156,7 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 		return result, err
 	}
 	if n == b.limit || b.after > 0 || b.locked > 0 {
-		_, err = tx.Exec(ctx, r.db.SQL(`UPDATE {s}.workers SET lost_jobs = $2::integer WHERE id = $1::bigint`), int64(b.worker), int32(l.running))
+		_, err = tx.Exec(ctx, r.db.SQL(`UPDATE {s}.workers SET running_at_death = $2::integer WHERE id = $1::bigint`), int64(b.worker), int32(l.running))
 		return result, err
 	}
 	result.Workers = 1

@@ -271,6 +271,7 @@ func (s stop) wakeFrozenProgram(migrate func(context.Context) error) {
 	_ = p.Wait() // it may report outcomes that it could not write
 	assert.Equal(t, before, rowsOf(t, s.db.Pool, columns, []int64{}))
 	assert.NotContains(t, p.output(), "paid")
+	assert.Regexp(t, `the rest of a pass.*lost_jobs`, p.output())
 
 	svc, err := service.New(service.Config{URL: s.db.URL, Handlers: napHandlers(), Reaper: reaper.Config{Rescue: "@every 1s"}})
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"reflect"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,6 +22,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -108,5 +110,17 @@ func work(ctx context.Context, pool *pgxpool.Pool, lines <-chan struct{}) error 
 	if err != nil {
 		return err
 	}
-	return svc.Run(ctx)
+	err = svc.Run(ctx)
+	logger.Info("the rest of a pass", "error", rescue(context.WithoutCancel(ctx), pool))
+	return err
+}
+
+// rescue does what a reaper has left to do if it was frozen just after its check of the version. Only the release has that method.
+func rescue(ctx context.Context, pool *pgxpool.Pool) any {
+	st, err := store.New(pool, "coppice")
+	if err != nil {
+		return err
+	}
+	const limit = 100
+	return reflect.ValueOf(st).MethodByName("Rescue").Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(limit)})[1].Interface()
 }
