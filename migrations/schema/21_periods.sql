@@ -88,6 +88,7 @@ CREATE TABLE coppice.period_steps (
   accepted_run    bigint, -- The run that was unfinished at that time. What it changes later is accepted too.
   unrepaired      boolean NOT NULL DEFAULT false, -- A repair was to repeat it and did not, so it meets no need.
   once            boolean NOT NULL DEFAULT false, -- It is once-only.
+  lacking         boolean NOT NULL DEFAULT false, -- The run's tree has no such step. The row keeps the work of another run, so that it is still judged.
   CONSTRAINT period_steps_pkey PRIMARY KEY (root_id, job_id)
 );
 

@@ -105,7 +105,8 @@ REVOKE ALL ON FUNCTION coppice._run_that_stands FROM PUBLIC;
 
 -- Gives a period's new current run the completed steps that its tree lacks. The rerun of a tree from before the file gained a step does
 -- not replace that step's work, and may outdate it. Only the current run's steps are judged, so it gets a record like that of a reused
--- copy whose job has expired. A step that the definition no longer has is dropped. The period must be locked. It uses the primary keys.
+-- copy whose job has expired. A step that the definition no longer has is dropped. previous is the current run before, or an older one that
+-- has just completed a step. The period must be locked. It uses the primary keys.
 CREATE FUNCTION coppice._keep_lacking_steps(run coppice.period_runs, previous bigint) RETURNS void
 LANGUAGE plpgsql AS
 $$ DECLARE
@@ -128,7 +129,7 @@ BEGIN
   LOOP
     copy_id := nextval('job_ids');
     INSERT INTO period_steps SELECT * FROM jsonb_populate_record(work, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id, 'reused', true,
-      'outdated_by', NULL, 'outdated_at', NULL));
+      'lacking', true, 'outdated_by', NULL, 'outdated_at', NULL));
     INSERT INTO need_steps SELECT copy.* FROM need_steps s, jsonb_populate_record(s, jsonb_build_object('root_id', run.root_id, 'job_id', copy_id)) copy
     WHERE s.job_id = work.job_id;
     CONTINUE WHEN NOT FOUND;

@@ -95,6 +95,7 @@ BEGIN
   END IF;
   IF root <> changed.root_id THEN
     SELECT * INTO run FROM period_runs WHERE root_id = root;
+    PERFORM _keep_lacking_steps(run, changed.root_id); -- an older run goes on beside the current one
   END IF;
   IF previous <> root THEN
     PERFORM _keep_lacking_steps(run, previous);

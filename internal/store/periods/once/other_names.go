@@ -26,9 +26,10 @@ const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
 		SELECT root_id, value FROM {s}.period_runs WHERE schedule = $2::text AND starts_at = $4::timestamptz
 		UNION SELECT root_id, NULL FROM {s}.period_runs WHERE schedule = $2::text AND starts_at IS NULL AND named_value = $5::text
 	), gone AS (
-		SELECT DISTINCT s.name FROM runs r CROSS JOIN LATERAL (SELECT name FROM {s}.period_steps WHERE root_id = r.root_id AND (once OR children > 0) OFFSET 0) s
-		WHERE r.root_id <> $6::bigint AND NOT EXISTS (SELECT FROM {s}.period_steps WHERE root_id = r.root_id AND name = $1::text)
-			AND s.name NOT IN (SELECT name FROM {s}.period_steps WHERE root_id = $6::bigint
+		SELECT DISTINCT s.name FROM runs r CROSS JOIN LATERAL (SELECT name FROM {s}.period_steps
+			WHERE root_id = r.root_id AND (once OR children > 0) AND NOT lacking OFFSET 0) s
+		WHERE r.root_id <> $6::bigint AND NOT EXISTS (SELECT FROM {s}.period_steps WHERE root_id = r.root_id AND name = $1::text AND NOT lacking)
+			AND s.name NOT IN (SELECT name FROM {s}.period_steps WHERE root_id = $6::bigint AND NOT lacking
 				UNION ALL SELECT coalesce(step ->> 'key', step ->> 'kind') FROM {s}.schedules, json_array_elements(job -> 'children') AS step
 				WHERE $6::bigint = 0 AND name = $2::text)
 	), others (schedule) AS (
