@@ -33,7 +33,7 @@ func (r *runner) keepLateError(a *jobAttempt, late error, did string) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), r.config.Lease)
 	defer cancel()
-	text := fmt.Sprintf("job %d (%s) had %s in its transaction, which stands, when its handler returned: %s", a.claim.ID, a.claim.Kind, did, errorText(late))
+	text := fmt.Sprintf("job %d (%s) had %s in its transaction, which has committed, when its handler returned: %s", a.claim.ID, a.claim.Kind, did, errorText(late))
 	var err error
 	children := childrenIn(late)
 	if len(children) > 0 {

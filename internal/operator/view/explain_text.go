@@ -127,7 +127,7 @@ func describeQueuePosition(before int, share string) string {
 	if before == 0 {
 		return "it is next in " + own + ", waiting for a worker with a free slot"
 	}
-	text := "it is waiting its turn in " + line + ", behind " + human.Plural(before, "job")
+	text := "it is waiting for a free slot in " + line + ", behind " + human.Plural(before, "job")
 	if before >= 1_000 { // the store counts no further
 		text += " or more"
 	}
@@ -231,7 +231,7 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecauseTreeFull:  "the limit of the tree is reached",
 		store.BecauseNoWorker:  "due, and no live worker serves queue " + key,
 		store.BecauseNoHandler: "due, and no live worker has the required handler for " + key,
-		store.BecauseTurn:      "ready, waiting their turn",
+		store.BecauseTurn:      "ready, waiting for a free slot",
 		store.BecauseLost:      "on workers that lost their lease, waiting to be rescued",
 		store.BecauseDead:      "dead letters blocking their parents",
 

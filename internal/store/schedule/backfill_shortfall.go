@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// failure returns a code if leaving the period out fails a backfill, or else "".
+// failure returns a short reason if leaving the period out fails a backfill, or else "".
 //
 // A period that someone has dismissed or given up is no failure, or a nightly "backfill --missing" would fail forever. Nor is a tick from
 // before the schedule's start, in a range that merely reaches too far. But whoever asks for the rerun of one period expects it to run.
@@ -29,8 +29,10 @@ func (c *BackfillPeriod) failure(rerun bool) string {
 		return string(c.stops()[0].Code)
 	case c.verdict == leaveForFinding:
 		return "strict"
-	case c.verdict == leaveWithheld && (mustRun || c.old.halfUndone):
-		return "withheld"
+	case c.verdict == leaveWithheld && c.old.halfUndone:
+		return "incomplete undo"
+	case c.verdict == leaveWithheld && mustRun:
+		return "decided by an operator"
 	case c.verdict == leaveOutOfBounds && (c.Named || c.record.Missing):
 		return "out_of_bounds"
 	case c.verdict == leaveGivenUp && mustRun:

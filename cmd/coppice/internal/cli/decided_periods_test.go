@@ -50,12 +50,13 @@ func TestADismissedPeriodIsGivenUpOrRunsWithoutItsStep(t *testing.T) {
 
 	k.Exec(`DELETE FROM coppice.history`)
 	k.Exec(`DELETE FROM coppice.dismissed_jobs`)
-	const rerun = "backfill p --period 2025-03-01 --rerun --yes"
-	require.Contains(t, f.schedule(rerun+" --skip load").fallsShort(t, "withheld"), "1 withheld")
-	require.NotContains(t, f.schedule(rerun+" --skip mail").ok(), "withheld")
+	const rerun, leftOut = "backfill p --period 2025-03-01 --rerun --yes", "leaving out 1 for an operator's decision"
+	require.Contains(t, f.schedule(rerun+" --skip load").fallsShort(t, "decided by an operator"), leftOut)
+	require.NotContains(t, f.schedule(rerun+" --skip mail").ok(), "leaving out")
 	f.schedule("run --once").ok()
 	require.Equal(t, "load", k.QueryText(`SELECT string_agg(child_key, ',') FROM coppice.jobs`))
-	require.Contains(t, f.schedule(rerun).fallsShort(t, "withheld"), "1 withheld", "the dismissal outlasts the run that skipped the step")
+	require.Contains(t, f.schedule(rerun).fallsShort(t, "decided by an operator"), leftOut,
+		"the dismissal outlasts the run that skipped the step")
 }
 
 func TestDoctorCountsAGroupOfProblemsOnce(t *testing.T) {

@@ -300,7 +300,7 @@ func (h *hazardReport) checkCell(t *testing.T, p hazardPreview, want endstate.Ve
 	if want == endstate.No {
 		assert.Empty(t, response[p.count])
 		shown := h.runWords(command)
-		assert.Regexp(t, `refuse|cannot|left out|leaves|withheld|given up|not started`, shown.out+shown.err)
+		assert.Regexp(t, `refuse|cannot|left out|leaves|leaving out|given up|not started`, shown.out+shown.err)
 		return
 	}
 	assert.ElementsMatch(t, plan.Findings(), findingsIn(t, response), "in the API")

@@ -154,7 +154,7 @@ func TestABackfillRepeatsADayWhosePaymentWasCompletedByHand(t *testing.T) {
 	d.ran("book-8")
 	d.write("p.yaml", strings.Replace(payrollPipeline, "once: true, ", "", 1))
 	d.serveFile()
-	d.runWords(backfillNextDay).fallsShort(t, "withheld") // nothing would keep the payment from running
+	d.runWords(backfillNextDay).fallsShort(t, "decided by an operator") // nothing would keep the payment from running
 	d.write("p.yaml", payrollPipeline)
 	d.serveFile()
 	d.runAndServe(backfillNextDay)

@@ -94,7 +94,7 @@ func TestARerunOfANamedTreeOrPeriodFailsIfItRepeatsNothing(t *testing.T) {
 
 	for _, flags := range []string{"", " --downstream"} {
 		backfill := "schedule backfill p --rerun --yes" + flags + " --period "
-		d.runWords(backfill+"2025-01-01").fallsShort(t, "withheld")
+		d.runWords(backfill+"2025-01-01").fallsShort(t, "decided by an operator")
 		d.runWords(backfill+"2024-06-01..2025-01-01").fallsShort(t, "repeats none")
 		d.runWords(backfill + "2025-01-01 --dry-run").ok()
 		d.do(backfill + "2024-01-01..2025-01-01")
@@ -106,7 +106,7 @@ func TestARerunOfANamedTreeOrPeriodFailsIfItRepeatsNothing(t *testing.T) {
 	d.runWords("tree rerun --downstream --yes "+good).fallsShort(t, "it repeats nothing of tree "+good)
 	plan, err := d.store.PlanDownstream(t.Context(), store.DownstreamSpec{Schedule: "p", Periods: "2025-01-01", Rerun: true})
 	require.NoError(t, err)
-	require.ErrorContains(t, plan.Err(), "withheld")
+	require.ErrorContains(t, plan.Err(), "decided by an operator")
 }
 
 func TestABackfillIsDoneOnlyOnceItsRunsHaveCompleted(t *testing.T) {

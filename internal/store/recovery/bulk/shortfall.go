@@ -132,7 +132,7 @@ func (b *bulkRow) traceVanished(ctx context.Context, db *pgdb.DB, tx pgx.Tx) err
 	if n == 0 {
 		return nil
 	}
-	why := fmt.Sprintf("it did not restore at least %d of its dead letters, which were purged or otherwise handled before their turn", n)
+	why := fmt.Sprintf("it did not restore at least %d of its dead letters, which were purged or otherwise handled before it reached them", n)
 	b.Why = strings.TrimPrefix(b.Why+"; "+why, "; ")
 	if b.Matched > maxTraced {
 		return nil

@@ -28,7 +28,7 @@ type Tally struct {
 // names dead letters expects those to run, so such a retry also fails if it changes nothing.
 func (t Tally) Shortfalls() (reasons []string) {
 	if t.Lost > 0 {
-		reasons = append(reasons, "it did not restore at least "+human.Count(t.Lost)+" of its dead letters, which were purged or deleted before their turn")
+		reasons = append(reasons, "it did not restore at least "+human.Count(t.Lost)+" of its dead letters, which were purged or deleted before it reached them")
 	}
 	if t.Cancelled > 0 && t.Skipped == 0 { // otherwise newer jobs have replaced them
 		reasons = append(reasons, "it cancelled "+human.Plural(t.Cancelled, "job")+" for want of a child or dependency")

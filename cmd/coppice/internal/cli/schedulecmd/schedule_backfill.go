@@ -204,7 +204,7 @@ func describePlan(b view.ScheduleBackfill, withRange bool) string {
 	}
 	return human.Plural(b.Ticks, "tick") + app.TextIf(withRange, describeRange(b, b.Zone)) + describeWork(b, withRange) +
 		app.TextIf(b.AlreadyRun > 0, alreadyRun) +
-		app.TextIf(b.Withheld > 0, ", with "+human.Count(b.Withheld)+" withheld")
+		app.TextIf(b.Withheld > 0, ", leaving out "+human.Count(b.Withheld)+" for an operator's decision or an incomplete undo")
 }
 
 // describeProgress describes the backfill of a schedule.
