@@ -59,7 +59,7 @@ type StatusProblem struct {
 	// Type is no_worker, unhandled_kind, encrypted_condition, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, failed_reload, wrong_file,
 	// different_files, lost_pause, undeclared_pipeline, dropped_ticks, undecided, blocked_steps, unmet_need, outdated_steps, possibly_outdated,
 	// missing_periods, slow_step, purge, purged_children, stalled_key, no_archive, postponed_purge or uneven_settings.
-	// docs/operations/monitoring.md defines them.
+	// docs/reference/status.md defines them.
 	Type           string
 	NeedsAttention bool     // false while it may well pass by itself
 	Text           string   // a description for people
