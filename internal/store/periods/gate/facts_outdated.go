@@ -68,14 +68,20 @@ func (r *reader) readStale(ctx context.Context) (map[tree.ID][]staleStep, error)
 	if r.cases[0].Turn != nil {
 		return byTree, nil
 	}
-	backfills := pgdb.Without(r.cases, func(c *runCase) bool { return c.Path != Backfill }) // a schedule has one backfill
-	foreseen, err := standing.ReadForeseen(ctx, r.db, r.tx, pgdb.SortedUnique(pgdb.Column(backfills, func(c *runCase) string { return c.Schedule })))
+	foreseen, err := standing.ReadForeseen(ctx, r.db, r.tx, r.backfilled())
 	for _, s := range foreseen {
 		if outdated.Find(s.Job) == nil {
 			byTree[s.Tree] = append(byTree[s.Tree], staleStep{Foreseen: s})
 		}
 	}
 	return byTree, err
+}
+
+// backfilled returns the schedules whose backfill the caller is carrying out. A schedule has only one, which is no request to wait for: it has
+// passed the earlier periods, even if its stored plan still has those that this transaction has left out.
+func (r *reader) backfilled() []string {
+	backfills := pgdb.Without(r.cases, func(c *runCase) bool { return c.Path != Backfill })
+	return pgdb.SortedUnique(pgdb.Column(backfills, func(c *runCase) string { return c.Schedule }))
 }
 
 // readOutdated finds the stale steps of each period, and those that its running steps need (rule 2).
@@ -162,11 +168,13 @@ func (r *reader) readOutdatedNeeds(ctx context.Context, byTree map[tree.ID][]sta
 	}
 	unrepaired := pgdb.SetOf(ids)
 	needed := map[place]neededPeriod{}
+	own := pgdb.SetOf(r.backfilled())
 	for i, run := range runs {
-		needed[place{run.Schedule, run.Key}] = neededPeriod{
-			steps:     byTree[run.Root],
-			requested: slices.ContainsFunc(pending[i], func(w standing.PendingWork) bool { return w.Source != standing.PendingRun }),
+		isRequest := func(w standing.PendingWork) bool {
+			isOwn := w.Source == standing.PendingBackfill && own[run.Schedule]
+			return w.Source != standing.PendingRun && !isOwn
 		}
+		needed[place{run.Schedule, run.Key}] = neededPeriod{steps: byTree[run.Root], requested: slices.ContainsFunc(pending[i], isRequest)}
 	}
 	return needs.EachCovered(ctx, r.db, r.tx, declared, func(d needs.Declared, p period.Period) {
 		for _, c := range byPlace.having(d) {
