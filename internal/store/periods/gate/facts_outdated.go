@@ -60,7 +60,8 @@ func (r *reader) readStale(ctx context.Context) (map[tree.ID][]staleStep, error)
 	byTree := map[tree.ID][]staleStep{}
 	for _, s := range outdated.Steps {
 		remedy := s.Repair()
-		if wasOnce[s.Source.Job] { // no repair repeats it
+		isSwitchedOff := s.Source.StaysSkipped() && s.Source.KeepsOldData()
+		if wasOnce[s.Source.Job] || isSwitchedOff { // no repair repeats it
 			remedy = tree.Remedy{Action: tree.RemedyAccept, Jobs: []tree.ID{s.Source.Job}}
 		}
 		byTree[s.Tree] = append(byTree[s.Tree], staleStep{standing.Foreseen{Work: s.Work}, remedy})
