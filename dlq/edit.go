@@ -121,7 +121,7 @@ func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit
 }
 
 // EditMany edits dead letters, reports the differences, and optionally retries them. It first tries the edit on all of
-// them, and writes nothing if it fails for any. It then writes them in transactions of 100. After an error, the result
+// them, and writes nothing if it fails for any. It then writes them in transactions of up to 1,000. After an error, the result
 // reports what was written.
 //
 // A single named dead letter is edited and retried atomically, as by [Letters.EditAndRetry]. Several are all edited

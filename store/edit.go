@@ -42,7 +42,7 @@ var ErrEditRefused = deadletter.ErrEditRefused
 
 // EditJobs changes the args, tags, priority or attempt limit of live jobs that are not running, and records the old and new values in
 // the audit log. The jobs keep their due times, holds, keys, checkpoints and children. It first tries the edit on all of them, and
-// then writes them in transactions of 100. After an error, the result reports what was written.
+// then writes them in transactions of up to 1,000. After an error, the result reports what was written.
 //
 // Errors: [ErrAllJobs], [ErrBadFilter], [ErrEditRefused], [ErrJobRunning], [*NotLiveError], dlq.ErrBadPatch, dlq.ErrEncrypted.
 func (s *Store) EditJobs(ctx context.Context, spec JobEditSpec, by By) (JobsEdited, error) {

@@ -74,7 +74,7 @@ func (r *LiveEdited) add(o LiveEdited) {
 }
 
 // EditLive edits live jobs that are not running. Like [EditMany], it tries the edit on all of them first, and then writes them in
-// transactions of 100. A prefetched job counts as running, because its worker already has the args.
+// transactions of up to 1,000. A prefetched job counts as running, because its worker already has the args.
 //
 // Locks: the jobs, and the steps of those that are runs of a pipeline file, by ascending id.
 func EditLive(ctx context.Context, db *pgdb.DB, spec LiveEditSpec, by storetype.By) (out LiveEdited, err error) {
@@ -103,11 +103,13 @@ type liveEditor struct {
 	LiveEditSpec
 	db *pgdb.DB
 	by storetype.By
+
+	batches editBatches
 }
 
 // pass edits the jobs, or only tries to.
 func (e *liveEditor) pass(ctx context.Context, ids []int64, write bool) (out LiveEdited, _ error) {
-	for chunk := range slices.Chunk(ids, editBatchSize) {
+	for chunk := range slices.Chunk(ids, e.batches.size(write)) {
 		var batch LiveEdited
 		var queues []string
 		err := RetryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
@@ -220,6 +222,7 @@ func (e *liveEditor) appendEdit(edits []jobEdit, job editedJob, out *LiveEdited)
 	if why := edit.liveObstacle(job); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrEditRefused, why)
 	}
+	e.batches.note(job, edit)
 	diff := edit.diff(job)
 	if len(diff.Changes) == 0 {
 		return edits, nil
@@ -228,7 +231,7 @@ func (e *liveEditor) appendEdit(edits []jobEdit, job editedJob, out *LiveEdited)
 	if job.hasDedupKey && edit.changesArgs(job) {
 		out.DedupKeys++
 	}
-	return append(edits, jobEdit{Edit: edit, id: job.id}), nil
+	return append(edits, jobEdit{Edit: edit, id: job.id, locked: &job}), nil
 }
 
 // liveObstacle says why a resolved edit would not have its effect on a live job, or returns "".

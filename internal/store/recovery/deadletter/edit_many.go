@@ -19,10 +19,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-const (
-	editBatchSize = 100 // dead letters per transaction; each may have a megabyte of args
-	maxDiffs      = 100
-)
+const maxDiffs = 100
+
+// editBatches sizes the transactions of an edit. Each job may have a megabyte of args, so the trial takes 100 at a time. It finds the
+// largest, and the writes then take up to 1,000, since the statements of a small batch cost more than its rows.
+type editBatches struct{ largestArgs int }
+
+func (b *editBatches) note(job editedJob, e Edit) {
+	b.largestArgs = max(b.largestArgs, len(job.args), len(e.Args))
+}
+
+func (b *editBatches) size(write bool) int {
+	const least, most, bytes = 100, 1_000, 16 << 20
+	if !write {
+		return least
+	}
+	return min(max(bytes/max(b.largestArgs, 1), least), most)
+}
 
 // ErrTooManyToRetry is returned for an edit with a retry whose filter matches more than [MaxRestoreEntries].
 var ErrTooManyToRetry = fmt.Errorf("coppice: at most %d dead letters can be edited and retried at once; edit them, then retry them",
@@ -77,8 +90,8 @@ type Edited struct {
 }
 
 // EditMany edits dead letters, and optionally restores them. It first tries the edit on all of them without writing, so
-// one that does not fit any of them changes nothing. It then writes them in transactions of 100, applying patches to
-// the args as they are under the lock. After an error, the result reports what was written.
+// one that does not fit any of them changes nothing. It then writes them in transactions of up to 1,000, applying
+// patches to the args as they are under the lock. After an error, the result reports what was written.
 //
 // A single named dead letter is edited and restored atomically, as by [EditAndRestore]. Several are all edited before
 // the first is restored, since they may share a tree, and stay edited if their restore is refused.
@@ -144,7 +157,8 @@ type editor struct {
 	db *pgdb.DB
 	by storetype.By
 
-	moving map[string][]int64 // the dead letters whose moves were tried, by their new queue
+	batches editBatches
+	moving  map[string][]int64 // the dead letters whose moves were tried, by their new queue
 }
 
 // pass edits the whole selection, or only tries to. If a retry follows, it returns the dead letters.
@@ -160,7 +174,7 @@ func (e *editor) pass(ctx context.Context, write bool) (out *Edited, selected []
 		if e.Retry != nil && out.Matched+len(ids) > MaxRestoreEntries {
 			return out, nil, ErrTooManyToRetry
 		}
-		for chunk := range slices.Chunk(pgdb.Bigints(ids), editBatchSize) {
+		for chunk := range slices.Chunk(pgdb.Bigints(ids), e.batches.size(write)) {
 			var batch *Edited
 			var found []int64
 			err := RetryInTx(ctx, e.db, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgdb.Tx, _ int) (err error) {
@@ -212,14 +226,19 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		if err != nil {
 			return nil, nil, editError(deadTable, id, err)
 		}
+		e.batches.note(job, edit)
 		diff := edit.diff(job)
 		if found = append(found, id); len(diff.Changes) > 0 {
 			out.Changed, out.Diffs = out.Changed+1, append(out.Diffs, diff)
 		}
 		if write && (named || len(diff.Changes) > 0) {
 			out.Written++
-			if edit.Move = (storetype.MoveTarget{}); !edit.Empty() {
-				edits = append(edits, jobEdit{Edit: edit, id: id})
+			locked := &job
+			if edit.Move != (storetype.MoveTarget{}) { // it is no longer as it was read
+				locked, edit.Move = nil, storetype.MoveTarget{}
+			}
+			if !edit.Empty() {
+				edits = append(edits, jobEdit{Edit: edit, id: id, locked: locked})
 			}
 		}
 	}

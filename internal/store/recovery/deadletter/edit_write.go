@@ -18,7 +18,8 @@ import (
 type jobEdit struct {
 	Edit
 
-	id int64
+	id     int64
+	locked *editedJob // the job, if the caller has read it under its lock and not changed it since
 
 	// [jobEdit.prepare] sets these.
 	key    string // the new key of a dead letter; "": it stays
@@ -122,15 +123,8 @@ func prepareEdits(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, ed
 	if !db.Cipher().Encrypts() && !slices.ContainsFunc(edits, func(e jobEdit) bool { return e.readsArgs() }) {
 		return nil
 	}
-	jobs, err := readEditedJobs(ctx, db, tx, table, forUpdate, pgdb.Column(edits, func(e jobEdit) int64 { return e.id }))
+	jobs, err := lockUnread(ctx, db, tx, table, edits)
 	if err != nil {
-		return err
-	}
-	named := make(map[tree.ID]Edit, len(edits))
-	for _, e := range edits {
-		named[tree.ID(e.id)] = e.Edit
-	}
-	if err := addEarlierArgs(ctx, db, tx, jobs, named); err != nil {
 		return err
 	}
 	for i, e := range edits {
@@ -143,6 +137,27 @@ func prepareEdits(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, ed
 		}
 	}
 	return nil
+}
+
+// lockUnread returns the jobs of the edits. It locks and reads those that the caller has not.
+func lockUnread(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, edits []jobEdit) (jobs map[int64]editedJob, err error) {
+	jobs = map[int64]editedJob{}
+	if unread := pgdb.Without(edits, func(e jobEdit) bool { return e.locked != nil }); len(unread) > 0 {
+		named := make(map[tree.ID]Edit, len(unread))
+		for _, e := range unread {
+			named[tree.ID(e.id)] = e.Edit
+		}
+		if jobs, err = readEditedJobs(ctx, db, tx, table, forUpdate, pgdb.Column(unread, func(e jobEdit) int64 { return e.id })); err != nil {
+			return nil, err
+		}
+		err = addEarlierArgs(ctx, db, tx, jobs, named)
+	}
+	for _, e := range edits {
+		if e.locked != nil {
+			jobs[e.id] = *e.locked
+		}
+	}
+	return jobs, err
 }
 
 // prepare resolves and encrypts the edit, and moves a run to the period that its new args name.
