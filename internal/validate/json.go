@@ -32,6 +32,9 @@ func JSON(raw []byte, limit int) error {
 	if !utf8.Valid(raw) {
 		return fmt.Errorf("are not valid UTF-8")
 	}
+	if !bytes.Contains(raw, []byte(`\u`)) && bytes.Count(raw, []byte("{"))+bytes.Count(raw, []byte("[")) <= MaxJSONDepth {
+		return nil // these searches are many times as fast as the loop
+	}
 	depth, inString := 0, false
 	for i := 0; i < len(raw); i++ {
 		switch c := raw[i]; {
