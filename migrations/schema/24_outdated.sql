@@ -47,8 +47,8 @@ $$ BEGIN
       AND (d.standing = 'completed' OR c.skipped OR (d.standing = 'doubtful' AND (d.step).state = 'skipped'))
     UNION ALL SELECT d.step, d.name, d.done, false FROM steps d WHERE (d.step).state = 'skipped' AND (d.standing = 'doubtful'
       OR d.standing = 'completed' AND cardinality((d.step).conditions) > 0 AND NOT (d.step).by_operator AND (d.step).started_at IS NULL
-        AND NOT EXISTS (SELECT FROM steps c WHERE c.name = ANY ((d.step).conditions) -- a once-only condition has only lost its result
-          AND (c.step).once AND (c.step).state = 'skipped' AND (c.step).started_at IS NOT NULL))
+        AND NOT EXISTS (SELECT FROM steps c WHERE c.name = ANY ((d.step).conditions) -- its condition has only lost its result, or passes on its own state
+          AND (c.step).state = 'skipped' AND NOT (c.step).by_operator AND c.standing = 'completed'))
   ), elsewhere AS MATERIALIZED ( -- the steps of the other runs in which such work was done
     SELECT DISTINCT ON (root_id, name) root_id, name, s AS step FROM period_steps s
     WHERE root_id = ANY (ARRAY(SELECT DISTINCT (work).root_id FROM uses WHERE (work).root_id <> run.root_id)) ORDER BY root_id, name, job_id
