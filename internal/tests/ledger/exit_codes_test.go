@@ -14,7 +14,7 @@ const allowUndecided = "--allow=undecided"
 // selectedBy returns the dead letters that a command names, or that its filter matches. It returns none for a filter that the test
 // does not evaluate, as the advice may use, and for the id of a tree that has only stalled.
 func (s *scenario) selectedBy(c commandLine) []*job {
-	if c[0] != "dlq" {
+	if c[0] != "dlq" || c.has("--orphans") || c.has("--cause") {
 		return nil
 	}
 	var listed []int64

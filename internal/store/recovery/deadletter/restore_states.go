@@ -119,17 +119,36 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 	if err := c.separate(ctx, e, obstacles); err != nil {
 		return nil, nil, err
 	}
+	orphans, err := c.lastingOrphans(ctx, e, obstacles)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, root := range roots {
 		if obstacles[root] == nil {
 			rest = append(rest, root)
 			continue
 		}
 		for _, id := range e.byTree[root] {
-			refused = append(refused, RefusalFor(tree.ID(id), obstacles[root], c.o.AllowUndone))
+			refused = append(refused, cmp.Or(orphans[id], RefusalFor(tree.ID(id), obstacles[root], c.o.AllowUndone)))
 		}
 	}
 	return rest, refused, c.db.ExecTx(ctx, c.tx, declareOptionsSQL, strconv.FormatBool(c.o.AllowUndone), strconv.FormatBool(c.o.restoresWholeTrees()),
 		strconv.FormatBool(c.o.part != nil && c.o.part.isLater))
+}
+
+// lastingOrphans returns, by id, the refusals of the entries that no retry could restore, in the trees whose obstacles would make it fail.
+// If an operator has dismissed the root of an undone tree, its steps are orphans like any others, and no work that is still to be done.
+func (c *stateCheck) lastingOrphans(ctx context.Context, e entrySet, obstacles map[int64]*endstate.Fact) (map[int64]Refusal, error) {
+	rs, err := c.foresee(ctx, e, pgdb.Without(pgdb.SortedKeys(obstacles), func(root int64) bool {
+		return obstacles[root] == nil || !RefusalFor(0, obstacles[root], c.o.AllowUndone).fails()
+	}))
+	orphans := map[int64]Refusal{}
+	for _, r := range rs.refused {
+		if r.Because == RefusedCancelled || r.Because == RefusedGone {
+			orphans[int64(r.ID)] = r
+		}
+	}
+	return orphans, err
 }
 
 // admitReplaced lets a retry that cancels superseded dead letters reach a run whose period a trigger or an insert has run again.
