@@ -13,13 +13,12 @@ import (
 
 // SecretName is a variable that a worker's file lists in "secrets".
 type SecretName struct {
-	Name      string
-	Owner     string // such as "pipeline sales"
-	IsRefused bool   // only files that a reload has refused list it
+	Name  string
+	Owner string // such as "pipeline sales"; "": only files that a reload has refused list it
 }
 
 // secretNamesSQL scans workers, and reads all of schedules_pkey and kind_secrets_pkey, without locks.
-const secretNamesSQL = `SELECT name, coalesce(min(owner COLLATE "C"), ''), count(owner) = 0 FROM (
+const secretNamesSQL = `SELECT name, coalesce(min(owner COLLATE "C"), '') FROM (
 	SELECT unnest(secret_names) AS name, 'worker ' || id AS owner FROM {s}.workers
 	UNION ALL SELECT unnest(refused_secret_names), NULL FROM {s}.workers
 	UNION ALL SELECT unnest(secret_names), 'pipeline ' || name FROM {s}.schedules

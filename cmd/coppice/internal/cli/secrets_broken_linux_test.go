@@ -26,7 +26,7 @@ func TestErrorsOfAFileMaskItsSecrets(t *testing.T) {
 	}
 }
 
-func TestFailedReloadMasksItsSecretsInFanOutsRowsAndCheckpoints(t *testing.T) {
+func TestSecretsOfAFailedReloadAreKeptOutOfFanOutsRowsAndCheckpoints(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	w := startReloading(t, newFixture(t))
@@ -46,24 +46,26 @@ steps:
 	w.put("b", "secrets: [WORD]\nsteps: {")
 	assert.Contains(t, w.reload(), "reload failed")
 	w.trigger("a")
-	w.awaitColumn("[redacted]", `SELECT args ->> 'word' FROM {s}.history WHERE kind = 'child'`)
-	w.awaitColumn("[redacted]", `SELECT args ->> 'name' FROM {s}.history WHERE kind = 'a:read' AND parent_id <> root_id`)
-	w.awaitColumn(`"[redacted]"`, `SELECT checkpoint::text FROM {s}.dead_jobs WHERE kind = 'a:save'`)
+	w.awaitColumn("a:fan a:read", `SELECT kind FROM {s}.dead_jobs WHERE error LIKE '%the secret WORD of a refused file%' AND kind <> 'a:save'`)
+	w.awaitColumn("true", `SELECT (checkpoint IS NULL)::text FROM {s}.dead_jobs WHERE kind = 'a:save'`)
 }
 
-func TestFailedReloadMasksItsSecretsButFailsNoStep(t *testing.T) {
+func TestSecretsOfAFailedReloadFailOnlyTheStepsThatReturnThem(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	w := startReloading(t, newFixture(t), "--show-stderr")
-	w.deploy("a", "steps: {s: {script: 'echo $WORD | tee word'}, t: {after: s, script: 'echo got $s >&2'}}")
+	w.deploy("a", `steps:
+  s: {script: 'echo $WORD | tee word'}
+  t: {after: s, script: 'echo got $s >&2'}
+  logs: {script: 'echo logs $WORD >&2; echo 1'}
+`)
 	w.put("b", "secrets: [WORD]\nsteps: {")
 	assert.Contains(t, w.reload(), "reload failed")
 	w.trigger("a")
-	w.awaitText("log", "got ", 1)
-	assert.Contains(t, w.read("log"), "got [redacted]")
-	assert.Equal(t, `"[redacted]"`, w.column(`SELECT result::text FROM {s}.history WHERE kind = 'a:s'`))
-	shown := w.run("tree", "show", w.column(`SELECT root_id FROM {s}.history WHERE kind = 'a:s'`))
-	assert.Contains(t, shown.ok()+shown.err, "the output of a:s contained the secret WORD of a refused file")
+	w.awaitColumn("bad_result", `SELECT reason FROM {s}.dead_jobs WHERE kind = 'a:s' AND error LIKE '%the secret WORD of a refused file%'`)
+	w.awaitColumn("1", `SELECT result::text FROM {s}.history WHERE kind = 'a:logs'`)
+	w.awaitText("log", "logs [redacted]", 1)
+	assert.NotContains(t, w.read("log"), "got ")
 
 	w.put("b", "steps: {s: {script: 'true'}}\ntimeout: "+w.read("p/word"))
 	assert.Contains(t, w.reload(), `invalid duration "[redacted]"`)

@@ -74,6 +74,5 @@ func TestOtherWorkersMaskTheSecretsOfARefusedReload(t *testing.T) {
 	require.Contains(t, refusing.reload(), "reload failed")
 	require.Eventually(t, func() bool { return strings.Contains(w.read("log"), "is [redacted]") }, time.Minute, 50*time.Millisecond)
 	w.write("go", "")
-	w.awaitColumn("completed", `SELECT state FROM {s}.history WHERE kind = 'a:s'`)
-	assert.Equal(t, `"[redacted]"`, w.column(`SELECT result::text FROM {s}.history WHERE kind = 'a:s'`))
+	w.awaitColumn("bad_result", `SELECT reason FROM {s}.dead_jobs WHERE kind = 'a:s'`)
 }

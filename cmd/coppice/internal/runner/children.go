@@ -44,7 +44,7 @@ func Children(ctx context.Context, text io.ReadSeeker) (children []*tree.Node, e
 		return nil, quoteChildError(ctx, err)
 	}
 	err = eachDocument(text, func(document []byte) error {
-		child, err := treedoc.Child(Redact(ctx, document), edits...)
+		child, err := treedoc.Child(document, edits...)
 		if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
 			err = &treedoc.Error{Path: invalid.Path, Problem: invalid.Problem} // a position would be relative to this document
 		}

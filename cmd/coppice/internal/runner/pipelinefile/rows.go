@@ -116,7 +116,7 @@ func (f *File) addRows(ctx context.Context, parent *runner.Job, s *workconfig.St
 	}
 	jobs := make([]*treedoc.Job, len(rows))
 	for i, row := range rows {
-		jobs[i] = &treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: runner.Redact(ctx, row.Args), Once: s.Job.Once}
+		jobs[i] = &treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: row.Args, Once: s.Job.Once}
 		if s.Steps != nil {
 			f.addInnerSteps(jobs[i], s, parent)
 		}

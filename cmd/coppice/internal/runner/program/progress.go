@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/runner"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -64,7 +63,6 @@ func (a *attempt) reportProgress(ctx context.Context, done <-chan struct{}) {
 			latest.Checkpoint, isLost = nil, true
 			err = fmt.Errorf("the checkpoint: %w", found)
 		}
-		latest.Checkpoint = runner.Redact(ctx, latest.Checkpoint)
 		err = errors.Join(err, a.saveProgress(writing, &saved, latest))
 		isUnsaved := latest.Checkpoint != nil && !bytes.Equal(latest.Checkpoint, saved.Checkpoint)
 		if last && (isLost || isUnsaved) {

@@ -6,7 +6,6 @@
 //   - guess.go: the secrets in variables that nobody has declared.
 //   - search.go: the search for all those texts at once. escapes.go decodes what it meets.
 //   - masker.go, writer.go: masking a whole text, and a stream.
-//   - refused.go: masking a result for the secrets of files that a reload has refused.
 package secret
 
 import (
@@ -32,11 +31,10 @@ type Masker struct {
 	index atomic.Pointer[index] // nil without secrets
 	last  atomic.Pointer[joined]
 
-	refused [2]atomic.Pointer[index] // by [Refuser]; nil without secrets
-
 	mu        sync.Mutex // protects following fields
 	variables []string
 	shared    []string // see [Masker.SetShared]
+	refused   []string // see [Masker.SetRefused]
 	guessed   []string // see [Masker.Guess]
 
 	extended map[string]*Masker // what [Masker.WithGuesses] has returned for the current index, by the new variables
@@ -63,7 +61,7 @@ func (m *Masker) Add(variables ...string) {
 
 // reindex follows a change. The caller holds the lock.
 func (m *Masker) reindex() {
-	m.index.Store(newIndex(slices.Concat(m.shared, m.variables), m.guessed))
+	m.index.Store(newIndex(slices.Concat(m.shared, m.refused, m.variables), m.guessed))
 	m.extended = nil
 }
 
@@ -98,7 +96,7 @@ func (m *Masker) WithGuesses(suspects []string) *Masker {
 		if m.extended == nil || len(m.extended) >= maxExtended {
 			m.extended = map[string]*Masker{}
 		}
-		own := &Masker{variables: m.variables, shared: m.shared, guessed: slices.Concat(m.guessed, added)}
+		own := &Masker{variables: m.variables, shared: m.shared, refused: m.refused, guessed: slices.Concat(m.guessed, added)}
 		own.reindex()
 		m.extended[key] = own
 	}
@@ -131,6 +129,15 @@ func (m *Masker) SetShared(variables []string, isComplete bool) {
 	}
 }
 
+// SetRefused replaces the secrets of the files that this process has refused to reload. They count like any other, because the programs of
+// that deployment may be on disk all the same, and print them.
+func (m *Masker) SetRefused(variables []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.refused = variables
+	m.reindex()
+}
+
 // Join returns a masker for the secrets that m and other have now. If they were applied in turn, the first could break up a secret
 // of the second.
 func (m *Masker) Join(other *Masker) *Masker {
@@ -155,7 +162,7 @@ func (m *Masker) Join(other *Masker) *Masker {
 func (m *Masker) lists() (declared, guessed []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Concat(m.shared, m.variables), m.guessed
+	return slices.Concat(m.shared, m.refused, m.variables), m.guessed
 }
 
 func (m *Masker) current() *index {

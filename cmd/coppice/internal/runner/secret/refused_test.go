@@ -6,22 +6,14 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestOnlyWholeSecretsOfRefusedFilesAreMaskedInAResult(t *testing.T) {
+func TestSecretsOfRefusedFilesCountUntilTheyAreWithdrawn(t *testing.T) {
 	t.Parallel()
 	var m Masker
-	m.SetRefused(ThisProcess, []string{"TOKEN=Zq7madeUp-41-abcdefgh"})
-	m.SetRefused(AnyWorker, []string{`CONFIG={"password":"open sesame","project":"analytics-production"}`})
-	for _, c := range []struct{ result, want, name string }{
-		{`["Zq7madeUp-41-abcdefgh",1,"Zq7madeUp-41-abcdefgh"]`, `["[redacted]",1,"[redacted]"]`, "TOKEN"},
-		{`"?p=open%20sesame&a=b"`, `"?p=[redacted]&a=b"`, "CONFIG"},
-		{`"Zq7madeUp-41-abc in analytics-production"`, `"Zq7madeUp-41-abc in analytics-production"`, ""},
-	} {
-		got, name := m.MaskRefused([]byte(c.result))
-		assert.Equal(t, c.want, string(got))
-		assert.Equal(t, c.name, name)
-		assert.NoError(t, m.Check([]byte(c.result)))
-	}
-	m.SetRefused(AnyWorker, nil)
-	_, name := m.MaskRefused([]byte("open sesame"))
-	assert.Empty(t, name)
+	m.SetRefused([]string{"TOKEN=Zq7madeUp-41-abcdefgh"})
+	result := []byte(`["Zq7madeUp-41-abcdefgh"]`)
+	assert.ErrorContains(t, m.Check(result), "the secret TOKEN")
+	assert.ErrorContains(t, m.WithGuesses([]string{"API_KEY=Xk2madeUp-77-ijklmnop"}).Check(result), "the secret TOKEN")
+	assert.NoError(t, m.Check([]byte(`"Zq7madeUp-41-abc"`)), "a fragment may be there by chance")
+	m.SetRefused(nil)
+	assert.NoError(t, m.Check(result))
 }

@@ -56,7 +56,7 @@ func (f *Options) read(secrets *secret.Masker) *Loading {
 }
 
 // mask adds the files' secrets to those of the process, and masks the errors and warnings, which may quote a file. After a failed
-// reload, programs that were copied over the old ones run all the same, so their secrets stay masked. They fail no job yet.
+// reload, programs that were copied over the old ones run all the same, so their secrets stay masked.
 func (l *Loading) mask(secrets *secret.Masker) {
 	secrets.AddForMasking(slices.Concat(l.declared, l.secretVariables)...)
 	for _, e := range l.errs {

@@ -68,13 +68,7 @@ func (l *secretLearner) learn(ctx context.Context, db *pgdb.DB, masker *secret.M
 		names = append(names, atHome...)
 		err = errors.Join(err, homeErr)
 	}
-	// A refused file must not disturb the pipelines that run, so its secrets are only masked.
-	accepted := pgdb.Without(names, func(n schedules.SecretName) bool { return n.IsRefused })
-	masker.SetShared(secretsAmong(l.ofPrograms(), accepted), err == nil)
-	refused := pgdb.Without(names, func(n schedules.SecretName) bool { return !n.IsRefused })
-	if err == nil || len(refused) > 0 { // an outage must not end the masking
-		masker.SetRefused(secret.AnyWorker, secretsAmong(l.ofPrograms(), refused))
-	}
+	masker.SetShared(secretsAmong(l.ofPrograms(), names), err == nil)
 	masker.AddForMasking(secretsAmong(os.Environ(), names)...)
 	masker.AddForMasking(secretsAmong(l.passed, names)...)
 	if err != nil && (pgdb.IsPermissionDenied(err) || isNodeDown(ctx, db, err)) {
@@ -84,7 +78,7 @@ func (l *secretLearner) learn(ctx context.Context, db *pgdb.DB, masker *secret.M
 }
 
 // ofPrograms returns the variables that programs get. Another, such as PGPASSWORD=postgres, is in a result only by chance, so it
-// neither fails a job nor changes its result.
+// fails no job.
 func (l *secretLearner) ofPrograms() []string {
 	inherited, _ := program.Inherited(os.Environ(), nil)
 	return slices.Concat(inherited, l.passed)
@@ -115,17 +109,17 @@ func (r *workRun) learnSecrets(ctx context.Context, db *pgdb.DB, config *setup) 
 	return r.secretLearner(config).learn(ctx, db, &r.secrets)
 }
 
-// setRefusedSecrets follows a reload. It masks results for the secrets that the files on disk list, and the running files do not.
+// setRefusedSecrets follows a reload. It adds the secrets that the files on disk list, and the running files do not.
 func (r *workRun) setRefusedSecrets(listed []string) {
 	config := r.config.Load()
 	accepted := namesOf(config.secretVariables)
 	var refused []schedules.SecretName
 	for _, name := range listed {
 		if !slices.Contains(accepted, name) {
-			refused = append(refused, schedules.SecretName{Name: name, IsRefused: true})
+			refused = append(refused, schedules.SecretName{Name: name})
 		}
 	}
-	r.secrets.SetRefused(secret.ThisProcess, secretsAmong(r.secretLearner(config).ofPrograms(), refused))
+	r.secrets.SetRefused(secretsAmong(r.secretLearner(config).ofPrograms(), refused))
 }
 
 func (r *workRun) secretLearner(config *setup) *secretLearner {
