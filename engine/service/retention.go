@@ -11,10 +11,10 @@ const (
 // Retention declares how long a queue keeps its jobs. Periods range from one second to [tree.MaxDuration]. A field that is zero declares
 // nothing, so removing a declaration leaves the queue as it is.
 //
-// A value is stored when a service first declares it. What an operator sets afterward stays until a service declares a new value.
-// Because a purge cannot be undone, two declarations never shorten a period: the first one for a period that someone has already set, and
-// the return of an earlier value, as in a rollback. The service logs a warning for each value that does not apply, with the command that
-// applies it.
+// A value is stored when a service first declares it. What an operator sets afterward stays until a service declares a new value that
+// keeps more. Because a purge cannot be undone, a declaration never shortens an operator's period, and neither does the return of an
+// earlier value, as in a rollback, shorten a later one. The service logs a warning for each value that does not apply, with the command
+// that applies it.
 type Retention struct {
 	// Dead is how long dead letters are kept, or [Forever], which is a queue's default. A finalizer that waits only for purged
 	// children runs without them, unless it has [tree.OnMissing].

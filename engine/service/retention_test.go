@@ -47,7 +47,10 @@ func TestRestartKeepsTheRetentionThatAnOperatorExtended(t *testing.T) {
 		`current="--dead 70d" reason="it was set outside the configuration" to_apply="coppice queue retention default --dead 7d --schema coppice"`)
 	require.Equal(t, 1, left())
 
-	require.Contains(t, restartWith(t, k, service.Retention{Dead: 2 * oneWeek}), `to_restore="coppice queue retention default --dead 70d`)
+	require.Contains(t, restartWith(t, k, service.Retention{Dead: oneWeek / 7}), `current="--dead 70d"`, "a new value does not shorten it")
+	require.Equal(t, 1, left())
+
+	require.NotContains(t, restartWith(t, k, service.Retention{Dead: 20 * oneWeek}), "current retention")
 	require.Contains(t, restartWith(t, k, service.Retention{Dead: oneWeek}), "a later version declared a safer value")
 	require.Equal(t, 1, left())
 
@@ -72,6 +75,7 @@ func TestEachSettingOfARetentionIsDeclaredOnItsOwn(t *testing.T) {
 	require.Equal(t, want, stored(service.Retention{Dead: oneWeek, DeadFloor: time.Hour, History: service.NoHistory, Archive: true}),
 		"an operator chose forever before the first declaration")
 
+	k.MustSetDeadRetention(tree.DefaultQueue, oneWeek) // as the warning suggests
 	want.Dead = new(2 * oneWeek)
 	require.Equal(t, want, stored(service.Retention{Dead: 2*oneWeek + time.Nanosecond}), "removed declarations change nothing")
 	want.Dead = nil

@@ -56,9 +56,6 @@ func (r queueRetention) store(ctx context.Context, db *pgdb.DB, log *slog.Logger
 	if declared.Changed && dryRun {
 		return true, err
 	}
-	for _, command := range declared.Shortened {
-		log.WarnContext(ctx, "coppice: a newly declared retention has replaced a longer one that an operator had set", "queue", r.queue, "to_restore", command)
-	}
 	for _, u := range declared.Unapplied {
 		log.WarnContext(ctx, "coppice: a queue keeps its current retention instead of the declared one",
 			"queue", r.queue, "current", u.Current, "reason", string(u.Why), "to_apply", u.Command)

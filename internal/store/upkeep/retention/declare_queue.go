@@ -80,7 +80,6 @@ func (s queueSetting) command(db *pgdb.DB, queue string) string {
 type Declared struct {
 	Changed   bool // a setting of the queue
 	Unapplied []Unapplied
-	Shortened []string // for each longer setting of an operator that a new value has replaced, the command that restores it
 }
 
 // Unapplied describes a declared setting that the queue does not have.
@@ -139,6 +138,9 @@ func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, wan
 		byOperator := records[s.action].IsChanged(current.effective())
 		record, verdict := records[s.action].Declare(s.effective(), current.effective(), wasSet, cmp.Less)
 		records[s.action] = record
+		if verdict == declared.Applies && byOperator && s.effective() < current.effective() {
+			verdict = declared.Overridden // whoever chose the new value may not know of the operator's, and a purge cannot be undone
+		}
 		switch {
 		case verdict != declared.Applies:
 			out.Unapplied = append(out.Unapplied, Unapplied{
@@ -150,9 +152,6 @@ func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, wan
 				return out, err
 			}
 			out.Changed = true
-			if byOperator && s.effective() < current.effective() {
-				out.Shortened = append(out.Shortened, current.command(db, queue))
-			}
 		}
 	}
 	encoded, _ := json.Marshal(records) // it has only numbers
