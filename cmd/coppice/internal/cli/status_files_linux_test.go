@@ -110,14 +110,23 @@ func TestRenamedPipelineKeepsItsPauseOrSaysThatItLostIt(t *testing.T) {
 	stop()
 	d.runConfirmed([]string{"schedule", "resume", "p"})
 
-	t.Log("without --reload, the worker only warns")
-	d.write("q.yaml", "name: r\nsteps: {load: {script: echo}, more: {script: echo}}")
+	t.Log("a restart keeps the pause too")
+	const steps = "\nsteps: {load: {script: echo}, more: {script: echo}}"
+	d.write("q.yaml", "name: restarted"+steps)
+	require.Contains(t, d.run("work", "--config", d.dir, "--until-idle").err, "to start it, run coppice schedule resume restarted")
+	require.Equal(t, "q restarted", d.column(paused))
+	d.runConfirmed([]string{"schedule", "resume", "q"})
+
+	t.Log("a pipeline that only looks like one that left long ago gets a warning")
+	d.exec(`UPDATE {s}.schedules SET seen_at = seen_at - interval '1 hour' WHERE name = 'restarted'`)
+	require.NoError(t, os.Remove(d.path("q.yaml")))
+	d.write("r.yaml", "name: r"+strings.ReplaceAll(steps, "echo", "echo other"))
 	require.Contains(t, d.run("work", "--config", d.dir, "--until-idle").err, "to stop it, run coppice schedule pause r")
-	require.Equal(t, "q", d.column(paused))
+	require.Equal(t, "restarted", d.column(paused))
 	d.run("status", "--exit-code").ok()
 	require.Equal(t, exitFailed, d.run("status", "--strict").code)
 	d.runConfirmed(d.problemsOf("lost_pause")[0].Command)
-	require.Equal(t, "q r", d.column(paused))
+	require.Equal(t, "r restarted", d.column(paused))
 	d.runConfirmed([]string{"schedule", "resume", "r"})
 	require.Empty(t, d.problemsOf("lost_pause"))
 }

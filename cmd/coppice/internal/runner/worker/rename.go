@@ -19,9 +19,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// noticeRenames looks for new pipelines that replace paused ones, before their schedules are declared. A rename can only be
-// guessed, so it keeps the pause only with --reload. Otherwise it warns.
-// previous is nil at a start.
+// noticeRenames looks for new pipelines that replace paused ones, before their schedules are declared. It keeps their pause, or
+// warns if a pipeline only looks alike. previous is nil at a start.
 func (r *workRun) noticeRenames(ctx context.Context, db *pgdb.DB, config, previous *setup, declared []schedule.Definition) error {
 	if len(declared) == 0 {
 		return nil
@@ -40,7 +39,7 @@ func (r *workRun) noticeRenames(ctx context.Context, db *pgdb.DB, config, previo
 		for _, file := range successorsOf(old, config.pipelines) {
 			if i := slices.IndexFunc(declared, func(d schedule.Definition) bool { return d.Name == file.Name }); i >= 0 && err == nil {
 				sameFile := strconv.QuoteToASCII(file.Path) == old.Path || slices.Contains(old.Digests, file.Digest)
-				err = r.succeed(ctx, db, declared[i], old, r.flags.Reload && (sameFile || leaving))
+				err = r.succeed(ctx, db, declared[i], old, sameFile || leaving)
 			}
 		}
 	}
