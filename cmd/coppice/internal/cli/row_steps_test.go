@@ -363,6 +363,25 @@ func TestLocalRunContinuesItsRows(t *testing.T) {
 	assert.JSONEq(t, `{"courses": ["export-a sent", "export-b sent"]}`, d.read("inputs"))
 }
 
+func TestLocalRunGivesCompletedRowsANewInnerStep(t *testing.T) {
+	t.Parallel()
+	d := newLocalCourses(t, "notify: {", `wanted: {script: 'test $1 != c && echo yes || echo no'}
+      notify: {if: wanted, `)
+	d.write("courses", "a\nb\nc\n")
+	d.write("broken", "notify-b")
+	d.start().fails(exitFailed, "courses failed")
+	d.ran("export-a export-b export-c notify-a notify-b")
+
+	d.edit("      notify: {", "      file: {after: export, script: 'sh do \"file-$1-$export\"'}\n      notify: {")
+	d.start().fails(exitFailed, "continuing as tree")
+	d.ran("file-a-export-a file-b-export-b file-c-export-c notify-b")
+
+	d.addStep("one") // in another new tree, the rows lack nothing
+	d.write("broken", "")
+	d.start().ok()
+	d.ran("notify-b sum")
+}
+
 func TestLocalRunToleratesRowsAndRemembersOnceOnlySteps(t *testing.T) {
 	t.Parallel()
 	d := newLocalCourses(t, outerOptions, outerOptions+"    tolerate: 1\n", "notify: {", onceNotify)

@@ -42,6 +42,7 @@ type Child struct {
 	Kind        string
 	Args        json.RawMessage
 	Done        tree.ID // the job, if its result can be reused; otherwise 0
+	Decided     bool    // an operator gave its result
 }
 
 // countersSQL reads the root of job $1, and how many children it has had. It uses the primary keys and history_id, without locks.
@@ -91,7 +92,7 @@ func (w Work) visitChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, vi
 			return fmt.Errorf("job %d: %w", c.ID, err)
 		}
 		if isReusable(state) {
-			c.Done = c.ID
+			c.Done, c.Decided = c.ID, state.IsDecision()
 		}
 		c.Fingerprint = seen.Next(c.Kind, c.Args)
 		visit(c)
@@ -111,29 +112,32 @@ func (w Work) Outcomes(ctx context.Context, db *pgdb.DB) (map[Fingerprint]tree.I
 const grandchildrenSQL = `SELECT j.* FROM unnest($1::bigint[]) AS t(root), unnest($2::bigint[]) AS u(parent) CROSS JOIN LATERAL (
 	SELECT parent_id, id, kind, ` + endstate.OfHistoryRow + ` FROM {s}.history j WHERE root_id = t.root AND parent_id = u.parent OFFSET 0) j ORDER BY j.id`
 
-// PartialOutcomes maps each child that the step has left unfinished to its own completed children, by kind.
-func (w Work) PartialOutcomes(ctx context.Context, db *pgdb.DB) (map[Fingerprint]map[string]tree.ID, error) {
-	unfinished := map[int64]Fingerprint{}
-	err := w.AllChildren(ctx, db, func(c Child) {
-		if c.Done == 0 {
-			unfinished[int64(c.ID)] = c.Fingerprint
-		}
-	})
-	if err != nil || len(unfinished) == 0 {
+// Row is the latest job that a step has had for a row with steps of its own.
+type Row struct {
+	Child
+	Steps map[string]tree.ID // those that have finished, by kind; zero if the result cannot be reused
+}
+
+// Rows returns every row that the step has had.
+func (w Work) Rows(ctx context.Context, db *pgdb.DB) (map[Fingerprint]Row, error) {
+	rows := map[Fingerprint]Row{}
+	err := w.AllChildren(ctx, db, func(c Child) { rows[c.Fingerprint] = Row{c, map[string]tree.ID{}} })
+	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	done := map[Fingerprint]map[string]tree.ID{}
+	stepsOf := make(map[int64]map[string]tree.ID, len(rows))
+	for _, row := range rows {
+		stepsOf[int64(row.ID)] = row.Steps
+	}
 	var parent int64
 	var c Child
 	var state endstate.State
-	args := []any{pgdb.Bigints(w.Trees), slices.Collect(maps.Keys(unfinished))}
-	return done, pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(grandchildrenSQL), args, pgdb.ScanEach([]any{&parent, &c.ID, &c.Kind, &state}, func() {
-		if child := unfinished[parent]; isReusable(state) {
-			if done[child] == nil {
-				done[child] = map[string]tree.ID{}
-			}
-			done[child][c.Kind] = c.ID
+	args := []any{pgdb.Bigints(w.Trees), slices.Collect(maps.Keys(stepsOf))}
+	return rows, pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(grandchildrenSQL), args, pgdb.ScanEach([]any{&parent, &c.ID, &c.Kind, &state}, func() {
+		if !isReusable(state) {
+			c.ID = 0
 		}
+		stepsOf[parent][c.Kind] = c.ID
 	}))
 }
 

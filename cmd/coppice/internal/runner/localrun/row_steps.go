@@ -13,31 +13,35 @@ import (
 
 // reuseRows marks what an earlier tree has done of the rows of a step with inner steps: whole rows, and the first steps of the others.
 func (r *Run) reuseRows(ctx context.Context, s *workconfig.Step, rows []*treedoc.Job) error {
-	work := r.record.Steps[s.Name].Work
-	done, err := work.Outcomes(ctx, r.db)
-	if err != nil || len(done) == 0 {
-		return err
-	}
-	begun, err := work.PartialOutcomes(ctx, r.db)
-	if err != nil {
+	earlier, err := r.record.Steps[s.Name].Rows(ctx, r.db)
+	if err != nil || len(earlier) == 0 {
 		return err
 	}
 	seen := rerun.Siblings{}
 	for _, row := range rows {
-		fingerprint := seen.Next(row.Kind, row.Args)
-		if id := done[fingerprint]; id != 0 {
-			*row = treedoc.Job{Kind: row.Kind, Key: row.Key, Args: row.Args, Queue: row.Queue, Meta: rerun.Reuse(id)}
+		old := earlier[seen.Next(row.Kind, row.Args)]
+		if isWhole(s, old) {
+			*row = treedoc.Job{Kind: row.Kind, Key: row.Key, Args: row.Args, Queue: row.Queue, Meta: rerun.Reuse(old.Done)}
 			continue
 		}
 		for _, step := range row.Children {
-			if completed := begun[fingerprint]; stands(s.Inner(*step.Key), completed) {
-				meta := rerun.Reuse(completed[step.Kind])
+			if stands(s.Inner(*step.Key), old.Steps) {
+				meta := rerun.Reuse(old.Steps[step.Kind])
 				maps.Copy(meta, step.Meta)
 				step.Meta = meta
 			}
 		}
 	}
 	return nil
+}
+
+// isWhole reports whether a row has completed, and lacks no step that the file has gained since. An operator's result stands for all steps.
+func isWhole(s *workconfig.Step, row rerun.Row) bool {
+	lacksStep := slices.ContainsFunc(s.Steps, func(inner *workconfig.Step) bool {
+		_, hasFinished := row.Steps[inner.Kind.Name]
+		return !hasFinished
+	})
+	return row.Decided || row.Done != 0 && !lacksStep
 }
 
 // stands reports whether an inner step, and all those before it, are among the completed jobs of a row.
