@@ -90,7 +90,7 @@ func (c *controlError) Skips() bool { return c.action == actSkip }
 func Fatal(err error) error { return &controlError{action: actFatal, err: err} }
 
 // RetryAfter fails the attempt with err and delays the next one by d instead of the job's backoff. d is clamped between
-// zero and the backoff's cap. The attempt is counted.
+// zero and tree.MaxDuration. The attempt is counted.
 func RetryAfter(d time.Duration, err error) error {
 	return &controlError{action: actRetryAfter, delay: d, err: err}
 }

@@ -51,7 +51,7 @@
 // letter; see package dlq. A handler can also return:
 //
 //   - [Fatal], to become a dead letter at once
-//   - [RetryAfter], to choose the next delay, up to the cap of the job's backoff (one hour by default)
+//   - [RetryAfter], to choose the next delay
 //   - [Snooze], to run later without using an attempt
 //   - [Skip], to complete without a result
 //   - [Cancel], to end as cancelled

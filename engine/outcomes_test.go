@@ -85,8 +85,8 @@ func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ asked, want time.Duration }{
 		"asked":         {40 * time.Minute, 40 * time.Minute},
-		"above the cap": {1_000 * time.Hour, 2 * time.Hour},
-		"longest":       {1<<63 - 1, 2 * time.Hour},
+		"above the cap": {1_000 * time.Hour, 1_000 * time.Hour},
+		"longest":       {1<<63 - 1, tree.MaxDuration},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

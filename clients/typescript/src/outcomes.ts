@@ -16,7 +16,7 @@ export class Skip extends Error {
   override name = "Skip";
 }
 
-/** Fails the attempt, and retries after `delay` (seconds, or "5m") instead of the backoff, up to the backoff's cap. */
+/** Fails the attempt, and retries after `delay` (seconds, or "5m") instead of the backoff. */
 export class RetryAfter extends Error {
   override name = "RetryAfter";
   constructor(

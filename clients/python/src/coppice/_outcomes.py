@@ -24,7 +24,7 @@ class Skip(Exception):
 
 
 class RetryAfter(Exception):
-    """Fails the attempt, and retries after `delay` instead of the backoff, up to the backoff's cap."""
+    """Fails the attempt, and retries after `delay` instead of the backoff."""
 
     def __init__(self, delay: Duration | timedelta, message: str = "") -> None:
         super().__init__(delay, message)

@@ -81,7 +81,7 @@ func Classify(c *claim.Claim, a *Attempt) settle.Outcome {
 	e.Outcome = a.Outcome
 	delay := a.Backoff.Delay(c.Attempt, rand.Float64())
 	if a.Cause == RetryAfter {
-		delay = clamp(a.Delay, a.Backoff.Cap)
+		delay = clamp(a.Delay, tree.MaxDuration)
 	}
 	switch {
 	case c.Attempt >= c.MaxAttempts:

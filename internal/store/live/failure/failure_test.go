@@ -57,7 +57,7 @@ func TestCauseAttemptsAndAgeDecideTheOutcome(t *testing.T) {
 
 		{"a requested delay", third, attempt{Cause: failure.RetryAfter, Delay: 2 * s}, retry(2 * s)},
 		{"a negative delay", first, attempt{Cause: failure.RetryAfter, Delay: -s}, retry(0)},
-		{"a delay above the cap", first, attempt{Cause: failure.RetryAfter, Delay: time.Hour}, retry(time.Minute)},
+		{"a delay above the cap", first, attempt{Cause: failure.RetryAfter, Delay: time.Hour}, retry(time.Hour)},
 		{"a delay in the last attempt", last, attempt{Cause: failure.RetryAfter, Delay: s}, noAttempts},
 		{"a delay past the maximum age", aging, attempt{Cause: failure.RetryAfter, Delay: 11 * s}, tooOld},
 

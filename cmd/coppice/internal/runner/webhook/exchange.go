@@ -165,10 +165,13 @@ func (e *Endpoint) refusal(ctx context.Context, response *http.Response) error {
 		return engine.Fatal(err)
 	}
 	if delay := retryAfter(response.Header, time.Now()); delay > 0 {
-		return engine.RetryAfter(delay, err)
+		return engine.RetryAfter(min(delay, maxRetryAfter), err)
 	}
 	return err
 }
+
+// maxRetryAfter is long enough for a daily quota. A server that sends a Unix time in place of seconds must not put a job off for years.
+const maxRetryAfter = 24 * time.Hour
 
 // quotable returns what an error or a reason may say for a text from the server. See [runner.Quote].
 func (e *Endpoint) quotable(ctx context.Context, text string, cut bool) string {

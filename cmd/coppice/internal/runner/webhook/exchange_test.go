@@ -45,11 +45,11 @@ func TestTheStatusSelectsTheOutcome(t *testing.T) {
 	}
 }
 
-func TestRetryAfterSetsTheDelayUpToTheCapOfTheBackoff(t *testing.T) {
+func TestRetryAfterSetsTheDelayUpToADay(t *testing.T) {
 	t.Parallel()
 	const backoff = 7 * time.Second
 	for header, want := range map[string]time.Duration{
-		"120": 2 * time.Minute, "1.5": 1500 * time.Millisecond, "86400": time.Hour, strings.Repeat("9", 40): time.Hour,
+		"120": 2 * time.Minute, "1.5": 1500 * time.Millisecond, "7200": 2 * time.Hour, strings.Repeat("9", 40): 24 * time.Hour,
 		"Mon, 01 Jan 2001 00:05:00 GMT": 5 * time.Minute, "Monday, 01-Jan-01 00:05:00 GMT": 5 * time.Minute,
 		"Sun, 31 Dec 2000 00:00:00 GMT": backoff, "0": backoff, "-5": backoff, "soon": backoff, "NaN": backoff, "": backoff,
 	} {
