@@ -61,6 +61,8 @@ type JobRow struct {
 	TolerateRatio float32         `db:"tolerate_ratio"` // share of the children that may be dead
 	MaxRunning    int             `db:"max_running"`    // of a root: how many jobs of its tree may run at once; zero: no limit
 
+	OnceOnly bool `db:"once_only"` // it has tree.Once or tree.OnceFor
+
 	Paged     bool `db:"paged"`      // it is a paged job, and has read as many pages as it has rounds
 	MorePages bool `db:"more_pages"` // it has not read its last page
 

@@ -266,6 +266,8 @@ export interface JobInfo {
   meta?: Readonly<Record<string, string>>;
   /** if it has needs, waits behind one, or is needed by a waiting step */
   needs?: StepNeeds;
+  /** it has once or once_for */
+  once_only?: boolean;
   origin?: string;
   /** set by NewDeadLetter, like PurgeAt */
   orphan?: boolean;

@@ -50,6 +50,7 @@ type Job struct {
 	Checkpoint     json.RawMessage `json:"checkpoint,omitempty"`
 	StepInFlight   string          `json:"step_in_flight,omitempty"` // a started step that must not run twice
 	Steps          json.RawMessage `json:"steps,omitempty"`          // completed steps, with their results
+	OnceOnly       bool            `json:"once_only,omitempty"`      // it has once or once_for
 	Circuit        string          `json:"circuit,omitempty"`        // the circuit that deferred it
 	Skipped        bool            `json:"skipped,omitempty"`
 	SkipOnTimeout  bool            `json:"skip_on_timeout,omitempty"` // a signal step that its timeout skips
@@ -152,7 +153,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []storetype.AttemptError)
 		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed, After: j.After, Blocked: j.Blocked,
 		Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
 		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint,
-		StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped, SkipOnTimeout: j.SkipOnTimeout,
+		StepInFlight: j.Effect, Steps: j.Steps, OnceOnly: j.OnceOnly, Circuit: j.Circuit, Skipped: j.Skipped, SkipOnTimeout: j.SkipOnTimeout,
 		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, MaxRunning: j.MaxRunning, OnDead: j.OnDead,
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,

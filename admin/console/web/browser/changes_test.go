@@ -3,6 +3,7 @@ package browser_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
@@ -239,6 +240,11 @@ func testDuplicate(t *testing.T, s *site, b *tab) {
 	b.click("Insert")
 	b.seeIn("h1", fmt.Sprint("#", id+1))
 	b.see("user:8")
+
+	payment := s.insert(t, tree.New(anyJob{"payment", "{}"}, tree.Dedup("refund:7"), tree.OnceFor(time.Hour)))
+	b.visit(fmt.Sprint("/jobs/", payment))
+	b.see("refund:7")
+	assert.NotContains(t, evaluate[string](b, `document.body.innerText`), "Duplicate")
 }
 
 // seeError waits until a field is marked as invalid, with a message that contains the text.

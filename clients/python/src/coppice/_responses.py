@@ -235,6 +235,7 @@ class JobInfo(_JobInfo, total=False):
     max_running: int
     meta: Mapping[str, str]
     needs: StepNeeds
+    once_only: bool
     origin: str
     orphan: bool
     pages: Pages

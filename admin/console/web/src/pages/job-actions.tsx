@@ -56,7 +56,8 @@ export function JobActions({ job }: { job: Job }) {
   });
   return (
     <>
-      {producer && job.kind !== signalKind && (
+      {/* The copy of a once-only job would be an ordinary job, and do the same work again. */}
+      {producer && job.kind !== signalKind && !job.once_only && (
         <Button icon={CopyPlus} onClick={() => openDialog(<InsertDialog from={job} />)}>
           Duplicate
         </Button>
