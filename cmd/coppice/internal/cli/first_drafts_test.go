@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAStrictCheckFailsOnWarningsAndShowsNeeds(t *testing.T) {
@@ -63,6 +65,26 @@ func TestAStepFailsIfItsResultCanBeReadInTwoWays(t *testing.T) {
 	assert.Equal(t, "objects_user one_user quoted_user quotes_user regions_user text_user", keys(`history WHERE child_key ~ '_user' AND NOT skipped`))
 	assert.Contains(t, d.column(`SELECT error FROM {s}.dead_jobs WHERE child_key = 'count'`), "print only the word true or false")
 	assert.Equal(t, "oslo rome rome", d.column(`SELECT string_agg(args ->> 'line', ' ' ORDER BY args ->> 'line') FROM {s}.history WHERE kind ~ 'p:quote'`))
+}
+
+func TestTheResultOfAStepOrARowHasTheStatedLimit(t *testing.T) {
+	t.Parallel()
+	printing := func(size int) string { return fmt.Sprintf(`"head -c %d /dev/zero | tr '\\0' x"`, size) }
+	const longest = tree.MaxResultBytes - len(`""`)
+	d := newServedDir(t, fmt.Sprintf(`name: p
+steps:
+  step: {script: %[1]s}
+  rows: {each: [a], script: %[1]s}
+  one_more: {script: %[2]s}
+  longest: {script: %[3]s}
+  longest_rows: {each: [a, b], script: %[3]s}
+`, printing(1000<<10), printing(longest+1), printing(longest)))
+	d.insertRun()
+	d.run("work", "--config", d.path("p.yaml"), "--until-idle").fails(1, "")
+	assert.Equal(t, "p:one_more p:rows p:step", d.column(`SELECT string_agg(kind, ' ' ORDER BY kind) FROM {s}.dead_jobs
+		WHERE reason = 'bad_result' AND error LIKE '%write the data to a file%'`))
+	assert.Equal(t, "longest longest_rows", d.column(`SELECT string_agg(child_key, ' ' ORDER BY child_key) FROM {s}.history
+		WHERE parent_id = root_id AND state = 'completed'`))
 }
 
 func TestWhoeverCanCorrectAMistakeIsRefused(t *testing.T) {

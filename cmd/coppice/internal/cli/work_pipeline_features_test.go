@@ -131,25 +131,52 @@ func TestFailureJobOfAServedFileCanUndoARun(t *testing.T) {
 	d.ran("list-two x-two y-two")
 }
 
+// remotePost starts a server, and returns a function that posts to it as a worker of queue p. Each response is decoded into reply.
+func (d *pipelineDir) remotePost(reply any) func(path, body string) {
+	token := strings.TrimSpace(d.run("token", "create", "lister", "--role", "worker", "--queue", "p").ok())
+	server := d.serve()
+	return func(path, body string) {
+		r, err := http.NewRequestWithContext(d.t.Context(), http.MethodPost, server.url+"api/v1/workers"+path, strings.NewReader(body))
+		require.NoError(d.t, err)
+		r.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+		response, err := server.client.Do(r)
+		require.NoError(d.t, err)
+		defer func() { _ = response.Body.Close() }()
+		require.Less(d.t, response.StatusCode, http.StatusMultipleChoices)
+		require.NoError(d.t, json.NewDecoder(response.Body).Decode(reply))
+	}
+}
+
+func TestARemoteStepOfATriggerSeesTheTickOfItsPeriod(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "name: p\nschedule: 0 3 1 1 *\nparams: {day: {date: -1d}}\nsteps: {load: {script: x}}")
+	d.serveFile()
+	d.runWords("queue pause p").ok() // so that the file's worker only starts the run
+	d.runAndServe("schedule trigger p --param day=2024-12-31")
+	d.runWords("queue resume p").ok()
+	var reply struct {
+		Worker string
+		Jobs   []struct {
+			Tick struct {
+				ScheduledAt string `json:"scheduled_at"`
+			}
+		}
+	}
+	post := d.remotePost(&reply)
+	post("", `{"queues": ["p"], "kinds": ["p:load"], "lease": 600}`)
+	post("/"+reply.Worker+"/claim", `{"limit": 10, "wait": 20}`)
+	require.Len(t, reply.Jobs, 1)
+	assert.Equal(t, "2025-01-01T03:00:00Z", reply.Jobs[0].Tick.ScheduledAt)
+}
+
 func TestRemoteWorkerRunsAStepOfAServedFile(t *testing.T) {
 	t.Parallel()
 	d := newServedDir(t, servedPipeline)
-	token := strings.TrimSpace(d.run("token", "create", "lister", "--role", "worker", "--queue", "p").ok())
-	server := d.serve()
 	var reply struct {
 		Worker string
 		Jobs   []struct{ ID, Claim int64 }
 	}
-	post := func(path, body string) {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, server.url+"api/v1/workers"+path, strings.NewReader(body))
-		require.NoError(t, err)
-		r.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
-		response, err := server.client.Do(r)
-		require.NoError(t, err)
-		defer func() { _ = response.Body.Close() }()
-		require.Less(t, response.StatusCode, http.StatusMultipleChoices)
-		require.NoError(t, json.NewDecoder(response.Body).Decode(&reply))
-	}
+	post := d.remotePost(&reply)
 	id := d.insertRun()
 	post("", `{"queues": ["p"], "kinds": ["p:list"], "lease": 600}`)
 	post("/"+reply.Worker+"/claim", `{"limit": 10, "wait": 20}`)
