@@ -124,7 +124,7 @@ func Assess(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents ...Intent) (As
 	a := Accepted(intents...)
 	cases, err := readCases(ctx, db, tx, a.intents)
 	if err != nil {
-		return Assessed{}, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
+		return Assessed{}, fmt.Errorf("read the earlier runs: %w", db.ExplainMissing(err))
 	}
 	for _, c := range cases {
 		a.findings[c.index] = c.findings()

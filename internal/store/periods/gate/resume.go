@@ -88,7 +88,7 @@ func resume(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, path Path, asked Reque
 		err = r.addOutdated(ctx, &outlook, named)
 	}
 	if err != nil {
-		return Outlook{}, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
+		return Outlook{}, fmt.Errorf("read the earlier runs: %w", db.ExplainMissing(err))
 	}
 	return outlook, nil
 }

@@ -27,7 +27,7 @@ WHERE j.state <> 'running' AND (SELECT true FROM {s}.jobs WHERE id = u.root)`
 func Unpause(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, isReleased func(job tree.ID, queue string) bool) ([]tree.Finding, error) {
 	jobs, err := releasedNearOutdated(ctx, &reader{db: db, tx: tx}, isReleased)
 	if err != nil {
-		return nil, fmt.Errorf("read the work that stands: %w", db.ExplainMissing(err))
+		return nil, fmt.Errorf("read the earlier runs: %w", db.ExplainMissing(err))
 	}
 	outlook, err := Resume(ctx, db, tx, unpause, jobs...)
 	return Merge(pgdb.Without(outlook.Findings, func(f tree.Finding) bool { return f.Code != tree.FindingOutdatedInput })), err
