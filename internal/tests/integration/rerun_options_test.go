@@ -64,7 +64,7 @@ func TestRerunSkipsSteps(t *testing.T) {
 	e.next("a dismissed step can be skipped, and stays dismissed")
 	root = e.order(tree.OnMissing(tree.MissingCancel))
 	e.dismiss(e.run("charge !ship"))
-	e.rerunRefused(root, store.RerunOptions{}, "use the option skip")
+	e.rerunRefused(root, store.RerunOptions{}, "the option skip goes on without it")
 	root = e.rerun(root, skipping("ship")).Tree
 	e.run("charge default")
 	e.rerunRefused(root, store.RerunOptions{}, "skip that step again")

@@ -33,9 +33,9 @@ func TestBulkRerunLeavesRepairedTreesAndFailureJobs(t *testing.T) {
 	rerun := []string{"tree", "rerun", "--where", "version=1", "--yes"}
 	plan := d.run(append(rerun, "--dry-run")...).ok()
 	assert.Contains(t, plan, "matching failure jobs are left out (1)")
-	assert.Contains(t, plan, "only jobs that it reused match; the option again")
+	assert.Contains(t, plan, "only jobs that it reused match; --again")
 	d.run(rerun...).ok()
-	assert.NotContains(t, d.run(append(rerun, "--where", "root.args.v=wrong")...).ok(), "option again", "it would be refused")
+	assert.NotContains(t, d.run(append(rerun, "--where", "root.args.v=wrong")...).ok(), "--again", "it would be refused")
 	d.serveFile().ok()
 	d.ran("extract-wrong load-wrong")
 

@@ -80,7 +80,7 @@ func (j *job) needsDismissed() error {
 	remedy := "to run it after all, insert the tree again"
 	canBeSkipped := j.Key != "" && !j.needsSignal && !j.isStage()
 	if canBeSkipped && j.skippedWith == nil {
-		remedy += "; to go on without it, use the option skip"
+		remedy += "; the option skip goes on without it"
 	}
 	return Refuse(deadletter.RefusedDismissed, "%v is dismissed, and the rerun cannot do without it; %s", j, remedy)
 }
@@ -123,7 +123,7 @@ func (j *job) repeat(via *job, fansOut map[string]bool, treeHasUndo bool) error 
 		fans, given := fansOut[j.Kind]
 		if !given {
 			return refuse("it is not recorded whether %v fanned out or was inserted as a parent, as by an import; "+
-				"say which with the option fans-out: %s=true or %[2]s=false", j, j.Kind)
+				"the option fans-out says which: %s=true or %[2]s=false", j, j.Kind)
 		}
 		finalizer = !fans
 	}

@@ -161,7 +161,7 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 		return Refuse(deadletter.RefusedGivenUp, "%v; to run it after all, rerun the tree by its id", givenUp)
 	case live > root && outcomes[live].outcome == "stalled":
 		return Refuse(deadletter.RefusedNotEnded,
-			"tree %d does the same work, and is stalled; retry its dead letters, or rerun that tree with the option replace", live)
+			"tree %d does the same work, and is stalled; retry its dead letters, or rerun that tree, which requires the option replace", live)
 	case live != 0 && (outcomes[live].outcome != "stalled" || slices.Contains(state.Runs, live)):
 		return Refuse(deadletter.RefusedNotEnded,
 			"tree %d does the same work, and has not ended; wait for it, retry its dead letters, or cancel it first", live)

@@ -3,8 +3,10 @@ package app
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -39,16 +41,29 @@ func FindingLine(f tree.Finding, strict bool) string {
 	case strict:
 		label = "finding"
 	}
-	return label + ": " + human.Sanitize(view.DescribeFinding(f)) + SuggestFlags(options)
+	return label + ": " + SpellOptions(human.Sanitize(view.DescribeFinding(f))) + SuggestFlags(options)
 }
 
 // SuggestFlags returns a text such as " (use --reopen or --allow paused)" for the options of a request, or "" without any.
 func SuggestFlags(options []string) string {
-	flags := view.List(options, func(option string) string {
-		name, value, _ := strings.Cut(option, " ")
-		return strings.TrimSpace("--" + strings.ReplaceAll(name, "_", "-") + " " + value)
-	})
-	return TextIf(len(flags) > 0, " (use "+strings.Join(flags, " or ")+")")
+	return TextIf(len(options) > 0, " (use "+strings.Join(view.List(options, asFlag), " or ")+")")
+}
+
+// asFlag spells an option of a request, which may be followed by its value.
+func asFlag(option string) string {
+	name, value, _ := strings.Cut(option, " ")
+	return strings.TrimSpace("--" + strings.ReplaceAll(name, "_", "-") + " " + value)
+}
+
+// namedOption matches an option in a message that the command shares with Go and the API. The names are listed, because a message may
+// quote a program that speaks of its own options.
+var namedOption = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\bthe option (again|allow[-_]undone|detach|downstream|fans-out|repeat(-once-only)?|replace|skip|superseded_by|undo-reused)\b`)
+})
+
+// SpellOptions turns "the option repeat" in a message into "--repeat".
+func SpellOptions(message string) string {
+	return namedOption().ReplaceAllStringFunc(message, func(match string) string { return asFlag(strings.TrimPrefix(match, "the option ")) })
 }
 
 // explainFindings writes the findings that have stopped a command or made a strict one fail, and returns an error that does not repeat them.

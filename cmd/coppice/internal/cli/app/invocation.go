@@ -73,6 +73,7 @@ var suggestion = regexp.MustCompile("(^|[\\s\"`(])coppice " + `((?:[a-z-]+ )*--h
 
 // Rewrite adapts the commands in a message, which are written as "coppice ...", to this invocation. Without the flags,
 // a pasted command would act on the same ID in another database. A flag that the message already has is not repeated.
+// Options are spelled as flags.
 func (in Invocation) Rewrite(message string) string {
 	flags := ""
 	for _, flag := range in.flags {
@@ -80,7 +81,7 @@ func (in Invocation) Rewrite(message string) string {
 			flags += flag
 		}
 	}
-	return suggestion.ReplaceAllStringFunc(message, func(match string) string {
+	return suggestion.ReplaceAllStringFunc(SpellOptions(message), func(match string) string {
 		parts := suggestion.FindStringSubmatch(match)
 		command := parts[1] + in.program + " " + parts[2]
 		if parts[3] != "" {

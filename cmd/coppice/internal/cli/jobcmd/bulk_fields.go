@@ -141,7 +141,7 @@ func bulkFields(a *app.App, b *bulk.Bulk) []term.Field {
 		if b.Kind == dlq.BulkRetry && deadletter.IsOrphaned(r.Because) { // only a plan knows which options work
 			text = fmt.Sprintf("dead letter %d is an orphan; for the ways to run it, see: coppice dlq retry --id %[1]d --dry-run", r.ID)
 		}
-		fields = append(fields, term.Field{"refused", human.Sanitize(text)})
+		fields = append(fields, term.Field{"refused", app.SpellOptions(human.Sanitize(text))})
 	}
 	for _, f := range b.Failures {
 		fields = append(fields, term.Field{"failed", fmt.Sprintf("%s %d: %s", bulkNoun(b), f.ID, human.OneLine(f.Error, 300))})

@@ -93,7 +93,7 @@ func describeDownstream(d view.Downstream, short bool) string {
 		lines = append(lines, human.Inflect(len(d.LeftOut), "run is", "runs are")+" left out, and not brought up to date:")
 	}
 	list(view.List(d.LeftOut, func(l view.DownstreamRefusal) string {
-		return cmp.Or(strings.TrimSpace(l.Schedule+" "+l.Period), "tree "+l.Tree.String()) + ": " + l.Detail
+		return cmp.Or(strings.TrimSpace(l.Schedule+" "+l.Period), "tree "+l.Tree.String()) + ": " + app.SpellOptions(l.Detail)
 	}))
 	if n := len(d.StaysOutdated); n > 0 {
 		lines = append(lines, human.Inflect(n, "once-only step stays", "once-only steps stay")+" outdated until you accept that:")

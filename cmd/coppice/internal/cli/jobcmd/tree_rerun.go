@@ -142,7 +142,7 @@ func describeRerun(r view.Rerun) string {
 
 // describeRerunWarnings returns the lines of a plan for its warnings, and for the findings that those do not cover.
 func describeRerunWarnings(warnings []string, findings view.RerunFindings) []string {
-	lines := view.List(warnings, func(text string) string { return "warning: " + human.OneLine(text, 1000) })
+	lines := view.List(warnings, func(text string) string { return "warning: " + app.SpellOptions(human.OneLine(text, 1000)) })
 	return append(lines, view.List(findings.Untold, func(f tree.Finding) string { return app.FindingLine(f, false) })...)
 }
 

@@ -177,7 +177,7 @@ func describeReruns(r view.Reruns) string {
 			app.TextIf(r.Refused > int64(len(r.Refusals)), ", for example")))
 	}
 	for _, refusal := range r.Refusals {
-		lines = append(lines, "  "+human.OneLine(refusal.String(), 1000))
+		lines = append(lines, "  "+app.SpellOptions(human.OneLine(refusal.String(), 1000)))
 	}
 	lines = slices.Concat(lines, DescribeOutdated(r.Outdates), describeRerunWarnings(r.Warnings, r.RerunFindings))
 	return strings.Join(lines, "\n")
