@@ -32,7 +32,15 @@ const statusListed = 10
 type Status struct {
 	*summary.Status
 	MissingNodes []string
-	Checker      *advice.Checker // plans further advice; nil for several nodes
+	checkers     []advice.Checker // one for each node
+}
+
+// CheckRetry judges a retry by filter that the status would suggest.
+func (s Status) CheckRetry(ctx context.Context, retry []string) advice.Verdict {
+	if len(s.MissingNodes) > 0 {
+		return advice.Unplanned(retry, "a node is down")
+	}
+	return advice.CheckOnAll(ctx, s.checkers, retry)
 }
 
 // View returns the JSON shape, in which a missing node needs attention.
@@ -46,6 +54,7 @@ func (s Status) View() view.Status {
 type nodeStatus struct {
 	*summary.Status
 	node     int
+	checker  advice.Checker
 	leases   map[workerProcess]int
 	settings map[string]string
 	created  map[tree.ID]time.Time // of IncompleteRoots
@@ -69,7 +78,7 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 		return out, err
 	}
 	parts, err := Each(ctx, s, func(node *Session) (p nodeStatus, err error) {
-		p.node = node.Node.Number
+		p.node, p.checker = node.Node.Number, advice.Checker{DB: node.db(), Queues: queues}
 		if p.Status, err = summary.Read(ctx, node.db(), queues, summary.MaxRows); err == nil && node != s {
 			err = p.readForMerge(ctx, node, queues)
 		}
@@ -78,8 +87,10 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 	if err != nil {
 		return out, err
 	}
+	out.checkers = pgdb.Column(parts, func(p nodeStatus) advice.Checker { return p.checker })
 	if parts[0].leases == nil { // a single server
-		return Status{Status: parts[0].Status, Checker: &advice.Checker{DB: s.db(), Queues: queues}}, nil
+		out.Status = parts[0].Status
+		return out, nil
 	}
 	causes, err := s.Causes(ctx, deadletter.DeadFilter{Queues: queues}, summary.MaxCauses) // a cause may be large only in total
 	if err != nil {

@@ -18,7 +18,7 @@ func TestOneCommandCoversAWholeWindowOfNeededPeriods(t *testing.T) {
 	f.drain("up")
 	f.start("down", 3)
 	problem := f.problems("unmet_need")[0]
-	require.Contains(t, problem.Text, `"coppice schedule backfill up --period 2025-01-03..2025-03-01,2025-03-03 --rerun"`)
+	require.Contains(t, problem.Text, `"coppice schedule backfill up --period 2025-01-03..2025-03-01,2025-03-03 --rerun --dry-run"`)
 	require.Contains(t, problem.Text, "has not run", "one of them follows the first run")
 	f.follow(problem.Command)
 	require.Empty(t, f.problems("unmet_need"))

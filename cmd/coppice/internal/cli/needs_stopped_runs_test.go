@@ -97,7 +97,7 @@ func TestStoppedRunWithADeadUndoJobNeedsItsRetryFirst(t *testing.T) {
 	mail := f.start("mail", 1)
 	retry := f.needsOf(mail + 1).Cause.Command
 	require.Equal(t, retry, f.problems("outdated_steps")[0].Command)
-	require.Contains(t, f.problems("unmet_need")[0].Text, strings.Join(retry, " ")+`"`)
+	require.Contains(t, f.problems("unmet_need")[0].Text, strings.Join(retry, " ")+` --dry-run"`)
 	f.follow(retry)
 	f.drain("undo")
 	f.repairAsAdvised(false)

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -71,8 +70,9 @@ func TestARepairNamesWhatItLeavesBehindAOnceOnlyStep(t *testing.T) {
 
 			_, offer, found := strings.Cut(d.onlyProblem().Text, "also accepts 2 steps in 2 runs")
 			require.True(t, found, d.onlyProblem().Text)
-			for _, command := range regexp.MustCompile(`"coppice ([^"]+)"`).FindAllStringSubmatch(offer, -1) {
-				assert.NotContains(t, d.do(command[1]+" --yes"), "stay outdated")
+			for _, command := range quotedCommands(offer) {
+				assert.NotContains(t, d.do(command), "stay outdated")
+				d.do(strings.TrimSuffix(command, " --dry-run") + " --yes")
 			}
 			d.ran("split split")
 

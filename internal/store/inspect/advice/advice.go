@@ -4,22 +4,29 @@
 // mail, whose total is outdated. The plan says that a finding stops that, and that its remedy is the repair of the total. If the plan of
 // that repair is clean, the status suggests it instead. If no command is left, the status names the choices, and suggests only a look.
 //
+// Only a command whose plan was clean is suggested. If there is too much to plan, or the plan fails, the status likewise suggests only a look,
+// and names the dry run as a choice.
+//
 // It takes the words of a command, so that what is checked is what is printed.
 package advice
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxPlanned is how many dead letters or steps a status plans for one command. Beyond that it suggests the dry run, which is the plan.
-const MaxPlanned = 1_000
+// maxPlanned is how many dead letters, steps or periods a status plans for one command.
+const maxPlanned = 1_000
+
+var errTooLarge = errors.New("there is too much to plan here")
 
 // maxPlans bounds the commands that are tried for one problem.
 const maxPlans = 6
@@ -28,6 +35,12 @@ const maxPlans = 6
 type Checker struct {
 	DB     *pgdb.DB
 	Queues []string
+}
+
+// Problem describes what a command is meant to solve.
+type Problem struct {
+	Size        int64 // its steps or periods
+	WantsRepeat bool  // to repeat completed work is the purpose of the advice
 }
 
 // Verdict is what the status should say.
@@ -53,22 +66,25 @@ type choice struct {
 	effect  string // completes "to ..."
 }
 
-// Check judges a command. Any other than a retry, a rerun, a backfill or a trigger passes. So does one whose plan fails, because the status
-// must not, and the command will show the error. wantsRepeat says that to repeat completed work is the purpose of the advice.
-func (c Checker) Check(ctx context.Context, words []string, wantsRepeat bool) Verdict {
+// Check judges a command. Any other than a retry, a rerun, a backfill or a trigger passes.
+func (c Checker) Check(ctx context.Context, words []string, p Problem) Verdict {
 	var first outcome
 	queue := []command{words}
 	for i := 0; i < len(queue) && i < maxPlans; i++ {
-		o, err := c.plan(ctx, queue[i])
-		if wantsRepeat {
+		o, err := c.plan(ctx, queue[i], p.Size)
+		if p.WantsRepeat {
 			o.repeats = nil
 		}
 		isClean := len(o.stops)+len(o.repeats) == 0 && o.refusal == ""
 		switch {
-		case i == 0 && (err != nil || isClean):
-			return Verdict{Command: words}
+		case i == 0 && errors.Is(err, errTooLarge):
+			return Unplanned(words, err.Error())
+		case i == 0 && err != nil: // the dry run shows the error, to whoever may read it
+			return Unplanned(words, "its plan has failed")
 		case err != nil:
 			continue
+		case i == 0 && isClean:
+			return Verdict{Command: words}
 		case isClean:
 			return Verdict{Command: queue[i], Remedy: queue[i].remedy(), Changed: true}
 		case i == 0:
@@ -84,6 +100,26 @@ func (c Checker) Check(ctx context.Context, words []string, wantsRepeat bool) Ve
 	}
 	return Verdict{Choices: c.describe(words, first), Changed: true}
 }
+
+// CheckOnAll judges a retry by filter, which runs on every node. A command that replaces it on one node may be wrong for the others.
+func CheckOnAll(ctx context.Context, nodes []Checker, retry []string) Verdict {
+	if len(nodes) == 1 {
+		return nodes[0].Check(ctx, retry, Problem{})
+	}
+	for _, node := range nodes {
+		if node.Check(ctx, retry, Problem{}).Changed {
+			return Unplanned(retry, "the retry is not known to be safe on every node")
+		}
+	}
+	return Verdict{Command: retry}
+}
+
+// Unplanned is the verdict on a command that has no plan, for some reason.
+func Unplanned(words []string, reason string) Verdict {
+	return Verdict{Choices: "; no command is suggested, because " + reason + listChoices([]choice{seePlan(words)}), Changed: true}
+}
+
+func seePlan(words command) choice { return choice{standing.AsPlan(words), "see the plan"} }
 
 // remediesOf returns the commands that do the work which the stopped one lacks, or has no need to repeat.
 func remediesOf(stops []tree.Finding) (commands []command) {
@@ -111,8 +147,11 @@ func (c Checker) describe(words command, o outcome) string {
 		reason = "it would repeat " + listSome(o.repeats)
 		anyway = []choice{{action, "accept that"}}
 	}
-	text := "; no command does that safely, because " + reason
-	for i, choice := range slices.Concat(anyway, o.choices) {
+	return "; no command does that safely, because " + reason + listChoices(slices.Concat(anyway, o.choices))
+}
+
+func listChoices(choices []choice) (text string) {
+	for i, choice := range choices {
 		if i == 0 {
 			text += "; your choices: "
 		} else {

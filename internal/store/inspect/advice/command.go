@@ -37,6 +37,11 @@ func (c command) allowing(codes tree.Allow) command {
 	return c.with("--allow", strings.ReplaceAll(codes.String(), " ", ""))
 }
 
+// isOpenEnded reports whether a rerun or a backfill reaches more than the few runs that it names.
+func (c command) isOpenEnded() bool {
+	return c.has("--downstream") || c.has("--missing") || strings.Contains(c.list("--period"), "..")
+}
+
 func (c command) operands() []string {
 	end := slices.IndexFunc(c, func(word string) bool { return strings.HasPrefix(word, "--") })
 	if end < 0 {

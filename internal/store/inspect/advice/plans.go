@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
@@ -20,16 +22,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// IsAction reports whether a command runs work, and so has a planner.
-func IsAction(words []string) bool {
-	c := command(words)
-	return slices.Contains([]string{"dlq retry", "tree rerun", "schedule backfill", "schedule trigger"}, c.name()) && !c.has("--cancel")
-}
-
-// plan makes the dry run of a command. It takes no locks.
-func (c Checker) plan(ctx context.Context, words command) (o outcome, err error) {
+// plan makes the dry run of a command, for a problem with some number of steps or periods. It takes no locks.
+func (c Checker) plan(ctx context.Context, words command, size int64) (o outcome, err error) {
 	switch name := words.name(); {
-	case !IsAction(words):
+	case !standing.IsAction(words):
+	case size > maxPlanned && words.isOpenEnded():
+		err = errTooLarge
 	case words.has("--downstream"):
 		o, err = c.planRepair(ctx, words)
 	case name == "dlq retry":
@@ -44,10 +42,45 @@ func (c Checker) plan(ctx context.Context, words command) (o outcome, err error)
 	if refusal, refused := rerun.AsRefusal(0, err); refused {
 		return outcome{refusal: strings.TrimPrefix(refusal.Detail, "tree 0: ")}, nil
 	}
+	if errors.Is(err, schedule.ErrConflict) { // such as a backfill in progress
+		return outcome{refusal: schedule.ErrConflict.Error(), choices: []choice{{standing.AsPlan(words), "see what is in the way"}}}, nil
+	}
 	return o, err
 }
 
+// These statements count up to $1 dead letters, without locks.
+const (
+	countAllSQL = `SELECT count(*) FROM (SELECT FROM {s}.dead_jobs LIMIT $1::integer) d`
+
+	// countInQueuesSQL uses dead_jobs_queue.
+	countInQueuesSQL = `SELECT count(*) FROM (SELECT FROM unnest($2::text[]) AS u(name)
+		CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs WHERE queue = u.name ORDER BY failed_at, id LIMIT $1::integer) q LIMIT $1::integer) d`
+
+	// countInTreesSQL takes the trees $2, and those of the dead letters $3 (dead_jobs_pkey). It uses dead_jobs_tree.
+	countInTreesSQL = `SELECT count(*) FROM (SELECT FROM (SELECT unnest($2::bigint[]) UNION SELECT root_id FROM {s}.dead_jobs WHERE id = ANY ($3::bigint[])) u(root)
+		CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs WHERE root_id = u.root ORDER BY parent_id, id LIMIT $1::integer) t LIMIT $1::integer) d`
+)
+
+// checkRetrySize returns errTooLarge if the plan of a retry may have to read too many dead letters. Whoever names a job retries its siblings too.
+func (c Checker) checkRetrySize(ctx context.Context, words command) error {
+	statement, args := countAllSQL, []any{int32(maxPlanned + 1)}
+	switch trees, jobs := ids(words.items("--tree")), ids(words.operands()); {
+	case trees != nil || jobs != nil:
+		statement, args = countInTreesSQL, append(args, pgdb.Bigints(trees), pgdb.Bigints(jobs))
+	case words.has("--queue"):
+		statement, args = countInQueuesSQL, append(args, words.items("--queue"))
+	}
+	n, err := pgdb.QueryOne(ctx, c.DB, pgdb.AdHoc(), pgx.RowTo[int64], statement, args...)
+	if err == nil && n > maxPlanned {
+		return errTooLarge
+	}
+	return err
+}
+
 func (c Checker) planRetry(ctx context.Context, words command) (o outcome, err error) {
+	if err := c.checkRetrySize(ctx, words); err != nil {
+		return o, err
+	}
 	options := deadletter.RestoreOptions{Only: words.has("--only"), Reopen: words.has("--reopen"), Again: words.has("--again")}.AsAdvice()
 	var plan *deadletter.RestorePlan
 	named := ids(words.operands())
@@ -71,7 +104,7 @@ func (c Checker) planRetry(ctx context.Context, words command) (o outcome, err e
 		return reachOrphans(words, plan), nil
 	case plan.Trees > 0 && deadletter.SideEffectsOf(plan).RunsWithRemovedSteps == plan.Trees:
 		o.refusal = "the retry would wait for a step that the schedule no longer has: " + listSome(deadletter.SideEffectsOf(plan).RemovedKinds)
-		o.choices = []choice{{words.without("--dry-run").with("--dry-run"), "see the ways to finish that work"}}
+		o.choices = []choice{{standing.AsPlan(words), "see the ways to finish that work"}}
 	}
 	return o, nil // a plan that refuses for another reason says what to do, as for a job that is undecided or has died too often
 }
@@ -204,9 +237,7 @@ func (c Checker) planRepair(ctx context.Context, words command) (o outcome, _ er
 		spec.Schedule, spec.Backfill = words[2], backfillOptions(words)
 	}
 	plan, err := bulk.PlanDownstream(ctx, c.DB, spec)
-	if errors.Is(err, schedule.ErrConflict) { // a backfill is in progress, and the status says so
-		return o, nil
-	} else if err != nil {
+	if err != nil {
 		return o, err
 	}
 	o.stops = gate.Stopping(plan.Findings.All)

@@ -5,23 +5,19 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/inspect/advice"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// checkAdvice puts the commands of the listed problems through their planners.
+// checkAdvice puts the commands of the listed problems through their planners. The status of a cluster may list some of the others.
 func (s *Status) checkAdvice(ctx context.Context, checker advice.Checker) {
-	for i := range s.Problems {
-		p := &s.Problems[i]
-		if !advice.IsAction(p.Command) {
-			continue
+	for i, p := range s.Problems {
+		s.Problems[i].follow(checker.Check(ctx, p.Command, advice.Problem{Size: p.Count.N, WantsRepeat: p.Type == PurgedChildren}))
+	}
+	for i, p := range s.unlisted {
+		if standing.IsAction(p.Command) {
+			s.unlisted[i].follow(advice.Unplanned(p.Command, "there are too many such problems to plan here"))
 		}
-		if p.Count.N > advice.MaxPlanned || (p.Command[0] == "dlq" && s.DeadLetters > advice.MaxPlanned) {
-			if !slices.Contains(p.Command, "--dry-run") {
-				p.Command = append(slices.Clip(p.Command), "--dry-run")
-			}
-			continue
-		}
-		p.follow(checker.Check(ctx, p.Command, p.Type == PurgedChildren))
 	}
 }
 

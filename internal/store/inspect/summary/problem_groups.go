@@ -115,7 +115,7 @@ func newGroup(members []Problem) Group {
 		g.Command = members[0].Command
 	case MissingPeriods:
 		g.Fact = fmt.Sprintf("%s schedules have %s", n, plural(total, "missing period"))
-		g.Advice = `make them up with "coppice schedule backfill NAME --missing"`
+		g.Advice = `see what would make them up with "coppice schedule backfill NAME --missing --dry-run"`
 		g.Command = []string{"schedule", "list", "--missing"}
 	}
 	return g

@@ -129,8 +129,8 @@ func (f *Finding) addWaiver(n *node, periods []string) {
 	f.Alternative = n.waiver(periods...)
 	switch {
 	case n.cause.AdvisesWaiver():
-		if command := f.Command(); len(command) > 1 && slices.Contains([]string{"backfill", "retry", "rerun", "trigger"}, command[1]) {
-			f.Options = "; run " + quote(command...) + ", or waive the need"
+		if command := f.Command(); standing.IsAction(command) {
+			f.Options = "; see " + quote(command...) + ", or waive the need"
 		}
 		f.Advice, f.Alternative = standing.Advice{Remedy: f.Alternative}, f.Remedy
 	case f.Because == standing.BecauseOutdated:
@@ -145,8 +145,9 @@ func (f *Finding) addWaiver(n *node, periods []string) {
 	}
 }
 
+// quote names a choice within a sentence. Nobody plans those, so one that runs work is given as its dry run.
 func quote(command ...string) string {
-	return `"coppice ` + strings.Join(pgdb.Column(command, shell.Quote), " ") + `"`
+	return `"coppice ` + strings.Join(pgdb.Column(standing.AsPlan(command), shell.Quote), " ") + `"`
 }
 
 // inPeriods names a step in some ascending periods.

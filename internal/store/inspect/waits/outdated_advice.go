@@ -85,7 +85,7 @@ func (o *outdated) problems() []*standing.Problem {
 func (o *outdated) check(ctx context.Context, roots []tree.ID) (first downstream.Outlook, refused bool) {
 	for _, root := range roots {
 		outlook, err := downstream.CheckRepair(ctx, o.reader.DB, o.reader.Queues, root)
-		if err != nil || outlook.Refusal.Because == "" { // the status must not fail with the plan, whose command will show the error
+		if err != nil || outlook.Refusal.Because == "" { // the status must not fail with the plan, and package advice withholds its command
 			return first, false
 		}
 		if root == roots[0] {
@@ -112,9 +112,9 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 	case standing.AcceptOnce:
 		repeat := append(source.Repair().Command(), "--repeat", source.Schedule+":"+source.Step)
 		f.Fact += fmt.Sprintf("; %s is once-only and has happened", source)
-		f.Options = ", so accept that, or do it again with " + quote(repeat...)
+		f.Options = ", so accept that, or plan to do it again with " + quote(repeat...)
 		if heirs, reruns := p.Heirs(); len(heirs) > 0 {
-			f.Options += fmt.Sprintf("; that also accepts %s, so if those use the changed work too, first repeat them with %s",
+			f.Options += fmt.Sprintf("; that also accepts %s, so if those use the changed work too, first plan their repeat with %s",
 				count(heirs, o.Partial).Text, quoteAll(reruns))
 		}
 	case standing.AcceptSkip:
@@ -128,7 +128,7 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 		}
 		if source.ByOperator {
 			f.Alternative = source.Repair()
-			f.Options = "; accept that, or repeat it with " + quote(f.Alternative.Command()...)
+			f.Options = "; accept that, or plan its repeat with " + quote(f.Alternative.Command()...)
 		}
 	case standing.RepairUpstream, standing.RepairRun:
 		if p.Detour.Reason != "" {

@@ -2,6 +2,7 @@ package standing
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -35,6 +36,21 @@ type Advice struct {
 
 // Command returns the arguments of the coppice command.
 func (a Advice) Command() []string { return slices.Concat(a.Remedy.Command(), a.Args) }
+
+// IsAction reports whether a command runs work, and so has a planner.
+func IsAction(words []string) bool {
+	name := strings.Join(words[:min(len(words), 2)], " ")
+	return slices.Contains([]string{"dlq retry", "tree rerun", "schedule backfill", "schedule trigger"}, name) && !slices.Contains(words, "--cancel")
+}
+
+// AsPlan returns the dry run of a command that runs work, and any other as it is. A command that nobody has planned may be stopped, so
+// people are shown only this form of it.
+func AsPlan(words []string) []string {
+	if !IsAction(words) || slices.Contains(words, "--dry-run") {
+		return words
+	}
+	return append(slices.Clip(words), "--dry-run")
+}
 
 // Obstacles is what the record shows of the reasons for which a repair that starts upstream would leave a run out.
 type Obstacles struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,7 +23,7 @@ func (a *App) NeedFields(s *tree.StepNeeds) (fields []term.Field) {
 	}
 	suggest := func(name string, command ...string) {
 		if command != nil {
-			fields = append(fields, term.Field{name, human.Sanitize(a.Invocation.Command(command...))})
+			fields = append(fields, term.Field{name, human.Sanitize(a.Invocation.Command(standing.AsPlan(command)...))})
 		}
 	}
 	needs := view.List(s.Needs, DescribeNeed)

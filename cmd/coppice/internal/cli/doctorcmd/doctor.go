@@ -226,7 +226,9 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 	}
 	if err == nil {
 		c.status, err = summary.Read(ctx, pgdb.Of(st), nil, summary.MaxRows)
-		c.check = retryChecker(ctx, &advice.Checker{DB: pgdb.Of(st)}, c.status)
+		c.check = retryChecker(func(retry []string) advice.Verdict {
+			return advice.Checker{DB: pgdb.Of(st)}.Check(ctx, retry, advice.Problem{})
+		})
 	}
 	return c.unlessExplained(err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/ops"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -62,7 +63,7 @@ fails on the rest, such as backlogs, blocked steps and slow steps, and ignores o
 			if a.Flags.JSON {
 				err = a.WriteJSON(status.View())
 			} else {
-				check := retryChecker(cmd.Context(), status.Checker, status.Status)
+				check := retryChecker(func(retry []string) advice.Verdict { return status.CheckRetry(cmd.Context(), retry) })
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, check, queues, status.MissingNodes...))
 				if (len(status.Problems) > 0 || !summary.AllClear(status.Status)) && app.IsReadOnly(cmd.Context(), s.Store.Pool()) {
 					fmt.Fprintln(a.Out, "note: the database is read-only, so no worker or repair can run on this connection: "+app.ReadOnlyCauses)

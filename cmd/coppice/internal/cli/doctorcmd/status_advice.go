@@ -1,12 +1,10 @@
 package doctorcmd
 
 import (
-	"context"
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/store/inspect/advice"
-	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -17,13 +15,10 @@ func describeChoices(a *app.App, choices string) string {
 	return a.Invocation.Rewrite(human.Sanitize(choices))
 }
 
-// retryChecker puts retries through their planner. The suggestion stays a dry run of everything if there is too much to plan, or no checker.
-func retryChecker(ctx context.Context, checker *advice.Checker, s *summary.Status) checkRetry {
+// retryChecker puts retries through their planner.
+func retryChecker(check func(retry []string) advice.Verdict) checkRetry {
 	return func(retry, list []string) ([]string, string) {
-		if checker == nil || s.DeadLetters > advice.MaxPlanned {
-			return retry, ""
-		}
-		v := checker.Check(ctx, retry, false)
+		v := check(retry)
 		if v.Command == nil {
 			return list, strings.TrimPrefix(v.Choices, "; ")
 		}

@@ -34,8 +34,11 @@ func formatProblems(a *app.App, s *summary.Status, groups summary.Groups, incomp
 
 // formatProblem writes a problem with its errors and its last related change.
 func formatProblem(a *app.App, b *strings.Builder, s *summary.Status, p view.StatusProblem) {
-	fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), human.OneLine(p.Text, 1000))
-	for _, line := range slices.Concat(p.Also, p.Errors) {
+	fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), a.Invocation.Rewrite(human.OneLine(p.Text, app.MaxErrorBytes)))
+	for _, text := range p.Also {
+		fmt.Fprintf(b, "    %s\n", a.Invocation.Rewrite(human.OneLine(text, app.MaxErrorBytes)))
+	}
+	for _, line := range p.Errors {
 		fmt.Fprintf(b, "    %s\n", human.OneLine(line, 1000))
 	}
 	if p.Error != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/inspect/waits"
+	"github.com/coppicehq/coppice/internal/store/periods/standing"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -68,7 +69,7 @@ func needNotes(a *app.App, r view.GridRun) (notes []string) {
 		}
 		note = human.OneLine(note, 400)
 		if command != nil {
-			note += ": " + human.Sanitize(a.Invocation.Command(command...))
+			note += ": " + human.Sanitize(a.Invocation.Command(standing.AsPlan(command)...))
 		}
 		if note != "" && len(notes) < shown && !slices.Contains(notes, note) {
 			notes = append(notes, note)

@@ -84,7 +84,7 @@ func hintOutdated(ctx context.Context, a *app.App, db *pgdb.DB, page []schedulet
 	}
 	if outdated, err := standing.ReadOutdated(ctx, db, db.Autocommit()); err == nil {
 		if repair, ok := outdated.RepairOf(pgdb.Column(page, func(p scheduletype.Period) tree.ID { return p.JobID })); ok {
-			a.Hint("to repeat the outdated steps, run %s", a.Invocation.Command(repair.Command()...))
+			a.Hint("to plan the repeat of the outdated steps, run %s", a.Invocation.Command(standing.AsPlan(repair.Command())...))
 			return
 		}
 	}
