@@ -24,7 +24,7 @@ const (
 	DefaultGrace      = 10 * time.Second
 
 	defaultPollInterval = time.Second
-	defaultLinger       = 20 * time.Millisecond
+	defaultLinger       = 50 * time.Millisecond
 )
 
 // QueueConfig says how a worker serves one queue.
@@ -63,7 +63,7 @@ type WorkerConfig struct {
 	// Linger is how long a busy worker may wait for a larger batch, at most 1 s. It records successful jobs that are
 	// outside trees, groups and limits at most this often, unless a batch is full. The first outcome after a quiet
 	// interval never waits. It also bounds the pause between claims behind a fast stream of inserts. Zero means
-	// 20 ms; a negative value disables it, at the cost of more transactions.
+	// 50 ms; a negative value disables it, at the cost of more transactions.
 	Linger time.Duration
 	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
 	// Zero means DefaultLease.
