@@ -59,7 +59,7 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 		panics: faultlog.Events(logger, slog.LevelWarn,
 			"coppice: a handler panicked and will be tried again; coppice job show --stacks prints the stack trace", 1),
 		lateErrors: faultlog.Events(logger, slog.LevelWarn,
-			"coppice: a handler was interrupted during or after its commit, which succeeded; the outcome stands", 1),
+			"coppice: a handler was interrupted during or after its commit, which succeeded; the outcome is kept", 1),
 		noReaper: faultlog.Once(logger, slog.LevelWarn,
 			"coppice: no reaper is rescuing the jobs of dead workers: they stay running",
 			"coppice: the jobs of dead workers are being rescued again"),

@@ -81,7 +81,7 @@ func TestABackfillPassesTheGate(t *testing.T) {
 			b.jobs.MustCancel(b.triggerMarch("s", 2, "").JobID, engine.ScopeTree)
 			b.requireWork("load 01", "mail 01")
 			require.EqualValues(b.t, 1, b.get().Backfill.Omitted)
-			require.Contains(b.t, b.get().Backfill.Warning, "the finding decided has stopped 2099-03-02 at its turn")
+			require.Contains(b.t, b.get().Backfill.Warning, "the finding decided has stopped 2099-03-02 when it was to start")
 		},
 	})
 }

@@ -195,7 +195,7 @@ func explainRun(r scheduletype.Run) string {
 		schedule.SkipMissed: "no scheduler handled it in time", schedule.SkipOverlap: "an earlier run was in progress",
 		schedule.SkipWithheld: "its earlier run has a job that an operator dismissed or completed, or an undo that did not complete",
 		schedule.SkipPaused:   "the schedule was paused", schedule.SkipDuplicate: "another job held its dedup key, or its period already had a tick",
-		schedule.SkipParams: "its params did not fit the schedule's definition when its turn came",
+		schedule.SkipParams: "its params did not fit the schedule's definition when it was to start",
 	}[r.Reason]
 	switch {
 	case r.Ticks <= 1:

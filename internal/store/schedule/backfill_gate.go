@@ -66,7 +66,7 @@ func (r *backfillRules) assessTurn(ctx context.Context, c *BackfillPeriod) error
 	name := r.timeline().name(c.Period)
 	switch found := c.assessed.Findings(); {
 	case c.verdict == leaveStopped:
-		b.Warning = "the finding " + string(c.stops()[0].Code) + " has stopped " + name + " at its turn; a dry run of that period shows it"
+		b.Warning = "the finding " + string(c.stops()[0].Code) + " has stopped " + name + " when it was to start; a dry run of that period shows it"
 	case c.Runs() && gate.Strict(b.Plan.Strict, found, "") != nil:
 		c.verdict = leaveForFinding
 		b.Warning = "the backfill is strict, and left out " + name + " for a finding with the code " + string(found[0].Code)

@@ -162,7 +162,7 @@ func (t *turnChanges) compare(was, r examinedRun) {
 	}
 }
 
-const idleReason = "it waits for needs, and takes a turn once they are met"
+const idleReason = "it waits for needs, and lets other runs go first until they are met"
 
 // liftHolds ends the waits for a turn of runs that have become idle. None of their jobs can start.
 func (t *turnChanges) liftHolds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {

@@ -218,6 +218,6 @@ func TestLostResponseToAHandlersCommitCostsNoAttempt(t *testing.T) {
 	require.Zero(t, p.left(), "responses that were not lost")
 	requirePostedOnce(t, db, len(r.IDs))
 	require.Zero(t, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.job_errors`))
-	require.True(t, log.has("the outcome stands"))
+	require.True(t, log.has("the outcome is kept"))
 	require.False(t, log.has("claims were lost"))
 }

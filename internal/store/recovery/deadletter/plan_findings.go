@@ -275,8 +275,8 @@ func (l *noteList) addCounts() {
 	note.Restates = l.ofRestored(tree.FindingDecided)
 	l.count(FindingBesideFailureJob, l.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
 		"trees have failure jobs in progress, and do not wait for them", "")
-	note = l.count(NoteOverlap, l.RunsWaiting, "scheduled run waits for its turn, because its schedule allows",
-		"scheduled runs wait for their turn, because their schedules allow", " no overlap")
+	note = l.count(NoteOverlap, l.RunsWaiting, "scheduled run waits for another run, because its schedule allows",
+		"scheduled runs wait for other runs, because their schedules allow", " no overlap")
 	note.Expected = true
 	l.count(FindingGroups, l.Groups, "group has", "groups have", " live jobs that will wait for the delayed jobs")
 }
