@@ -90,9 +90,11 @@ func (s *scenario) mayBeStale(u unit, reason staleness) bool {
 }
 
 // mayBeOutdatedInput excuses an input of which no plan can know that it stays outdated: its repeat is skipped by a false condition, or it is
-// once-only and its repeat is undecided. once.md: the skipped job "has that job's result while the history stores it".
-func (s *scenario) mayBeOutdatedInput(input unit) bool {
-	return s.isSwitchedOff(input) || s.anyJob(func(j *job) bool { return j.unit == input && j.isUndecided() })
+// once-only and its repeat is undecided. once.md: the skipped job "has that job's result while the history stores it". Nor can it know that
+// the file makes it once-only afterwards, which once.md applies also "in a run that has yet to start the step".
+func (s *scenario) mayBeOutdatedInput(input unit, plannedAt moment) bool {
+	becameOnceOnly := s.step(input.kind()).lastOnceAt > plannedAt
+	return becameOnceOnly || s.isSwitchedOff(input) || s.anyJob(func(j *job) bool { return j.unit == input && j.isUndecided() })
 }
 
 // mayStayDead excuses a selected dead letter that a retry leaves behind although it exits with 0: an orphan, or one whose work a person has

@@ -59,6 +59,7 @@ func (s *scenario) insist(c commandLine) reply {
 // inputsThen is what the inputs of a step were when an action asked for it.
 type inputsThen struct {
 	action   commandLine
+	at       moment
 	outputs  map[unit]*execution
 	outdated map[unit]bool
 }
@@ -69,7 +70,7 @@ func (s *scenario) noteInputs(u unit) *inputsThen {
 	if s.acting == nil || s.acting.allows("outdated_input") || s.step(u.kind()) == nil || u.mode != usualMode {
 		return nil
 	}
-	then := &inputsThen{s.acting, map[unit]*execution{}, map[unit]bool{}}
+	then := &inputsThen{s.acting, s.clock, map[unit]*execution{}, map[unit]bool{}}
 	for _, input := range s.inputs(u) {
 		then.outputs[input] = s.record(input).output
 		then.outdated[input] = len(s.stale(input)) > 0
@@ -100,7 +101,7 @@ func (s *scenario) checkInputs(e *execution, then *inputsThen) {
 	for _, input := range sortedUnits(e.reads) {
 		read, latest := e.reads[input], then.outputs[input]
 		switch {
-		case read == nil, latest == nil, s.mayBeOutdatedInput(input):
+		case read == nil, latest == nil, s.mayBeOutdatedInput(input, then.at):
 		case read == latest && then.outdated[input] && len(s.stale(input)) > 0: // and nobody has accepted that since
 			s.fail(inputsAreCurrent, "%v runs %v, although %s", then.action, e, s.stale(input)[0].why)
 		case read.completedAt < latest.completedAt:
