@@ -162,20 +162,6 @@ func TestBackfillReadsTheRecord(t *testing.T) {
 			require.Equal(b.t, "2099-03-29T00:00:00+01:00..2099-03-29T23:00:00+02:00,2099-03-30T05:00:00+02:00", plan.Periods)
 			require.EqualValues(b.t, 23+1, plan.Ticks)
 		},
-		"a range may begin before the start only if it loses no period": func(b *backfills) {
-			b.at(march(3, 12))
-			for _, o := range []schedule.BackfillOptions{
-				{Periods: "2099-02-27..2099-03-02"},
-				{From: march(0, 0), To: march(2, 12)},
-				{From: march(-3, 0), To: march(0, 12)},
-			} {
-				_, err := b.Backfill(b.t.Context(), "s", o, ann())
-				require.ErrorIs(b.t, err, schedule.ErrInvalid)
-				require.ErrorContains(b.t, err, "before the schedule's start at 2099-03-01")
-			}
-			require.EqualValues(b.t, 2, b.begin(schedule.BackfillOptions{From: march(0, 12), To: march(2, 12), DryRun: true}).Ticks)
-			require.EqualValues(b.t, 2, b.begin(schedule.BackfillOptions{Periods: "2099-03-01..2099-03-02", DryRun: true}).Ticks)
-		},
 		"bad options are refused": func(b *backfills) {
 			b.at(march(2, 12))
 			for want, o := range map[string]schedule.BackfillOptions{

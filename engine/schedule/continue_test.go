@@ -87,7 +87,7 @@ func TestAFailedRunNeedNotStopTheNext(t *testing.T) { //nolint:tparallel // the 
 			def.Missed = schedule.MissedSkip
 			f.define(def)
 			f.at(march(30, 1))
-			_, err := f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: march(27, 12), To: march(31, 0)}, ann())
+			_, err := f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: march(1, 0), To: march(31, 0)}, ann())
 			require.NoError(f.t, err)
 			var roots, dead []tree.ID
 			for i := range 3 {
@@ -194,7 +194,7 @@ func TestAFailedRunNeedNotStopTheNext(t *testing.T) { //nolint:tparallel // the 
 			f.drain(old, march(28, 1))
 			failed := f.get().Last.JobID
 			f.stall(failed)
-			_, err := f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: march(27, 12), To: march(31, 0), Rerun: true}, ann())
+			_, err := f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: march(1, 0), To: march(31, 0), Rerun: true}, ann())
 			require.NoError(f.t, err)
 			def.Document = []byte(`{"kind": "edited"}`)
 			f.drain(f.process("app", def), march(28, 2))

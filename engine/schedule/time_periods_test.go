@@ -63,7 +63,7 @@ func TestPeriodsOfTimeParams(t *testing.T) {
 			})
 			b.at(march(29, 2))
 			b.requireMissingDays("29T01:00:00+01:00", "29T03:00:00+02:00")
-			b.begin(schedule.BackfillOptions{Periods: "2099-03-29T01..2099-03"})
+			b.begin(schedule.BackfillOptions{Periods: "2099-03"})
 			b.requireWork("load 29T01:00:00+01:00", "mail 29T01:00:00+01:00", "load 29T03:00:00+02:00", "mail 29T03:00:00+02:00")
 			_, err := b.Backfill(b.t.Context(), "s", schedule.BackfillOptions{Periods: "soon"}, ann())
 			require.ErrorContains(b.t, err, `"s": invalid period "soon": expected a time`)

@@ -162,9 +162,6 @@ func (s *locked) selectPeriods(ctx context.Context, b *backfillState, list perio
 			}
 		}
 	}
-	if err := s.checkStart(b, list, found); err != nil {
-		return nil, err
-	}
 	if list.ranges != nil && !b.Missing {
 		err = checkAllFound(list, found)
 	}
@@ -197,22 +194,6 @@ func (s *locked) tickFor(p period.Period) time.Time {
 		return tick
 	}
 	return p.Tick
-}
-
-// checkStart refuses a range with a period that was not found because its tick comes before the schedule's start. Whoever backfills the
-// history of a new schedule would otherwise get only its last days, and take that for all.
-func (s *locked) checkStart(b *backfillState, list periodList, found map[period.Key]period.Period) error {
-	t := s.timeline()
-	for _, r := range b.tickRanges(t, list) {
-		for tick := t.cron.Next(r.first.Add(-time.Nanosecond)); !tick.IsZero() && tick.Before(s.Start) && !tick.After(r.last); tick = t.cron.Next(tick) {
-			p := t.Of(tick)
-			if _, isFound := found[p.Key]; !isFound && list.contains(p) && !tick.Before(b.From) {
-				return invalidf("the range has a tick at %s, before the schedule's start at %s; move the start back, or begin the range there",
-					s.inZone(tick), s.inZone(s.Start))
-			}
-		}
-	}
-	return nil
 }
 
 // checkAllFound refuses a list with an item that selects nothing, which is probably a mistake.
