@@ -12,7 +12,7 @@ var (
 	// A next command ends its line. Alternatives are quoted within a sentence.
 	nextCommand   = regexp.MustCompile(`(?m)(?:  |run |: )coppice ([^"\n;]+)$`)
 	quotedCommand = regexp.MustCompile(`"coppice ([^"\n]+)"`)
-	choices       = regexp.MustCompile(`.*no command does that safely.*`)
+	choices       = regexp.MustCompile(`.*no command (does that safely|is suggested).*`)
 	shellWord     = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 )
 
