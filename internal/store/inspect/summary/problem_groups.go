@@ -109,7 +109,7 @@ func newGroup(members []Problem) Group {
 	case BlockedSchedule:
 		g.Fact = n + " schedules start nothing while their runs are unfinished"
 		if slices.ContainsFunc(members, func(p Problem) bool { return p.Tree == 0 }) {
-			g.Fact += " or their workers are draining"
+			g.Fact += ", their workers are draining or they have paused themselves"
 		}
 		g.Advice = "begin with that of " + members[0].Schedule
 		g.Command = members[0].Command

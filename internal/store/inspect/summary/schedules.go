@@ -25,7 +25,7 @@ func (s *Status) readSchedules(ctx context.Context, db *pgdb.DB, queues []string
 	})
 }
 
-// lateSchedule is a row of lateSchedulesSQL: a schedule that is overdue, or whose ticks are skipped or wait for a run or a worker.
+// lateSchedule is a row of lateSchedulesSQL: a schedule that is overdue or has paused itself, or whose ticks are skipped or wait for a run or a worker.
 type lateSchedule struct {
 	Name, Queue, Owner string
 	Overdue            bool
@@ -33,6 +33,7 @@ type lateSchedule struct {
 	Ticks              int64
 	Run                tree.ID // that is in the way; zero: none
 	Stalled            bool
+	PausedFor          string // the failure for which it has paused itself, if any
 
 	// A schedule that runs every missed tick keeps no record of those that wait. They lie after Cursor, which is otherwise nil.
 	Cron, Zone  string
@@ -45,11 +46,12 @@ type lateSchedule struct {
 func lateSchedulesSQL(selected string) string {
 	return `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
 	` + age("CASE WHEN s.overdue THEN s.due_at WHEN r.behind THEN r.scheduled_at END") + `,
-	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false),
+	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false), coalesce(s.paused_for, ''),
 	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond'
 FROM (
 	SELECT name, queues, owner, due_at, paused_at, on_overlap, coalesce(error IS NULL AND ` + jobsql.ScheduleOverdue + `, false) AS overdue,
 		cron, zone, end_at, clock_offset_us, jitter_us, continue_on_failure,
+		CASE WHEN pause_on_failure AND paused_at IS NOT NULL AND paused_by = 'coppice' THEN note END AS paused_for,
 		CASE WHEN watching AND owner IS NOT NULL THEN (SELECT bool_and(w.stopping) FROM {s}.workers w
 			WHERE w.expires_at > now() AND schedules.kind = ANY (w.kinds || w.finalizes)) END AS draining,
 		CASE WHEN watching AND on_missed = 'all' THEN greatest(cursor_at, start_at) END AS cursor_at
@@ -68,7 +70,7 @@ LEFT JOIN LATERAL (
 	WHERE NOT ` + schedule.HasStopped("s.name", "started.job_id") + `
 		AND NOT (` + schedule.IsIdle("started.job_id") + ` AND (SELECT state = 'running' FROM {s}.period_runs WHERE root_id = started.job_id))
 	ORDER BY started.id DESC LIMIT 1) j ON true
-WHERE s.overdue OR s.paused_at IS NULL AND (j.id IS NOT NULL OR (s.draining AND r.behind))
+WHERE s.overdue OR s.paused_for IS NOT NULL OR s.paused_at IS NULL AND (j.id IS NOT NULL OR (s.draining AND r.behind))
 	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue', 'wait'))`
 }
 
@@ -78,7 +80,10 @@ func scheduleProblems(schedules []lateSchedule) (problems []Problem) {
 		if wait := l.unrecordedWait(); wait > time.Minute && !l.Overdue {
 			ticks, l.Wait = Count{N: l.Ticks + 1, AtLeast: true}, max(l.Wait, wait)
 		}
-		if l.Overdue || l.Stalled || ticks.N > 0 {
+		switch {
+		case l.PausedFor != "":
+			problems = append(problems, l.pauseProblem())
+		case l.Overdue, l.Stalled, ticks.N > 0:
 			problems = append(problems, l.problem(ticks))
 		}
 	}
@@ -100,6 +105,14 @@ func (l lateSchedule) unrecordedWait() time.Duration {
 
 func overdueText(name string, by time.Duration) string {
 	return fmt.Sprintf("schedule %s is overdue by %s because no scheduler is running it", name, human.Duration(by))
+}
+
+// pauseProblem reports a pause that no person has chosen. It outlasts the repair of the failure, and its ticks do not count as missing.
+func (l lateSchedule) pauseProblem() Problem {
+	return Problem{
+		Type: BlockedSchedule, NeedsAttention: true, Schedule: l.Name, Queue: l.Queue, Command: []string{"schedule", "resume", l.Name},
+		Text: fmt.Sprintf("schedule %s has paused itself (%s), and starts nothing; resume it once the cause is fixed", l.Name, l.PausedFor),
+	}
 }
 
 func (l lateSchedule) problem(ticks Count) Problem {
