@@ -288,6 +288,12 @@ func (s *Selection) LeftOut() string {
 	return human.OneLine(list, 300)
 }
 
+// RunsToRetry returns the runs whose periods are left out because a retry would finish them.
+func (s *Selection) RunsToRetry() []tree.ID {
+	failed := pgdb.Without(s.Periods, func(c *BackfillPeriod) bool { return c.verdict != leaveToRetry })
+	return pgdb.Column(failed, func(c *BackfillPeriod) tree.ID { return c.old.retry })
+}
+
 // RunsLeftOut returns the runs that stay unfinished because they cannot be continued, and those that are withheld.
 func (s *Selection) RunsLeftOut() (partlyDone, withheld []tree.ID) {
 	for _, c := range s.Periods {

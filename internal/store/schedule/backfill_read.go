@@ -231,6 +231,11 @@ func (r *backfillRules) readRepeated(ctx context.Context, c *BackfillPeriod) err
 	if err := r.keepSkips(ctx, c); err != nil || (!isLive && !c.record.Withheld) {
 		return err
 	}
+	return r.readObstacles(ctx, c)
+}
+
+// readObstacles reads what may keep a period from starting over: an undo, and the decisions in its current run.
+func (r *backfillRules) readObstacles(ctx context.Context, c *BackfillPeriod) error {
 	var undoFailed bool
 	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(undoSQL), []any{int64(c.record.Root)}, pgdb.ScanTxRow(&c.old.mayUndo, &undoFailed))
 	if err != nil || undoFailed || !c.record.Withheld {
@@ -255,8 +260,10 @@ func (r *backfillRules) readUnfinished(ctx context.Context, c *BackfillPeriod) (
 	if err := r.keepSkips(ctx, c); err != nil {
 		return err
 	}
-	c.old.rest, err = r.finish(ctx, c, true)
-	return err
+	if c.old.rest, err = r.finish(ctx, c, true); err != nil || !c.record.Withheld {
+		return err
+	}
+	return r.readObstacles(ctx, c)
 }
 
 // findRetryable returns the run of a period that a retry by filter would finish, or zero. If a trigger of the period was cancelled,

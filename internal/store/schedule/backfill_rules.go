@@ -162,7 +162,7 @@ func (c *BackfillPeriod) verdictOnUnfinished() verdict {
 		return leavePartlyDone
 	case old.rest.Possible:
 		return runRest
-	case c.record.Withheld:
+	case c.record.Withheld && !c.hasOnlyCheckedDecisions():
 		return leaveWithheld
 	case old.rest.DidWork, recordsWork && !old.rest.IsStored:
 		return leavePartlyDone

@@ -172,7 +172,7 @@ func (s *scenario) noteWaiver(c commandLine, now moment) {
 			if c.subject() == "" || s.isBuiltOn(u, c.subject()) {
 				s.record(u).acceptedAt = now
 			}
-		case !s.following: // a waiver that the status asks for is not the operator's idea
+		case !s.following, s.choosing: // a waiver that the status asks for is not the operator's idea
 			if s.anyJob(func(j *job) bool { return j.unit == u && j.isUnfinished() }) {
 				s.record(u).waivedAt = now
 			}

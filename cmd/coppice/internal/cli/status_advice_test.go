@@ -134,3 +134,42 @@ func TestAQuotedChoiceKeepsTheSchemaOfTheStatus(t *testing.T) {
 		assert.Contains(t, command, "--schema "+f.Schema)
 	}
 }
+
+func TestAScheduleThatHasPausedItselfIsReportedUntilItIsResumed(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, "name: p\nschedule: {cron: '0 0 1 1 *', pause_on_failure: true}\nsteps: {load: {command: [sh, do, load]}}")
+	d.serveFile()
+	d.write("broken", "load")
+	d.runWords("schedule trigger p").ok()
+	d.serveFile()
+	d.runWords("schedule run --once").ok()
+	d.write("broken", "")
+	d.runWords("dlq retry --all --yes").ok()
+	d.serveFile().ok()
+
+	status := d.runWords("status --strict")
+	assert.NotZero(t, status.code)
+	assert.Contains(t, status.out, "schedule p has paused itself (the run of ")
+	require.Contains(t, nextCommands(status.out), "schedule resume p")
+	d.runWords("schedule resume p").ok()
+	d.runWords("schedule pause p").ok()
+	assert.NotContains(t, d.runWords("status").ok(), "paused itself", "an operator has chosen this pause")
+}
+
+func TestAFailedRepeatIsRetriedBeforeWhatItHasOutdated(t *testing.T) {
+	t.Parallel()
+	d := newLinkedPipelines(t, "  load: {command: [sh, do, load]}\n", map[string]string{"q": `  sum: {needs: ["p:load"], command: [sh, do, sum]}`}, "2025-01-01")
+	d.write("broken", "load")
+	d.do("schedule backfill p --yes --rerun --period 2025-01-01")
+	const repair = "schedule backfill p --period 2025-01-01 --downstream"
+	advised := nextCommands(d.runWords("status").ok())
+	require.NotContains(t, advised, repair)
+	require.Regexp(t, `dlq retry --tree \d+ --dry-run`, strings.Join(advised, "\n"))
+
+	d.write("broken", "")
+	d.do("dlq retry --all --yes")
+	require.Contains(t, nextCommands(d.runWords("status").ok()), repair)
+	d.write("ran", "")
+	d.do(repair + " --yes")
+	d.ran("sum")
+}

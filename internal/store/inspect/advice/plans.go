@@ -252,6 +252,14 @@ func (c Checker) planRepair(ctx context.Context, words command) (o outcome, _ er
 	if len(o.stops) > 0 && len(plan.Runs) > 0 {
 		o.instead = firstStepOf(plan.Runs[0])
 	}
+	if len(plan.ToRetry) > 0 { // the repair would fail, and its runs would only wait
+		o.refusal = "the run " + plan.ToRetry[0].String() + " has failed, and must be retried first"
+		retry := command{"dlq", "retry"}
+		for _, root := range plan.ToRetry[:min(len(plan.ToRetry), standing.MaxArguments)] {
+			retry = retry.with("--tree", root.String())
+		}
+		o.instead = append(o.instead, retry.with("--dry-run"))
+	}
 	return o, nil
 }
 

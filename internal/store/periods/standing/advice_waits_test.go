@@ -45,7 +45,7 @@ func TestAWaiverIsAdvisedOnlyForWorkThatCannotSimplyRun(t *testing.T) {
 		"cannot be continued": {func(u *UnmetNeed) {
 			ran(u, "cancelled", "cancelled")
 			u.PartlyDone = true
-		}, waivePeriod},
+		}, backfill + " --rerun"},
 		"withheld": {func(u *UnmetNeed) {
 			ran(u, "cancelled", "cancelled")
 			u.Withheld = true

@@ -58,6 +58,7 @@ func (p RerunSpec) CheckDownstream() error {
 type DownstreamPlan struct {
 	*downstream.Plan
 	Backfill scheduletype.Backfill // the plan of the selected periods
+	ToRetry  []tree.ID             // the failed runs whose periods that backfill leaves out
 	Part     Part                  // for [StartParts]
 
 	LeavesOut bool // selected work, for any reason
@@ -135,7 +136,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 func (p *DownstreamPlan) addBackfill(s *schedule.Selection) {
 	repeated := p.PeriodsOf(p.spec.Schedule)
 	s.Periods = pgdb.Without(s.Periods, func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] && !b.Runs() })
-	p.Backfill = s.Plan()
+	p.Backfill, p.ToRetry = s.Plan(), s.RunsToRetry()
 	p.Backfill.Preview.Findings = nil // the repair repeats more than the backfill would, and has its own
 	p.Warnings = append(nonEmpty(p.Backfill.Warning), p.Warnings...)
 }
