@@ -137,7 +137,8 @@ BEGIN
       bool_or(CASE
         WHEN s.changed_in IS NULL AND e.outdated_at IS NULL THEN false -- the change is from before the upgrade
         WHEN s.changed_in = e.used_root AND e.waived_at IS NOT NULL THEN false -- an operator accepted that run while it was in progress
-        WHEN e.used_at IS NULL THEN s.standing = 'completed' AND (s.changed_at <= e.waived_at) IS NOT TRUE
+        WHEN e.used_at IS NULL THEN s.standing = 'completed' -- it went on without a record of the work, which may still have been there
+          AND (s.changed_at <= coalesce(e.waived_at, (SELECT released_at FROM need_steps WHERE job_id = e.job_id))) IS NOT TRUE
         WHEN s.standing = 'undone' THEN e.used_at <= (s.done).ended_at OR e.outdated_at IS NOT NULL
         WHEN s.standing = 'absent' THEN (s.step).ended_at > e.used_at AND (s.step).ran_in IS NOT NULL -- the completion has left no record
         ELSE s.changed_at > e.used_at END)
