@@ -16,13 +16,13 @@ func TestAnEditThatFailsSaysHowManyItWrote(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	ids := f.MustInsert(storetest.Tasks(101, tree.Queue("mail"))...)
+	ids := f.MustInsert(storetest.Tasks(1001, tree.Queue("mail"))...)
 	f.Kill(f.Worker(), "mail", len(ids))
-	f.Exec(fmt.Sprintf(`ALTER TABLE coppice.dead_jobs ADD CHECK (id <> %d OR priority = 0)`, ids[100]))
+	f.Exec(fmt.Sprintf(`ALTER TABLE coppice.dead_jobs ADD CHECK (id <> %d OR priority = 0)`, ids[1000]))
 	got := f.post("/dead-letters/edit", object{"ids": ids, "priority": 3})
-	require.Contains(t, got.requireProblem(422, "rejected-by-database"), "100 dead letters edited before this error")
-	require.Contains(t, got.body, `"applied":100`)
-	require.Equal(t, 100, f.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE priority = 3`))
+	require.Contains(t, got.requireProblem(422, "rejected-by-database"), "1,000 dead letters edited before this error")
+	require.Contains(t, got.body, `"applied":1000`)
+	require.Equal(t, 1000, f.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE priority = 3`))
 }
 
 func TestAnEditDoesNotRevealTheShapeOfHiddenArgs(t *testing.T) {
