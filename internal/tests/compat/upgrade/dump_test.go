@@ -124,7 +124,7 @@ func requireEveryState(t *testing.T, pool *pgxpool.Pool) {
 func converted() []string {
 	return strings.Fields(`
 		workers.id worker_kinds.worker_id jobs.worker_id
-		workers.reads_inputs workers.checks_once schedules.needs_schema schedules.outdated_program schedules.outdated_at
+		workers.reads_inputs workers.checks_once workers.lost_jobs schedules.needs_schema schedules.outdated_program schedules.outdated_at
 		bulks.pace bulks.tokens bulks.withheld_tokens bulks.needs_schema bulks.filter bulks.options
 		job_bulks.pace job_bulks.tokens job_bulks.withheld_tokens job_bulks.needs_schema
 		rerun_bulks.pace rerun_bulks.tokens rerun_bulks.withheld_tokens rerun_bulks.needs_schema
