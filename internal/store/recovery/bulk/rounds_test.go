@@ -122,6 +122,19 @@ func TestOutcomesStayOpenUntilTheFinalizerHasHadItsTurn(t *testing.T) {
 	p.requireOutcomes(id, bulk.Outcomes{Completed: 1, Died: 2, Live: 1, Stalled: 1})
 }
 
+func TestAWaitOutlastsTheRestartOfAFinalizersWorker(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	p := pager{k, k.Worker()}
+	p.MustInsert(storetest.ParentOf(1, "pages"))
+	p.Kill(p.w, tree.DefaultQueue, 1)
+	id := p.RunBulk(p.MustStartBulk(storetest.RetryAll()).ID).ID
+	p.CompleteNext(p.w, tree.DefaultQueue, 1)
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1})
+	p.Exec(`UPDATE coppice.jobs SET lost = 1, started_at = NULL`) // as a rescue leaves a claim that had not started
+	p.requireOutcomes(id, bulk.Outcomes{Completed: 1, Live: 1})
+}
+
 func TestOutcomesCountJobsThatAreAddedToAnOpenParent(t *testing.T) {
 	t.Parallel()
 	p := newPager(t, 1, tree.Open(time.Hour))

@@ -120,9 +120,12 @@ const (
 	// One that no worker serves is left out, because a script may start that worker only after its wait. It uses the primary keys,
 	// and scans workers.
 	fromLiveFinalizers = `FROM {s}.bulk_finalizers f CROSS JOIN LATERAL (
-			SELECT id, root_id, queue, kind, state, held, bulk_id, started_at FROM {s}.jobs WHERE id = f.job_id OFFSET 0) j
+			SELECT id, root_id, queue, kind, state, held, bulk_id, started_at, lost FROM {s}.jobs WHERE id = f.job_id OFFSET 0) j
 		WHERE f.bulk_id = $1::bigint AND j.bulk_id IS DISTINCT FROM $1::bigint
-			AND (j.state = 'running' OR j.started_at >= f.restored_at OR j.state = 'ready' AND ` + isServedFinalizer + `)`
+			AND (j.state = 'running' OR j.started_at >= f.restored_at OR ` + wasInterrupted + ` OR j.state = 'ready' AND ` + isServedFinalizer + `)`
+
+	// wasInterrupted is true if the finalizer j has lost a worker, and then a claim that it had not started. That claim has cleared started_at.
+	wasInterrupted = `(j.state <> 'waiting' AND j.lost > 0 AND j.started_at IS NULL)`
 
 	// isServedFinalizer is true if a worker would run the finalizer j once it is ready.
 	isServedFinalizer = `NOT j.held AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
