@@ -90,6 +90,19 @@ func TestARepairOfAnExpiredRunSaysThatItDropsASkip(t *testing.T) {
 	assert.Contains(t, d.do(d.rerunPayday()+" --from load --downstream --dry-run"), "p:mail runs although the old tree skipped it")
 }
 
+func TestAFindingSuggestsShowingATreeUntilItExpires(t *testing.T) {
+	t.Parallel()
+	d := newLinkedPipelines(t, "  load: {command: [sh, do, load]}\n", nil, "2025-01-01")
+	d.do(backfillPayday)
+	const trigger = "schedule trigger p --param day=2025-01-01 --dry-run"
+	assert.Regexp(t, `which tree \d+ has completed.*; see "coppice tree show \d+"`, d.do(trigger))
+
+	d.expireHistory()
+	plan := d.do(trigger)
+	assert.Regexp(t, `which tree \d+ has completed`, plan)
+	assert.NotContains(t, plan, "tree show")
+}
+
 func TestARepairSaysThatTheResultWhichASkippedOnceOnlyStepPassedOnHasExpired(t *testing.T) {
 	t.Parallel()
 	const steps = `  pay: {once: true, command: [echo, paid]}

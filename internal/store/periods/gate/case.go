@@ -73,6 +73,7 @@ type run struct {
 	upload         bool    // that is because it was inserted into a schedule without ticks
 	regular        bool    // a tick has started it, so it waits for no request
 	inserted       bool    // it came about without the scheduler, and is no rerun
+	expired        bool    // its record has outlasted its tree
 	state          period.State
 	startedAt      time.Time
 	endedAt        time.Time

@@ -201,12 +201,15 @@ func (r *reader) readRequests(ctx context.Context) error {
 }
 
 // runsSQL lists the runs of each case's period, its selected tree with that tree's reruns, and the trees $8 for the cases $7. It uses
-// period_runs_period, reruns_original and the primary keys.
+// period_runs_period, reruns_original, history_id and the primary keys.
 var runsSQL = sync.OnceValue(func() string {
 	return `SELECT found.i, r.root_id, coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = r.root_id), r.root_id),
 		` + period.MaybeSame + `, r.kind IS NOT NULL AND ` + period.MaybeSame + `,
 		` + period.IsRegular + `, r.cause = '` + standing.Inserted + `' AND r.rerun_of IS NULL,
-		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed
+		r.state, r.started_at, ` + orZero("r.ended_at") + `, r.state <> 'completed' OR r.partial OR r.operator_completed,
+		(SELECT true FROM {s}.history WHERE id = r.root_id UNION ALL SELECT true FROM {s}.jobs WHERE id = r.root_id
+			UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = r.root_id UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE id = r.root_id
+			LIMIT 1) IS NULL
 	FROM (SELECT u.i - 1, t.root_id FROM ` + eachCase + ` CROSS JOIN LATERAL (
 			SELECT root_id FROM (` + ofCase("period_runs") + `) t UNION SELECT u.root
 			UNION SELECT root_id FROM {s}.reruns WHERE u.kind = '' AND original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = u.root)) t
@@ -242,7 +245,10 @@ func (r *reader) readRuns(ctx context.Context) error {
 	var i int
 	var row run
 	var stopped bool
-	targets := []any{&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.regular, &row.inserted, &row.state, &row.startedAt, &row.endedAt, &stopped}
+	targets := []any{
+		&i, &row.root, &row.original, &row.maybeSame, &row.upload, &row.regular, &row.inserted, &row.state, &row.startedAt, &row.endedAt,
+		&stopped, &row.expired,
+	}
 	return r.query(ctx, runsSQL(), append(r.caseArgs(), indexes, roots), targets, func() {
 		if r.runs[row.root] == nil {
 			r.runs[row.root] = new(row)

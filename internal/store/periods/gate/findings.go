@@ -468,4 +468,10 @@ func list(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-func inspect(r *run) tree.Remedy { return tree.Remedy{Action: tree.RemedyInspect, Tree: r.root} }
+// inspect suggests a look at a run's tree, while there is one.
+func inspect(r *run) tree.Remedy {
+	if r.expired {
+		return tree.Remedy{}
+	}
+	return tree.Remedy{Action: tree.RemedyInspect, Tree: r.root}
+}
