@@ -177,13 +177,26 @@ func (d *deployment) enterChange(old, j *storedJob, by *commandLine) {
 	case j.isLive() && by != nil:
 		delete(d.started, j.name)
 	case !j.isDead() || d.started[j.name] || by != nil:
-	case d.file.defaults[optionalParam] == "" && strings.Contains(j.Error, `the run has the param "`+optionalParam):
+	case d.file.defaults[optionalParam] == "" && strings.Contains(d.causeOf(j), `the run has the param "`+optionalParam):
 		d.count(eventParamMissing)
 	case d.trees[j.Root].detached: // the operator detaches only what a refusal has told them to
 		d.breachf(adviceWorks, "%v was detached as suggested, and cannot run: %s", j, j.Error)
 	default:
 		d.breachf(oneAttempt, "%v dies, although no program has started: %s", j, j.Error)
 	}
+}
+
+// causeOf returns why a job has died. An encrypted run has some causes only in the log of the last attempt.
+func (d *deployment) causeOf(j *storedJob) string {
+	if !strings.Contains(j.Error, "the reason is in the job's log") {
+		return j.Error
+	}
+	var log struct{ Attempts []struct{ Text string } }
+	d.check(nil, json.Unmarshal([]byte(d.quietly("job", "logs", j.ID.String(), "--json").stdout), &log))
+	if len(log.Attempts) == 0 {
+		return j.Error
+	}
+	return log.Attempts[len(log.Attempts)-1].Text
 }
 
 // enterEdit records an edit that was accepted. Whichever job it names, the operator now expects the run to use the value.
