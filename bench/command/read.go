@@ -30,9 +30,9 @@ func page() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "page FILE...",
 		Short: `Write the results of "bench run --json FILE" into the documentation`,
-		Long: `Write the results of "bench run --json FILE" into the documentation: all tables into bench/RESULTS.md, the plots into
-bench/plots, the summary into docs/reference/performance.md and the ratios into README.md. Only the text between each page's
-"measured" markers is replaced.
+		Long: `Write the results of "bench run --json FILE" into the documentation: the main cases into docs/reference/performance.md and
+README.md, the others into bench/RESULTS.md, the plots into bench/plots, and the file itself into bench/results. Only the text between
+each page's "measured" markers is replaced.
 
 A run must have all cases, or three rounds of the README's. Several files are applied in order. Results of --long runs go to bench/RESULTS-long.md and
 bench/plots-long instead, and those of "bench costs" to bench/COSTS.md.`,

@@ -27,15 +27,20 @@ var ErrNoMarkers = errors.New("the page has no place for the results")
 
 // Write replaces the generated pages and plots of the repository at root with a benchmark run. Results of long runs have a page
 // of their own. Any other run must have measured all the required cases, so that no figure disappears from the manual. The
-// README's figures are replaced only by a run with enough rounds of their cases, which then needs no others.
+// README's figures are replaced only by a run with enough rounds of their cases, which then needs no others. Each case is on one
+// page, and the run itself is saved in bench/results.
 func Write(s *record.Results, required []record.Case, root string) error {
 	if s.Size == "short" {
 		return errors.New("a run with --short is not published, because its sizes are not representative")
 	}
-	performance := filepath.Join(root, "docs", "reference", "performance.md")
+	performance, bench := filepath.Join(root, "docs", "reference", "performance.md"), filepath.Join(root, "bench")
 	hasReadme := s.Size != "long" && hasHeadline(s)
 	if hasReadme {
-		err := errors.Join(fill(filepath.Join(root, "README.md"), beginMarker, Headline(s)), fill(performance, headlineMarker, HeadlineRanges(s)))
+		err := errors.Join(
+			fill(filepath.Join(root, "README.md"), beginMarker, Headline(s)),
+			fill(performance, headlineMarker, HeadlineRanges(s)),
+			save(s, bench, "main"),
+		)
 		if err != nil {
 			return err
 		}
@@ -55,14 +60,15 @@ func Write(s *record.Results, required []record.Case, root string) error {
 			return fmt.Errorf("the run lacks the case %s: only a whole run is published, or %d rounds of the README's cases", c.Name, headlineRounds)
 		}
 	}
-	bench := filepath.Join(root, "bench")
 	if s.Size == record.Costs {
-		return fill(filepath.Join(bench, "COSTS.md"), costsMarker, Costs(s))
+		return errors.Join(fill(filepath.Join(bench, "COSTS.md"), costsMarker, Costs(s)), save(s, bench, "costs"))
 	}
+	others := *s
+	others.Cases = slices.DeleteFunc(slices.Clone(s.Cases), func(c record.Case) bool { return isHeadline(c.Name) })
 	results := func(page, plots string) error {
 		return errors.Join(
 			Charts(s, filepath.Join(bench, plots)),
-			fill(filepath.Join(bench, page), beginMarker, Page(s, plots)),
+			fill(filepath.Join(bench, page), beginMarker, Page(&others, plots)),
 		)
 	}
 	if s.Size == "long" {
@@ -74,7 +80,17 @@ func Write(s *record.Results, required []record.Case, root string) error {
 		}
 		return results(filepath.Base(page), "plots-long")
 	}
-	return errors.Join(results("RESULTS.md", "plots"), fill(performance, beginMarker, Summary(s)))
+	return errors.Join(results("RESULTS.md", "plots"), save(s, bench, "others"))
+}
+
+// save keeps a published run as a data file, which "bench show" prints.
+func save(s *record.Results, bench, name string) error {
+	var text strings.Builder
+	folder := filepath.Join(bench, "results")
+	if err := errors.Join(s.Write(&text), os.MkdirAll(folder, 0o755)); err != nil { //nolint:gosec // public results
+		return err
+	}
+	return writePage(filepath.Join(folder, name+".json"), text.String())
 }
 
 // fill replaces the text between the marker begin and the next end marker of a page.

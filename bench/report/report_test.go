@@ -174,6 +174,10 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 	require.NoError(t, Write(sample(), sample().Cases[:3], root))
 	require.FileExists(t, filepath.Join(root, "bench/plots/growth.svg"))
 	require.Equal(t, read("../..", "README.md"), read(root, "README.md"), "it has too few rounds")
+	require.NotContains(t, read(root, "bench/RESULTS.md"), "Jobs that do nothing", "the README's cases have a page of their own")
+	saved, err := record.Read(filepath.Join(root, "bench/results/others.json"))
+	require.NoError(t, err)
+	require.Len(t, saved.Runs, len(sample().Runs))
 
 	require.ErrorContains(t, Write(headlineRun(2_000, 3_000), sample().Cases, root), "3 rounds of the README's cases")
 	require.NoError(t, Write(headlineRun(2_000, 4_500, 3_000), sample().Cases, root))

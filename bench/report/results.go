@@ -12,6 +12,7 @@ import (
 func Page(s *record.Results, folder string) string {
 	var page strings.Builder
 	fmt.Fprintf(&page, "\nMeasured on %s%s.\n", date(s), describeCommit(s))
+	page.WriteString(behindSection(s))
 	for _, section := range Sections(s) {
 		fmt.Fprintf(&page, "\n## %s\n\n%s.\n", section.Title, describeRounds(s, section.Workload))
 		for _, c := range section.Charts {

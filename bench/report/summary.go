@@ -15,70 +15,25 @@ const Coppice = "coppice"
 // Baseline is the minimal claim loop, which shows what PostgreSQL can do with nothing around it.
 const Baseline = "bare"
 
-// summaryRow selects one value of one case for [Summary].
+// summaryRow selects one value of one case.
 type summaryRow struct{ name, value, label string }
-
-func summaryRows() []summaryRow {
-	return []summaryRow{
-		{"steady/batches", wire.Rate, "Insert in batches and run, jobs/s"},
-		{"steady/single", wire.Rate, "Insert singly from 100 producers and run, jobs/s"},
-		{"fanout/10", wire.Rate, "Fan out 10 children, network, jobs/s"},
-		{"handlers/10ms", wire.Rate, "10 ms handlers in 200 slots, network, jobs/s"},
-		{"handlers/100ms", wire.Rate, "100 ms handlers in 100 slots, network, jobs/s"},
-		{"args/8k", wire.Rate, "Drain with 8 KB of args, jobs/s"},
-		{"args/64k", wire.Rate, "Drain with 64 KB of args, jobs/s"},
-		{"dedup", wire.Rate, "Insert singly with dedup keys, network, jobs/s"},
-		{"groups", wire.Gap, "One job of a group to the next, network, ms"},
-		{"sql/single", wire.Rate, "Insert from SQL, one call per transaction, jobs/s"},
-		{"sql/many", wire.Rate, "Insert from SQL, 1,000 calls per statement, jobs/s"},
-		{"restore/keys", wire.Rate, "Retry dead jobs with dedup keys and complete them, jobs/s"},
-		{"commit/idle", wire.P50, "Commit of your transaction to start in another process, 20 jobs/s, p50 ms"},
-		{"commit/300", wire.P99, "The same at 300 jobs/s, p99 ms"},
-		{"latency/idle", wire.P50, "Insert to start in the same process, 20 jobs/s, p50 ms"},
-		{"latency/300", wire.P99, "The same at 300 jobs/s, p99 ms"},
-		{"outage/run", wire.P99, "The same while retried jobs run, p99 ms"},
-		{"last/30", wire.P50, "Last child to finalizer, p50 ms"},
-		{"workers/8", wire.Rate, "Drain with 8 processes, jobs/s"},
-		{"workers/groups", wire.Rate, "Drain 10,000 groups, jobs/s"},
-		{"endurance/free", wire.Rate, "Insert and run for ten minutes, jobs/s"},
-		{"endurance/free", sustained, "The same, last two minutes ÷ first two"},
-		{"endurance/snapshot", sustained, "Rate under a minute-old snapshot, end ÷ start"},
-	}
-}
 
 // smallestLead is the ratio from which a system counts as ahead. A smaller difference is within the noise of a run.
 const smallestLead = 1.1
 
-// behindHeading separates the two tables of [Summary].
-const behindHeading = "**Where another system is ahead of Coppice**"
-
-// Summary returns the generated part of docs/reference/performance.md. One table has Coppice beside River and the best other
-// system, each at its best configuration. Another has every case in which a system beats Coppice. Both leave out the cases of [Headline].
-func Summary(s *record.Results) string {
-	results := Table{Header: []string{"Workload", "Case", "Coppice", "River", "Best other system"}, Texts: 2}
-	for _, row := range summaryRows() {
-		if ours, peer := row.best(s, isCoppice); peer != "" {
-			river := row.describeBest(s, isRiver)
-			river, _, _ = strings.Cut(river, " ")
-			other := row.describeBest(s, func(peer string) bool { return isOther(peer) && !isRiver(peer) })
-			results.Rows = append(results.Rows, []string{row.label, "`" + row.name + "`", row.format(ours), river, other})
-		}
-	}
-	behind := Table{Header: []string{"Unit", "Case", "Coppice", "Best system", "Its lead"}, Texts: 2}
+// behindSection lists every case in which another system, at its best configuration, beats Coppice. It is empty if there is none.
+func behindSection(s *record.Results) string {
+	table := Table{Header: []string{"Case", "Unit", "Best system", "Its lead"}, Texts: 3}
 	for _, c := range s.Cases {
 		row := summaryRow{name: c.Name, value: c.Value}
-		if lead, peer := row.lead(s); peer != "" && 1/lead >= smallestLead && !isHeadline(c.Name) {
-			ours, _ := row.best(s, isCoppice)
-			behind.Rows = append(behind.Rows, []string{
-				wire.Unit(c.Value), "`" + c.Name + "`", number(ours), row.describeBest(s, isOther), fmt.Sprintf("%.2f", 1/lead),
-			})
+		if lead, peer := row.lead(s); peer != "" && 1/lead >= smallestLead {
+			table.Rows = append(table.Rows, []string{"`" + c.Name + "`", wire.Unit(c.Value), peer, fmt.Sprintf("%.2f", 1/lead)})
 		}
 	}
-	text := "\n" + results.Markdown() + "\n"
-	if len(behind.Rows) > 0 {
-		text += behindHeading + "\n\n" + behind.Markdown() + "\n"
+	if len(table.Rows) == 0 {
+		return ""
 	}
-	return text + fmt.Sprintf("Measured in one run on %s. %s\n", date(s), describeMachine(s.Machine))
+	return "\n## Where another system is ahead\n\n" + table.Markdown()
 }
 
 // System strips the configuration from a peer's name: "river-bench" is "river".
@@ -115,22 +70,6 @@ func (row summaryRow) best(s *record.Results, include func(peer string) bool) (b
 		}
 	}
 	return best, peer
-}
-
-func (row summaryRow) format(figure float64) string {
-	if row.value == sustained {
-		return fmt.Sprintf("%.2f", figure)
-	}
-	return number(figure)
-}
-
-// describeBest formats the result of best, as in "4,000 (pgboss)".
-func (row summaryRow) describeBest(s *record.Results, include func(peer string) bool) string {
-	best, peer := row.best(s, include)
-	if peer == "" {
-		return ""
-	}
-	return row.format(best) + " (" + peer + ")"
 }
 
 // lead returns how many times better Coppice is than the best other system, and that peer, which is empty unless both

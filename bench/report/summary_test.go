@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
+func TestALeadIsThatOfTheBestConfigurationOfOtherSystems(t *testing.T) {
 	t.Parallel()
 	s := &record.Results{}
 	for _, p := range []struct {
@@ -34,12 +34,13 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 		measured("workers/8", Coppice, map[string]float64{wire.Rate: 2_500}),
 		measured("args/8k", "bullmq", map[string]float64{wire.Rate: 500}))
 
-	s.Cases = []record.Case{{Name: "dedup", Value: wire.Rate}, {Name: "latency/idle", Value: wire.P50}}
-	summary := Summary(s)
-	require.Contains(t, summary, "| `dedup` | 3,000 | 2,000 | 4,000 (pgboss) |")
-	require.Contains(t, summary, "| `latency/idle` | 4.0 | 5.0 | 3.0 (bullmq) |")
-	require.Contains(t, summary, "| `workers/8` | 2,500 |  |  |")
-	require.NotContains(t, summary, "args/8k", "Coppice did not run it")
-	require.Contains(t, summary, "| jobs/s | `dedup` | 3,000 | 4,000 (pgboss) | 1.33 |")
-	require.Contains(t, summary, "| ms, p50 | `latency/idle` | 4.0 | 3.0 (bullmq) | 1.33 |")
+	for _, name := range []string{"dedup", "workers/8", "args/8k"} {
+		s.Cases = append(s.Cases, record.Case{Name: name, Value: wire.Rate})
+	}
+	s.Cases = append(s.Cases, record.Case{Name: "latency/idle", Value: wire.P50})
+	behind := behindSection(s)
+	require.Contains(t, behind, "| `dedup` | jobs/s | pgboss | 1.33 |")
+	require.Contains(t, behind, "| `latency/idle` | ms, p50 | bullmq | 1.33 |")
+	require.NotContains(t, behind, "workers/8", "no other system ran it")
+	require.NotContains(t, behind, "args/8k", "Coppice did not run it")
 }
