@@ -2,7 +2,7 @@
 TOOLS ?= $(CURDIR)/bin
 GOLANGCI_VERSION := v2.16.0
 GOLANGCI := $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)
-NFPM_VERSION := v2.49.2
+NFPM_VERSION := v2.48.0
 export NFPM := $(TOOLS)/nfpm-$(NFPM_VERSION)
 COMPOSE_VERSION := 5.5.1
 COMPOSE := $(TOOLS)/compose-$(COMPOSE_VERSION)/bin/docker-compose
