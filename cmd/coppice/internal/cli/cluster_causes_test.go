@@ -142,10 +142,11 @@ func TestClusterReadsDeadLettersAsOneServerWould(t *testing.T) {
 	require.Len(t, parseJSON[view.DismissedLetters](t, c.call(200, "/dead-letters/dismissed", "")).Letters, 2)
 
 	c.cluster.Nodes[0].Kill()
-	for _, command := range []string{"causes", "list", "causes --by-fingerprint", "compare", "export"} {
+	routes := map[string]string{"causes": "/causes", "list": "", "causes --by-fingerprint": "/groups", "compare": "/compare", "export": "/export"}
+	for command, route := range routes {
 		got := c.run(strings.Fields("dlq " + command)...)
 		got.fails(exitDatabase, "cannot reach node 1")
 		require.Equal(t, command == "export", got.out == "", command)
-		require.Contains(t, c.call(503, strings.TrimSuffix("/dead-letters/"+command, "/list"), ""), "node 1")
+		require.Contains(t, c.call(503, "/dead-letters"+route, ""), "node 1")
 	}
 }

@@ -85,7 +85,9 @@ func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {
 	two.Kill(two.Worker(), tree.DefaultQueue, 1)
 	require.Contains(t, c.run("bulk", "watch", fmt.Sprint(id)).out, "stopped: 1 of 4 trees rerun (6 jobs), 1 failed")
 
-	rest := readJSON[view.Reruns](rerunTruncated(c.console, "--from extract --yes --json")).Bulk
+	second := rerunTruncated(c.console, "--from extract --yes --json")
+	second.fails(exitFailed, "it refused 1 tree (not_ended)") // the canary that has stalled
+	rest := parseJSON[view.Reruns](t, second.out).Bulk
 	require.Equal(t, []int64{2, 2}, []int64{rest.Trees, rest.Refused})
 	require.Len(t, readJSON[[]view.Bulk](c.run("bulk", "list", "--json")), 2)
 }
