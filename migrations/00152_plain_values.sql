@@ -234,6 +234,33 @@ FROM "${COPPICE_SCHEMA:-coppice}".dismissed_jobs d WHERE h.id = d.id;
 
 -- (end of: blocked jobs.)
 
+-- Once-only work.
+
+-- Release 0.6.0 took any ordinary error to mean that the work had not happened, although a connection may break after the bank has paid.
+-- Such a dead letter becomes undecided, and the record of its work interrupted, so that other jobs for that work ask too. A row's record
+-- has a hash in place of its job, so all open records of a run's rows name the first row that failed.
+WITH failed AS (
+  UPDATE "${COPPICE_SCHEMA:-coppice}".dead_jobs SET effect = 'coppice.once'
+  WHERE once_ms IS NOT NULL AND effect IS NULL AND round = 0 AND attempt > 0 AND reason NOT IN ('undecodable', 'lost')
+  RETURNING id, root_id, once_key,
+    CASE WHEN parent_id IS NULL THEN '' WHEN parent_id = root_id AND parent_round IS NULL THEN child_key END AS step
+), keyed AS (
+  UPDATE "${COPPICE_SCHEMA:-coppice}".once_work w SET begun_by = f.id, begun_at = now(), interrupted_at = now(), due_at = greatest(w.due_at, now() + interval '30 days')
+  FROM failed f WHERE (w.name, w.schedule, w.period) = (f.once_key, '', '') AND w.begun_by IS NULL AND w.done_by IS NULL
+), in_runs AS (
+  SELECT coalesce(r.original_id, f.root_id) AS original_id, f.step, min(f.id) AS id
+  FROM failed f LEFT JOIN "${COPPICE_SCHEMA:-coppice}".reruns r ON r.root_id = f.root_id WHERE f.once_key IS NULL GROUP BY 1, 2
+)
+UPDATE "${COPPICE_SCHEMA:-coppice}".once_work w SET begun_by = f.id, begun_at = now(), interrupted_at = now(), due_at = greatest(w.due_at, now() + interval '30 days')
+FROM in_runs f WHERE w.original_id = f.original_id AND f.step IS NOT DISTINCT FROM CASE WHEN w.item = '' THEN w.name END
+  AND w.begun_by IS NULL AND w.done_by IS NULL;
+
+-- A job that waits for another attempt still has its record, and asks when it starts.
+UPDATE "${COPPICE_SCHEMA:-coppice}".once_work w SET interrupted_at = now(), due_at = greatest(w.due_at, now() + interval '30 days')
+FROM "${COPPICE_SCHEMA:-coppice}".jobs j WHERE j.id = w.begun_by AND w.interrupted_at IS NULL AND j.effect IS NULL AND j.attempt > (j.state = 'running')::integer;
+
+-- (end of: once-only work.)
+
 
 -- Facts that statements record.
 

@@ -131,6 +131,7 @@ func converted() []string {
 		jobs.seal_by dead_jobs.seal_by dismissed_jobs.seal_by history.seal_by history.keep_ms results.used
 		period_steps.dead_dependencies period_steps.dead_conditions need_edges.unrepaired
 		bulk_outcomes.created_before bulk_outcomes.awaiting_at
+		dead_jobs.effect once_work.begun_by once_work.begun_at once_work.interrupted_at once_work.due_at
 		queues.dead_retention queues.archive_after passes.stores_retention passes.program_version archived_jobs workers.knows_run_leases
 	`)
 }

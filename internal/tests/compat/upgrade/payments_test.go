@@ -143,16 +143,20 @@ func finishPayments(s site, known func(any)) {
 		s.awaitRest()
 		return f.ran()
 	}
-	assert.ElementsMatch(t, []string{"not begun", "retrying", "decided", "2024-03-05 pay", "2024-03-05 report of 1"}, ledger(), "the live jobs")
+	assert.ElementsMatch(t, []string{"not begun", "decided", "2024-03-05 pay", "2024-03-05 report of 1"}, ledger(), "the live jobs")
 
-	// The release took an ordinary error to mean that nothing was paid, and recorded that.
+	// The release took an ordinary error to mean that nothing was paid, which was wrong for "cut off". All such jobs ask now.
 	s.fails("", "dlq", "retry", "--all", "--yes")
-	assert.ElementsMatch(t, []string{"declined", "refused", "cut off", "2024-03-04 pay", "2024-03-04 bob", "2024-03-04 report of 1"}, ledger(),
-		"a retry of all dead letters")
+	assert.Empty(t, ledger(), "a retry of all dead letters")
+	declined := list[string](t, s.db.Pool, `SELECT id::text FROM coppice.dead_jobs WHERE root_id::text = $1`, k["04"])
+	require.Len(t, declined, 2)
+	assert.ElementsMatch(t, declined, list[string](t, s.db.Pool, `SELECT begun_by::text FROM coppice.once_work
+		WHERE period = '2024-03-04' AND interrupted_at IS NOT NULL`), "another run of the day would ask too, but not about the row that was paid")
+	unpaid := slices.Concat(declined, []string{k["declined"], k["refused"], k["retrying"]})
 	assert.Equal(t, `"receipt of effect done"`, s.coppice("tree wait", k["effect done"]))
 	step, row := s.deadRow(k["02"]), s.deadRow(k["03"])
 	effects := []string{k["effect cut off"], k["effect lost"], k["effect running"]}
-	questions := slices.Concat([]string{k["timed out"], k["lost"], k["running"], step, row}, effects)
+	questions := slices.Concat([]string{k["timed out"], k["lost"], k["running"], k["cut off"], step, row}, unpaid, effects)
 	assert.ElementsMatch(t, questions, s.deadLetters())
 
 	// New jobs for work that has completed are skipped, and those for work that may have happened ask.
@@ -160,15 +164,16 @@ func finishPayments(s site, known func(any)) {
 	s.rerun(k["paid"])
 	s.rerun(k["confirmed"])
 	s.rerun(k["01"])
-	again := []string{s.pay("lost", "", ""), s.pay("dismissed", "", "")}
+	again := []string{s.pay("lost", "", ""), s.pay("dismissed", "", ""), s.pay("cut off", "", "")}
 	assert.Equal(t, []string{"2024-03-01 report of 1"}, ledger(), "the same work again")
 	assert.ElementsMatch(t, slices.Concat(questions, again), s.deadLetters())
 
-	s.coppice(`dlq complete --yes --why checked --result 1`, k["lost"], k["running"], step)
+	s.coppice(`dlq complete --yes --why checked --result 1`, k["lost"], k["running"], k["cut off"], step)
 	s.coppice(`dlq edit --yes --step-result "by-phone"`, "--step-done", "charge card", effects[0])
-	s.coppice("dlq retry --yes", slices.Concat([]string{k["timed out"], row}, effects, again)...)
+	s.coppice("dlq retry --yes", slices.Concat([]string{k["timed out"], row}, unpaid, effects, again)...)
 	assert.ElementsMatch(t, []string{
 		"timed out", "dismissed", "effect lost", "effect running", "2024-03-02 report of 1", "2024-03-03 bob", "2024-03-03 report of 1",
+		"declined", "refused", "retrying", "2024-03-04 pay", "2024-03-04 bob", "2024-03-04 report of 1",
 	}, ledger(), "the decisions")
 	assert.Empty(t, s.deadLetters())
 	assert.Zero(t, count(t, s.db.Pool, `jobs`))
