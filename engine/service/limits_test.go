@@ -39,14 +39,16 @@ func TestDeclaredLimitsAndOperatorsTakeTurns(t *testing.T) {
 
 	set(rate(2))
 	require.Contains(t, restart(store.Limit{Rate: 20}, rate(2)), `current="--max 3 --rate 2 --burst 2" reason="it was set outside the configuration"`)
-	require.Contains(t, restart(store.Limit{Rate: 10}, rate(10)), `to_restore="coppice limit set smtp --max 3 --rate 2 --burst 2`)
+	require.Contains(t, restart(store.Limit{Rate: 5}, rate(2)), `to_apply="coppice limit set smtp --max 3 --rate 5 --burst 5`, "a new value does not raise it")
+	require.NotContains(t, restart(store.Limit{Rate: 1}, rate(1)), "limit", "a new value lowers it")
+	require.NotContains(t, restart(store.Limit{Rate: 10}, rate(10)), "limit", "it is no longer the operator's")
 	require.Contains(t, restart(store.Limit{Rate: 20}, rate(10)), "a later version declared a safer value")
 
 	_, err := k.DeleteLimit(t.Context(), "smtp", storetest.Actor())
 	require.NoError(t, err)
 	require.Contains(t, restart(store.Limit{Rate: 10}, store.Limit{}), "current=none")
 	require.NotContains(t, restart(store.Limit{Rate: 30, Burst: 10}, store.Limit{Rate: 30, Burst: 10}), "limit")
-	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'limit_set' AND actor = 'coppice'`))
+	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'limit_set' AND actor = 'coppice'`))
 }
 
 func TestNewListsEveryInvalidLimit(t *testing.T) {

@@ -43,15 +43,10 @@ func (l keyLimit) check() []error {
 
 func (l keyLimit) store(ctx context.Context, db *pgdb.DB, log *slog.Logger, dryRun bool) (changed bool, _ error) {
 	d, err := claim.DeclareLimit(ctx, db, l.key, l.Limit, dryRun)
-	command := func(limit claim.Limit) string {
-		return fmt.Sprintf("coppice limit set %s %s --schema %s", shell.Quote(l.key), flagsOf(limit), shell.Quote(db.Schema()))
-	}
-	if d.Raised && !dryRun {
-		log.WarnContext(ctx, "coppice: a newly declared limit has replaced a lower one that an operator had set", "key", l.key, "to_restore", command(d.Before))
-	}
 	if d.After != d.Wanted {
+		command := fmt.Sprintf("coppice limit set %s %s --schema %s", shell.Quote(l.key), flagsOf(d.Wanted), shell.Quote(db.Schema()))
 		log.WarnContext(ctx, "coppice: a key keeps its current limit instead of the declared one",
-			"key", l.key, "current", flagsOf(d.After), "reason", string(d.Why), "to_apply", command(d.Wanted))
+			"key", l.key, "current", flagsOf(d.After), "reason", string(d.Why), "to_apply", command)
 	}
 	return d.After != d.Before, err
 }

@@ -1,6 +1,6 @@
 // Package declared decides when a setting in a service's configuration applies, such as a retention or a limit.
 //
-// A service declares its settings each time it starts, and only a new declaration replaces an operator's setting. It is not enough to
+// A service declares its settings each time it starts, and only a new, safer value replaces an operator's setting. It is not enough to
 // remember the last one. Suppose that version 1 keeps dead letters for 7 days and version 2 for 30. If a process of version 1 restarts
 // during the deployment, its 7 days would look new, and its reaper would purge three weeks of them. So, like a schedule, a setting remembers
 // the order in which its values first appeared, and in doubt the safer one applies.
@@ -26,8 +26,8 @@ const (
 	Superseded Verdict = "a later version declared a safer value"
 )
 
-// IsChanged reports whether someone has changed the setting since a service declared it.
-func (r Record[T]) IsChanged(current T) bool { return len(r.Values) > 0 && r.Applied != current }
+// isChanged reports whether someone has changed the setting since a service declared it.
+func (r Record[T]) isChanged(current T) bool { return len(r.Values) > 0 && r.Applied != current }
 
 // Declare decides whether a value replaces the current one, and returns the new record. wasSet is false if the setting has only ever had
 // its default.
@@ -35,7 +35,8 @@ func (r Record[T]) Declare(value, current T, wasSet bool, isRiskier func(a, b T)
 	rank := slices.Index(r.Values, value)
 	if rank < 0 {
 		next := Record[T]{Values: append(slices.Clone(r.Values), value), Applied: value}
-		if len(r.Values) == 0 && wasSet && isRiskier(value, current) { // an operator may have set it before any service declared it
+		predatesDeclarations := len(r.Values) == 0 && wasSet
+		if (predatesDeclarations || r.isChanged(current)) && isRiskier(value, current) { // whoever chose the value may not know of the operator's
 			return next, Overridden
 		}
 		return next, Applies

@@ -15,8 +15,8 @@ func TestDeclarationsAndOperatorsTakeTurns(t *testing.T) {
 	// "7>30" declares 7, after which the queue has 30. "=90" is an operator's change.
 	for name, steps := range map[string]string{
 		"a restart":                           "7>7 7>7 =90 7>90 =1 7>1",
-		"a new value":                         "7>7 =90 30>30 3>3",
-		"the first after a longer setting":    "=90 7>90 7>90 14>14",
+		"a new value":                         "7>7 30>30 3>3 =90 14>90 100>100 5>5",
+		"the first after a longer setting":    "=90 7>90 7>90 14>90 =14 14>14 3>3",
 		"the first after a shorter setting":   "=1 7>7",
 		"a rolling extension":                 "7>7 30>30 7>30 30>30",
 		"a rolling reduction":                 "30>30 7>7 30>30 7>7",

@@ -19,7 +19,6 @@ type DeclaredLimit struct {
 	Before, After Limit
 	Wanted        Limit            // After with all declared fields
 	Why           declared.Verdict // if those two differ
-	Raised        bool             // a new value has replaced a lower one that an operator had set
 }
 
 // lockDeclaredSQL creates or locks one row, by declared_limits_pkey.
@@ -82,13 +81,11 @@ func decideLimit(records map[string]declared.Record[float64], want, has Limit) (
 		if value == 0 {
 			return current
 		}
-		byOperator := records[column].IsChanged(current)
 		var verdict declared.Verdict
 		if records[column], verdict = records[column].Declare(value, current, true, isHigherLimit); verdict != declared.Applies {
 			out.Why = cmp.Or(out.Why, verdict)
 			return current
 		}
-		out.Raised = out.Raised || byOperator && isHigherLimit(value, current)
 		return value
 	}
 	out.Before = has

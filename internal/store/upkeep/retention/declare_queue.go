@@ -135,12 +135,8 @@ func declareQueue(ctx context.Context, db *pgdb.DB, tx pgx.Tx, queue string, wan
 				return out, err
 			}
 		}
-		byOperator := records[s.action].IsChanged(current.effective())
 		record, verdict := records[s.action].Declare(s.effective(), current.effective(), wasSet, cmp.Less)
 		records[s.action] = record
-		if verdict == declared.Applies && byOperator && s.effective() < current.effective() {
-			verdict = declared.Overridden // whoever chose the new value may not know of the operator's, and a purge cannot be undone
-		}
 		switch {
 		case verdict != declared.Applies:
 			out.Unapplied = append(out.Unapplied, Unapplied{
