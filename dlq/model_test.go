@@ -174,6 +174,7 @@ func (m *model) populate(t *rapid.T) {
 	batch := &pgx.Batch{}
 	batch.Queue(`DELETE FROM coppice.jobs`)
 	batch.Queue(`DELETE FROM coppice.dead_jobs`)
+	batch.Queue(`DELETE FROM coppice.keeps`)
 	for _, l := range m.jobs {
 		dead, live, state := children[l.ID][isDead], children[l.ID][isLive], tree.Ready
 		round := min(len(children[l.ID]), 1) // a job that has ever had children is a finalizer

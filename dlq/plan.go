@@ -61,8 +61,6 @@ type Plan struct {
 	KeptIDs       []tree.ID `json:"kept_ids"`     // the first 10 of them
 	Rejected      int       `json:"rejected"`     // those of Unselected that are rejected signal steps
 	RejectedIDs   []tree.ID `json:"rejected_ids"` // the first 10 of them
-	// Unkept counts kept dead letters that would be restored, selected or not. If they die again, they expire like any other.
-	Unkept int `json:"unkept,omitempty"`
 	// StalledKeys lists a dedup key of each of the first 10 stalled trees that have been refusing inserts.
 	StalledKeys          []tree.StalledKey `json:"stalled_keys,omitempty"`
 	TreesWithStalledKeys int               `json:"trees_with_stalled_keys,omitempty"` // the total number of such trees

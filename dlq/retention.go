@@ -33,9 +33,9 @@ func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.
 	return deadletter.SetDeadFloor(ctx, l.db, queue, pgdb.OrNull(floor), by)
 }
 
-// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It ignores ids that are not dead letters,
-// and returns the number changed, even with an error. Rows that another transaction keeps locked for two seconds are
-// skipped and reported with [*storetype.LockedError]; the others are still changed.
+// Keep exempts dead letters from retention until [Letters.Unkeep] is called, also if they are retried and die again. It ignores ids
+// that are not dead letters, and returns the number changed, even with an error. Rows that another transaction keeps locked for two
+// seconds are skipped and reported with [*storetype.LockedError]; the others are still changed.
 func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
 	return deadletter.KeepDead(ctx, l.db, ids, true, by)
 }

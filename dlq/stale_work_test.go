@@ -88,16 +88,13 @@ func TestPlanNamesTheRoundsThatItDoesNotRepeat(t *testing.T) {
 	require.Equal(t, want, planned(dlq.Options{}), "it has only the last round's checkpoint")
 }
 
-func TestALargePlanCountsEveryKeptDeadLetter(t *testing.T) {
+func TestALargeCauseCountsEveryKeptDeadLetter(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, kept)
 		SELECT i, i, 'dead', CASE i WHEN 1 THEN 'alone' ELSE 'k' END, 'q', 'fatal', '{}', i <= 107 FROM generate_series(1, $1::integer) i`,
 		dlq.MaxEntries+1)
-	plan, _, err := dlq.New(k.Store).PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{All: true})
-	require.NoError(t, err)
-	require.Equal(t, []int{dlq.MaxEntries + 1, 107}, []int{plan.Jobs, plan.Unkept})
 	causes, err := dlq.New(k.Store).Causes(t.Context(), dlq.Filter{}, 0)
 	require.NoError(t, err)
 	require.EqualValues(t, 107, causes.Causes[0].Kept)

@@ -16,7 +16,7 @@ func TestStrictRetryChangesNothingIfAnyTreeHasAFinding(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
 	f.putTrees(2)
-	f.exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = 21`)
+	f.exec(`UPDATE coppice.dead_jobs SET removed = 1 WHERE id = 20`)
 	ids := []tree.ID{10, 11, 12, 20, 21, 22}
 	all := dlq.Filter{All: true}
 	strict := dlq.Options{Strict: true}
@@ -25,7 +25,7 @@ func TestStrictRetryChangesNothingIfAnyTreeHasAFinding(t *testing.T) {
 		t.Helper()
 		var failure *tree.StrictError
 		require.ErrorAs(t, err, &failure)
-		require.Equal(t, deadletter.FindingUnkept, failure.Findings[0].Code)
+		require.Equal(t, deadletter.FindingMissingResults, failure.Findings[0].Code)
 	}
 	refuses(f.Plan(ctx, strict, ids...))
 	refuses(f.Retry(ctx, testActor(), strict, ids...))

@@ -325,6 +325,18 @@ DROP INDEX "${COPPICE_SCHEMA:-coppice}".dead_jobs_due;
 CREATE INDEX dead_jobs_due ON "${COPPICE_SCHEMA:-coppice}".dead_jobs (queue, (coalesce(imported_at, failed_at)), id) WHERE NOT kept;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs DROP CONSTRAINT dead_jobs_pkey, ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
 
+-- The jobs that an operator has exempted from retention. Unlike dead_jobs.kept, a row outlasts a retry.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".keeps (
+  job_id bigint NOT NULL,
+  due_at timestamptz NOT NULL DEFAULT now() + interval '1 day', -- when a reaper next checks whether the job is gone
+  CONSTRAINT keeps_pkey PRIMARY KEY (job_id)
+);
+
+CREATE INDEX keeps_due ON "${COPPICE_SCHEMA:-coppice}".keeps (due_at);
+
+INSERT INTO "${COPPICE_SCHEMA:-coppice}".keeps (job_id)
+SELECT id FROM "${COPPICE_SCHEMA:-coppice}".dead_jobs WHERE kept UNION SELECT id FROM "${COPPICE_SCHEMA:-coppice}".dismissed_jobs WHERE kept;
+
 -- The jobs that were imported from an archive. A row stays, because the job may complete without a history, and the file be imported again.
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".imported_records (
   id          bigint NOT NULL,      -- in its record; the dead letter may have got another
@@ -404,7 +416,8 @@ BEGIN
     SELECT a.privilege_type, t.oid::regclass AS added, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee
     FROM pg_class p CROSS JOIN LATERAL aclexplode(p.relacl) a JOIN pg_class t ON t.relnamespace = p.relnamespace
     WHERE p.oid = current_setting('coppice.dead_jobs')::regclass AND a.grantee <> t.relowner
-      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds', 'bulk_trees', 'imported_records')
+      AND t.relname IN ('selected_trees', 'archive_batches', 'declared_limits', 'bulk_parts', 'bulk_holds', 'bulk_trees', 'imported_records',
+        'keeps')
   LOOP
     EXECUTE format('GRANT %s ON %s TO %s', g.privilege_type, g.added, g.grantee);
   END LOOP;

@@ -145,7 +145,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
 	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, endstate.PurgeRecords(ctx, r.db))
-	err = errors.Join(err, deadletter.ForgetSelections(ctx, r.db), retention.PurgeDeadlines(ctx, r.db), schedule.CancelSupersededRuns(ctx, r.db))
+	err = errors.Join(err, deadletter.ForgetSelections(ctx, r.db), retention.PurgeCarried(ctx, r.db), schedule.CancelSupersededRuns(ctx, r.db))
 	err = errors.Join(err, membership.FollowMovedRuns(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err

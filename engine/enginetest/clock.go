@@ -29,6 +29,7 @@ func movedColumns() map[string][]string {
 		"rerun_outcomes":   {"due_at"},
 		"reruns":           {"due_at", "original_at"},
 		"lifted_deadlines": {"due_at"},
+		"keeps":            {"due_at"},
 		"periods":          {"changed_at", "given_up_at"},
 		"period_runs":      {"started_at", "ended_at", "due_at"},
 		"period_steps":     {"started_at", "ended_at", "outdated_at", "accepted_at"},

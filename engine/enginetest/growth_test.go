@@ -36,6 +36,7 @@ func unusedTables() map[string]string {
 		"limits":           "one row for each limit that an operator sets",
 		"declared_limits":  "one row for each limit that a service declares",
 		"imported_records": "one row for each job that an operator imports",
+		"keeps":            "one row for each job that an operator keeps, until that job is gone",
 		"kind_aliases":     "a worker adds a row only for an alias that has none",
 		"kind_secrets":     "one row for each name that a file of kinds lists as a secret",
 		"completions":      "a worker deletes its rows when it reads them, and those of workers that are gone",

@@ -68,6 +68,15 @@ CREATE INDEX dead_jobs_due ON coppice.dead_jobs (queue, (coalesce(imported_at, f
 -- on, it could then find an id by scanning one of those above. So the key comes after them.
 ALTER TABLE coppice.dead_jobs ADD CONSTRAINT dead_jobs_pkey PRIMARY KEY (id);
 
+-- The jobs that an operator has exempted from retention. Unlike dead_jobs.kept, a row outlasts a retry.
+CREATE TABLE coppice.keeps (
+  job_id bigint NOT NULL,
+  due_at timestamptz NOT NULL DEFAULT now() + interval '1 day', -- when a reaper next checks whether the job is gone
+  CONSTRAINT keeps_pkey PRIMARY KEY (job_id)
+);
+
+CREATE INDEX keeps_due ON coppice.keeps (due_at);
+
 -- The jobs that were imported from an archive. A row stays, because the job may complete without a history, and the file be imported again.
 CREATE TABLE coppice.imported_records (
   id          bigint NOT NULL,      -- in its record; the dead letter may have got another

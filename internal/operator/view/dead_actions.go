@@ -83,8 +83,6 @@ type Retry struct {
 	InFlight int                       `json:"in_flight"` // jobs that repeat once-only work that may have happened
 	HalfDone []dlqtype.InterruptedStep `json:"half_done"` // the first few
 
-	Unkept int `json:"unkept,omitempty"` // restored jobs that are no longer exempt from retention
-
 	TreesWithStalledKeys int               `json:"trees_with_stalled_keys,omitempty"` // restored trees that have been refusing inserts
 	StalledKeys          []tree.StalledKey `json:"stalled_keys,omitempty"`            // a key of each of the first few
 
@@ -170,7 +168,7 @@ func (r *Retry) summarize() {
 		RunsWaiting: p.RunsWaiting, WaitingRuns: orEmpty(p.WaitingRuns), ScheduledRuns: effects.ScheduledRuns,
 		Periods: List(effects.Periods, newRunPeriod), ProgressSampled: p.Differences.Sampled, ProgressUnreadable: p.Differences.Unreadable,
 		Groups: p.Groups, InFlight: p.InFlight, HalfDone: orEmpty(p.HalfDone), FailureJobs: p.FailureJobs,
-		ValuesMissing: p.ValuesMissing, ValuesUnknown: p.ValuesUnknown, Unkept: p.Unkept,
+		ValuesMissing: p.ValuesMissing, ValuesUnknown: p.ValuesUnknown,
 		TreesWithStalledKeys: p.TreesWithStalledKeys, StalledKeys: p.StalledKeys,
 		FinalizersWithLaterRounds: p.FinalizersWithLaterRounds, LaterRounds: p.LaterRounds,
 	}

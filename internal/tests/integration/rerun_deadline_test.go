@@ -42,6 +42,6 @@ func TestARerunStartsADeadlineThatARetryCleared(t *testing.T) {
 		k.MustCancel(got.Tree, store.ScopeTree)
 	}
 	k.Exec(`DELETE FROM coppice.history WHERE root_id = 1; UPDATE coppice.lifted_deadlines SET due_at = now()`)
-	require.NoError(t, retention.PurgeDeadlines(t.Context(), pgdb.Of(k.Store)))
+	require.NoError(t, retention.PurgeCarried(t.Context(), pgdb.Of(k.Store)))
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.lifted_deadlines`))
 }

@@ -55,7 +55,7 @@ func (s features) Decisions() feature {
 			return s.letters.Complete(ctx, by, d, json.RawMessage(strconv.Quote(value)))
 		})
 		if len(changed) > 0 {
-			j.value, j.kept = value, false
+			j.value = value
 			if j.plan.pays { // the operator has paid in some other way
 				j.ledger.paid[j.plan] = j
 			}

@@ -171,7 +171,7 @@ func (s *scenario) leaveDeadLetters(j *job, to tree.State) {
 	if j.kept && !to.Live() && !slices.Contains(s.mayRemove, j) {
 		s.breachf(decisionsStand, "%v was kept, and is %s", j, to)
 	}
-	j.kept, j.root().resolved = false, true
+	j.root().resolved = true
 	j.interrupted = j.interrupted && !to.Live()
 }
 

@@ -88,10 +88,8 @@ func TestTheRerunThatAReopeningSuggestsRepeatsTheLaterRound(t *testing.T) {
 func TestPlansAndCausesShowWhatIsKept(t *testing.T) {
 	t.Parallel()
 	f := newRefusalsFixture(t, 3)
-	const warning = `1 kept dead letter loses its exemption from retention, because a retry ends "keep"`
-	for _, line := range []string{"dlq retry --all", "dlq retry 2", "dlq retry 3", "dlq edit 2 --priority 1 --retry"} {
-		require.Contains(t, f.runWords(line+" --dry-run").ok(), warning, line)
-	}
+	require.Contains(t, f.runWords("dlq retry 3 --dry-run").ok(), "kept as evidence")
+	require.NotContains(t, f.runWords("dlq retry 2 --dry-run").ok(), "kept")
 	require.NotContains(t, f.runWords("dlq retry 3 --only --dry-run").ok(), "kept")
 	require.Contains(t, f.runWords("status").ok(), ", 1 kept")
 	flags := regexp.MustCompile(`1 kept: (.*)`).FindStringSubmatch(f.runWords("dlq causes").ok())

@@ -58,6 +58,9 @@ const (
 	recordSQL = `INSERT INTO {s}.imported_records (id, created_at, imported_at) SELECT *, $3::timestamptz FROM unnest($1::bigint[], $2::timestamptz[])
 		ON CONFLICT (id, created_at) DO UPDATE SET imported_at = excluded.imported_at`
 
+	// keepSQL lets the keep of the dead letters $1 outlast a retry. It uses keeps_pkey.
+	keepSQL = `INSERT INTO {s}.keeps (job_id) SELECT unnest($1::bigint[]) ON CONFLICT DO NOTHING`
+
 	// auditSQL writes a row for each tree $2 and queue $3 of the dead letters $1. $4 is true for those that have rejoined their parents, and
 	// $5 for the orphans that have kept their ids. $6 has the ids in the records.
 	auditSQL = `INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
@@ -311,9 +314,9 @@ func (m *importer) write(ctx context.Context, by storetype.By) error {
 	return m.rejoin(ctx)
 }
 
-// rejoin tells the parents and the periods of the letters that these are back.
+// rejoin tells the parents and the periods of the letters that these are back, and lists those that are kept.
 func (m *importer) rejoin(ctx context.Context) error {
-	var children, scheduled []int64
+	var children, scheduled, kept []int64
 	regained := map[int64]int32{}
 	for _, l := range m.letters {
 		if l.fate == rejoins {
@@ -322,6 +325,14 @@ func (m *importer) rejoin(ctx context.Context) error {
 		}
 		if l.isScheduled && l.id == l.ID {
 			scheduled = append(scheduled, l.id)
+		}
+		if l.Kept {
+			kept = append(kept, l.id)
+		}
+	}
+	if len(kept) > 0 {
+		if err := m.query(ctx, keepSQL, pgdb.DiscardRows, kept); err != nil {
+			return err
 		}
 	}
 	if len(scheduled) > 0 {

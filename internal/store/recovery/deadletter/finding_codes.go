@@ -8,7 +8,6 @@ const (
 	FindingOrphans             tree.FindingCode = "orphans"              // leave selected dead letters whose parents have ended
 	FindingUnselected          tree.FindingCode = "unselected"           // restore other failed jobs of the selected trees
 	FindingKept                tree.FindingCode = "kept"                 // restore unselected dead letters that are kept as evidence
-	FindingUnkept              tree.FindingCode = "unkept"               // end an exemption from retention
 	FindingRejected            tree.FindingCode = "rejected"             // ask again for a signal that was rejected, and is not selected
 	FindingRejectionLapses     tree.FindingCode = "rejection_lapses"     // let a rejected step time out, and its tree go on
 	FindingHeld                tree.FindingCode = "held"                 // restore jobs that stay held

@@ -48,7 +48,6 @@ type RestorePlan struct {
 	KeptIDs                   []tree.ID                   `json:"kept_ids"`
 	Rejected                  int                         `json:"rejected"`
 	RejectedIDs               []tree.ID                   `json:"rejected_ids"`
-	Unkept                    int                         `json:"unkept,omitempty"`
 	StalledKeys               []tree.StalledKey           `json:"stalled_keys,omitempty"`
 	TreesWithStalledKeys      int                         `json:"trees_with_stalled_keys,omitempty"`
 	LaterRounds               []tree.LaterRounds          `json:"later_rounds,omitempty"`

@@ -27,7 +27,7 @@ import (
 // It takes no locks.
 var planSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.parent_round, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
 		p.once_ms, p.parent_id, p.queue, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf, ` + endstate.DiedInterrupted("p") + ` AS lost,
 		p.reason = 'rejected' AND p.skip_on_timeout AND p.parent_id IS NOT NULL AS lapses,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
@@ -47,7 +47,6 @@ UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effec
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
-UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
 UNION ALL SELECT 'once', 0, count(once_ms), 0, 0, 0, '' FROM planned
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, '` + jobsql.LocalRunPrefix + `')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (` + laterRoundsSQL + `) r
@@ -229,8 +228,6 @@ func (p *batchPlanner) addRestored(ctx context.Context) error {
 			p.effects.OnceOnly += n
 		case "local":
 			p.effects.Local += n
-		case "kept":
-			p.plan.Unkept += n
 		case "later_rounds":
 			laterRounds = append(laterRounds, text)
 		case "large":

@@ -183,8 +183,6 @@ func (l *noteList) addSideEffects() {
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	l.count(FindingDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
 		"superseded jobs are kept as dismissed, because their queues have", " a required archive or a floor")
-	l.count(FindingUnkept, l.Unkept, "kept dead letter loses its", "kept dead letters lose their",
-		` exemption from retention, because a retry ends "keep"; keep any that die again, or they can expire`)
 }
 
 // commandOf returns the command of a remedy that needs no quotes.

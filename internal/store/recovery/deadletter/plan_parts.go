@@ -203,7 +203,6 @@ func (p *RestorePlan) merge(more *RestorePlan) {
 	p.WaitingRuns, p.RunsWaiting = slices.Concat(p.WaitingRuns, more.WaitingRuns), p.RunsWaiting+more.RunsWaiting
 	p.Groups, p.KeysUnknown = max(p.Groups, more.Groups), p.KeysUnknown+more.KeysUnknown
 	p.ValuesMissing, p.ValuesUnknown = p.ValuesMissing+more.ValuesMissing, p.ValuesUnknown+more.ValuesUnknown
-	p.Unkept += more.Unkept
 	p.StalledKeys = slices.Concat(p.StalledKeys, more.StalledKeys)
 	p.TreesWithStalledKeys += more.TreesWithStalledKeys
 	p.LaterRounds = slices.Concat(p.LaterRounds, more.LaterRounds)

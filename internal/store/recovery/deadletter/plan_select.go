@@ -94,8 +94,7 @@ func (p *planner) addOldestFirst(ctx context.Context, f *DeadFilter, size int) e
 	return p.add(ctx, batch)
 }
 
-// simpleJob returns the condition that dead letter d has no children, and that the plan must look at nothing but its tree, its key
-// and whether it is kept.
+// simpleJob returns the condition that dead letter d has no children, and that the plan must look at nothing but its tree and its key.
 func (p *planner) simpleJob() string {
 	if p.o.SupersededBy != "" { // any of them may be superseded
 		return `false`
@@ -110,8 +109,8 @@ func (p *planner) simpleJob() string {
 // plainLeaf returns the condition that dead letter d can stand for its siblings that also meet it.
 func (p *planner) plainLeaf() string {
 	condition := p.simpleJob() + ` AND d.dedup_ms IS NULL`
-	if p.o.Only || p.o.Detach || p.o.skips() { // otherwise planSQL finds the siblings, their keys and which are kept
-		condition += ` AND d.dropped_key IS NULL AND NOT d.kept`
+	if p.o.Only || p.o.Detach || p.o.skips() { // otherwise planSQL finds the siblings and their keys
+		condition += ` AND d.dropped_key IS NULL`
 	}
 	return condition
 }
@@ -119,7 +118,7 @@ func (p *planner) plainLeaf() string {
 // loneJob returns the condition that dead letter d is a whole tree without a rerun, a period or a failure job, so that no rule
 // refuses it. If it has a key, that must not be kept after a completion, and the retry must not be one that skips superseded jobs.
 func (p *planner) loneJob() string {
-	return fmt.Sprintf(`%s AND d.parent_id IS NULL AND NOT d.kept AND (d.dropped_key IS NULL OR %t AND d.dedup_ms IS NULL) AND d.restores < %d AND NOT %s`,
+	return fmt.Sprintf(`%s AND d.parent_id IS NULL AND (d.dropped_key IS NULL OR %t AND d.dedup_ms IS NULL) AND d.restores < %d AND NOT %s`,
 		p.simpleJob(), !p.o.skips(), MaxRestores, endstate.HasStates("d.id"))
 }
 

@@ -78,7 +78,7 @@ func checkFloor(ctx context.Context, db *pgdb.DB, queue string, keep time.Durati
 // KeepDead exempts dead letters from retention, or removes the exemption, and returns how many changed. It ignores ids
 // that are not dead letters or already have that setting. Rows that another transaction keeps locked for two seconds
 // are skipped and reported with [*storetype.LockedError]; the others are still changed, since a purge may be imminent.
-// Locks: dead parents by ascending id, then the others.
+// Locks: dead parents by ascending id, then the others, then their rows of keeps.
 func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by storetype.By) (changed int, err error) {
 	if err := checkRequest(ids, by); err != nil {
 		return 0, err
@@ -89,13 +89,17 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by sto
 	}
 	requested := pgdb.Bigints(ids)
 	change := pgdb.Step{
-		// By dead_jobs_pkey.
+		// By dead_jobs_pkey and keeps_pkey.
 		SQL: db.SQL(`WITH unlocked AS MATERIALIZED (
 				SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u
 				CROSS JOIN LATERAL (SELECT d.id FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE SKIP LOCKED) d
 			), changed AS (
 				UPDATE {s}.dead_jobs d SET kept = $2::boolean FROM unlocked u
-				WHERE d.id = ANY (ARRAY[u.id]) AND d.kept <> $2::boolean RETURNING d.root_id, d.id, d.queue
+				WHERE d.id = ANY (ARRAY[u.id]) AND ` + jobsql.KeptD + ` <> $2::boolean RETURNING d.root_id, d.id, d.queue
+			), listed AS (
+				INSERT INTO {s}.keeps (job_id) SELECT id FROM changed WHERE $2::boolean ON CONFLICT DO NOTHING
+			), unlisted AS (
+				DELETE FROM {s}.keeps WHERE job_id = ANY (ARRAY(SELECT id FROM changed WHERE NOT $2::boolean))
 			), audited AS (
 				INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
 				SELECT root_id, $3::text, queue, $4::text, $5::text, json_build_object('jobs', json_agg(id ORDER BY id))
@@ -110,7 +114,7 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by sto
 	if pgdb.IsLockTimeout(err) {
 		err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, change, pgdb.Step{
 			SQL: db.SQL(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[])
-				AND d.kept <> $2::boolean`), // by dead_jobs_pkey
+				AND ` + jobsql.KeptD + ` <> $2::boolean`), // by dead_jobs_pkey
 			Args: []any{requested, keep},
 			Rows: pgdb.ScanRow(&left, &first),
 		})

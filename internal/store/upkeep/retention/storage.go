@@ -113,7 +113,7 @@ func kindsOfData(periods map[Records]Period, history, dead []queuePeriod) []Usag
 	return []Usage{
 		data("jobs", "until they end", "jobs results"),
 		data(historyData, byQueue(human.Duration(tree.DefaultHistoryRetention), history), "history history_parts"),
-		data(deadData, byQueue("forever", dead), "dead_jobs dead_tallies dead_changes archive_batches selected_trees"),
+		data(deadData, byQueue("forever", dead), "dead_jobs dead_tallies dead_changes archive_batches selected_trees keeps"),
 		data("imported", "forever", "imported_records"),
 		records(Dismissed, "", "dismissed_jobs dismissed_results"),
 		records(Errors, "", "job_errors"),

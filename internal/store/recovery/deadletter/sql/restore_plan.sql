@@ -20,7 +20,7 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.with_descendants AND b.round > 0
 ), planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.kept, p.parent_round, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, p.removed, p.parent_round, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
 		p.once_ms, p.parent_id, p.queue, (blocked_on IS NOT NULL) AS blocked, (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf, CASE WHEN p.max_attempts = 1 AND (p.reason = 'lost' OR (p.reason IN ('fail_fast', 'by_hand') AND p.attempt > 0 AND p.started_at IS NOT NULL)) THEN (starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM "coppice".jobs WHERE id = p.root_id),
 		(SELECT kind FROM "coppice".dead_jobs WHERE id = p.root_id), (SELECT kind FROM "coppice".history WHERE id = p.root_id LIMIT 1), ''), 'pipeline:')) ELSE false END AS lost,
@@ -43,7 +43,6 @@ UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effec
 UNION ALL SELECT 'lost', id, 0, 0, 0, 0, '' FROM planned WHERE lost
 UNION ALL SELECT 'lapsing', id, 0, 0, 0, 0, '' FROM planned WHERE lapses
 UNION ALL SELECT 'incomplete', 0, count(*), 0, 0, 0, '' FROM planned WHERE removed > 0 AND missing IS NULL
-UNION ALL SELECT 'kept', 0, count(*), 0, 0, 0, '' FROM planned WHERE kept
 UNION ALL SELECT 'once', 0, count(once_ms), 0, 0, 0, '' FROM planned
 UNION ALL SELECT 'local', 0, count(*), 0, 0, 0, '' FROM planned WHERE starts_with(queue, 'coppice.run-')
 UNION ALL SELECT 'later_rounds', 0, 0, 0, 0, 0, r.* FROM (SELECT json_build_object('tree', c.root_id, 'finalizer', c.parent_id, 'first', c.round + 1, 'last', f.round,
