@@ -45,7 +45,7 @@ GROUP BY queue`
 // stalledGaugesSQL reads the first entries of jobs_stalled, which are those of the oldest trees.
 var stalledGaugesSQL = `SELECT queue, count(*), ` + age("min(stalled_at)") + `, max(examined) = $1::integer FROM (
 	SELECT DISTINCT ON (root_id) queue, stalled_at, count(*) OVER () AS examined FROM (
-		SELECT root_id, queue, stalled_at FROM {s}.jobs WHERE ` + jobsql.Stalled + ` ORDER BY root_id LIMIT $1::integer) f
+		SELECT root_id, queue, stalled_at FROM {s}.jobs WHERE ` + isStalled + ` ORDER BY root_id LIMIT $1::integer) f
 	ORDER BY root_id, stalled_at) s
 GROUP BY queue`
 

@@ -165,7 +165,7 @@ type failedRun struct {
 }
 
 // failedRunsSQL reads the runs $2 by dead_jobs_tree and jobs_stalled, without locks. It ignores dead letters outside the queues $1.
-var failedRunsSQL = `SELECT u.root, (SELECT true FROM {s}.jobs WHERE root_id = u.root AND ` + jobsql.Stalled + ` LIMIT 1) IS TRUE,
+var failedRunsSQL = `SELECT u.root, (SELECT true FROM {s}.jobs WHERE root_id = u.root AND ` + isStalled + ` LIMIT 1) IS TRUE,
 		coalesce((array_agg(` + jobsql.RedactText("d.error", "d.queue") + ` ORDER BY d.id))[1], ''), count(DISTINCT d.fingerprint)
 	FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE root_id = u.root LIMIT 100) d
 	WHERE d.reason <> 'fail_fast' AND ` + inQueues + ` GROUP BY u.root`

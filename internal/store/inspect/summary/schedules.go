@@ -63,7 +63,7 @@ LEFT JOIN LATERAL (
 		WHERE schedule = s.name ORDER BY id DESC LIMIT 1) LIMIT 1) r ON true
 LEFT JOIN LATERAL (
 	SELECT j.id, (SELECT j.id <> started.job_id OR NOT s.continue_on_failure FROM {s}.jobs
-		WHERE root_id = j.id AND ` + jobsql.Stalled + ` LIMIT 1) AS stalled
+		WHERE root_id = j.id AND ` + isStalled + ` LIMIT 1) AS stalled
 	FROM (SELECT id, job_id FROM {s}.schedule_runs WHERE schedule = s.name AND started_at IS NOT NULL
 		ORDER BY id DESC LIMIT CASE WHEN r.behind OR s.cursor_at IS NOT NULL THEN $2::integer ELSE 1 END) started
 	CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE id = ANY (` + jobsql.TreesOfRun("started.job_id") + `) OFFSET 0) j

@@ -20,7 +20,7 @@ type stalledKeys struct {
 // stalledKeysSQL starts from the same entries of jobs_stalled as stalledSQL. Both the root and the holder must be in the queues (jobs_pkey).
 var stalledKeysSQL = `SELECT r.queue, json_agg(json_build_object('tree', root_id, 'job', id, 'key', dedup_key, 'since', since) ORDER BY since, id)
 FROM (SELECT DISTINCT ON (root_id) * FROM (` +
-	jobsql.StalledKeys(`SELECT * FROM {s}.jobs WHERE `+jobsql.Stalled+` ORDER BY root_id DESC LIMIT $2::integer`) + ` OFFSET 0) k
+	jobsql.StalledKeys(`SELECT * FROM {s}.jobs WHERE `+isStalled+` ORDER BY root_id DESC LIMIT $2::integer`) + ` OFFSET 0) k
 	WHERE (SELECT ` + inQueues + ` FROM {s}.jobs WHERE id = k.id) ORDER BY root_id, id) k
 CROSS JOIN LATERAL (SELECT queue FROM {s}.jobs WHERE id = k.root_id OFFSET 0) r
 WHERE ` + inQueues + ` GROUP BY r.queue ORDER BY r.queue`

@@ -153,12 +153,17 @@ const (
 	ORDER BY finished_at IS NOT NULL, id DESC LIMIT $2::integer`
 )
 
+// isStalled is true for a row of jobs that waits for an operator. That leaves out a tree which a bulk retry is restoring in parts, unless
+// the retry is paused. It uses jobs_stalled, bulk_trees_pkey and bulks_pkey.
+const isStalled = jobsql.Stalled + ` AND (SELECT true FROM {s}.bulk_trees t WHERE t.root_id = jobs.root_id
+	AND (SELECT state <> 'paused' FROM {s}.bulks WHERE id = t.bulk_id) LIMIT 1) IS NULL`
+
 // stalledSQL reads the last entries of jobs_stalled and, if there are queues, their roots by jobs_pkey.
 var stalledSQL = `SELECT count(DISTINCT root_id) FILTER (WHERE wanted), count(*) > $2::integer,
 	coalesce(` + pgdb.Nanos("now() - min(stalled_at) FILTER (WHERE wanted)") + `, 0)
 FROM (SELECT *, n <= $2::integer AND ($1::text[] IS NULL OR (SELECT ` + inQueues + ` FROM {s}.jobs WHERE id = f.root_id)) AS wanted FROM (
 	SELECT root_id, stalled_at, row_number() OVER (ORDER BY root_id DESC ROWS UNBOUNDED PRECEDING) AS n FROM {s}.jobs
-	WHERE ` + jobsql.Stalled + ` ORDER BY root_id DESC LIMIT $2::integer + 1) f) s`
+	WHERE ` + isStalled + ` ORDER BY root_id DESC LIMIT $2::integer + 1) f) s`
 
 // Read returns the status of some queues. Nil means all, and only then are bulk operations listed. Each count examines
 // at most limit rows, which is [MaxRows] except in tests.

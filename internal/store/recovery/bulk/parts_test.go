@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
@@ -240,6 +241,31 @@ func TestATreeHasNotStoppedBetweenItsParts(t *testing.T) {
 	require.False(t, hasStopped())
 	require.NoError(t, storetest.ErrorOf(bulk.Cancel(t.Context(), pgdb.Of(k), id, storetest.Actor())))
 	require.True(t, hasStopped())
+}
+
+func TestTheStatusCallsATreeStalledOnlyWhileNoPartsAreComing(t *testing.T) {
+	t.Parallel()
+	k := newLargeTree(t)
+	ctx, db := t.Context(), pgdb.Of(k)
+	requireStalled := func(want int) {
+		t.Helper()
+		status, err := summary.Read(ctx, db, nil, summary.MaxRows)
+		require.NoError(t, err)
+		require.EqualValues(t, want, status.StalledTrees.N)
+		gauges, err := summary.Gauges{DB: db, Limit: summary.MaxRows, Timeout: time.Minute}.Dead(ctx)
+		require.NoError(t, err)
+		require.Len(t, gauges.Stalled, want)
+	}
+	requireStalled(1)
+	id := k.MustStartBulk(carefully()).ID
+	k.second(id)
+	requireStalled(0)
+	require.NoError(t, storetest.ErrorOf(bulk.Pause(ctx, db, id, storetest.Actor())))
+	requireStalled(1)
+	require.NoError(t, storetest.ErrorOf(bulk.Resume(ctx, db, id, storetest.Actor())))
+	requireStalled(0)
+	require.NoError(t, storetest.ErrorOf(bulk.Cancel(ctx, db, id, storetest.Actor())))
+	requireStalled(1)
 }
 
 func TestATreeWithAnUndoJobReturnsAtOnce(t *testing.T) {
