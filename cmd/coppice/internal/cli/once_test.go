@@ -438,6 +438,23 @@ func TestTheRerunOfAnUndecidedOrphanIsSkippedIfAnotherJobHasPaid(t *testing.T) {
 	d.ran("book-pay")
 }
 
+func TestTheStatusQuotesNoRerunOfAnOrphanThatWouldBeStopped(t *testing.T) {
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	d.write("crash", "")
+	rerun := strings.ReplaceAll("tree rerun 1 --from id:ID --repeat id:ID", "ID", d.undecided()[0])
+	d.do("tree cancel 1 --yes")
+	d.write("p.yaml", strings.Replace(payrollPipeline, "pay: {after: load,", "approve: {wait_for: ok}\n  pay: {after: [load, approve],", 1))
+	d.serveFile()
+	require.Equal(t, exitFailed, d.runWords(rerun+" --dry-run").code)
+
+	quoted := quotedCommands(d.run("status").out)
+	require.NotContains(t, quoted, rerun)
+	require.Contains(t, quoted, rerun+" --allow changed_definition")
+}
+
 func TestAnUndecidedOrphanIsToldHowToRun(t *testing.T) {
 	t.Parallel()
 	d := newPayroll(t, payrollPipeline)

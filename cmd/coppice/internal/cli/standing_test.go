@@ -266,6 +266,9 @@ func TestStatusSuggestsNoRunThatCannotHelp(t *testing.T) {
 	f.runWords("dlq retry --all --yes").ok()
 	f.drain("orders")
 	require.Contains(t, f.problems("possibly_outdated")[0].Command, "rerun")
+	accept := quotedCommands(f.problems("possibly_outdated")[0].Text)
+	require.Equal(t, []string{"schedule waive orders --period 2025-03-01 --outdated --why REASON"}, accept)
+	require.Contains(t, f.runWords(accept[0]+" --dry-run").ok(), "would waive 1 outdated need")
 	f.exec(`UPDATE {s}.period_steps SET once = true WHERE name = 'total'`)
 	require.Contains(t, f.problems("possibly_outdated")[0].Command, "waive", "the step is once-only in its run, though no longer in the file")
 

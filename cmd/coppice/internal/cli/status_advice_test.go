@@ -74,7 +74,7 @@ func TestACommandWithoutAPlanIsOnlyAChoice(t *testing.T) {
 	f.drain("orders")
 	checker := advice.Checker{DB: pgdb.Of(f.store)}
 	check := func(command string, size int64) advice.Verdict {
-		return checker.Check(t.Context(), strings.Fields(command), advice.Problem{Size: size, WantsRepeat: true})
+		return checker.Check(t.Context(), strings.Fields(command), size)
 	}
 	for _, command := range []string{
 		"tree rerun " + root + " --downstream", "schedule backfill orders --missing", "schedule backfill orders --period 2025-03-02..2025-03-03",

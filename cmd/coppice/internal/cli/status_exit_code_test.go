@@ -127,7 +127,11 @@ func TestStatusFailsForPurgedChildrenUntilTheirTreeIsBeingRepeated(t *testing.T)
 	d.workOnNestedRows()
 	require.Contains(t, d.run("tree", "show", root).ok(), "; incomplete")
 
-	d.takeAdvice("purged_children")
+	d.requireHealthy(false)
+	problem := readJSON[view.Status](d.run("status", "--json")).Problems[0]
+	require.Equal(t, []string{"audit", "--tree", root}, problem.Command, "a rerun repeats completed work, so it is only a choice")
+	require.Equal(t, []string{"tree rerun " + root + " --dry-run"}, quotedCommands(problem.Text))
+	d.run("tree", "rerun", root, "--yes").ok()
 	d.requireHealthy(true)
 	d.write("fixed", "")
 	d.workOnNestedRows()

@@ -89,7 +89,7 @@ func TestALaterRunNeedNotHaveCompletedToStopARetry(t *testing.T) {
 			startLater(d)
 			d.requireStop("dlq retry --all --yes", tree.FindingLaterRun)
 			assert.Equal(t, old, d.column("SELECT id FROM {s}.dead_jobs"))
-			verdict := advice.Checker{DB: pgdb.Of(d.store)}.Check(t.Context(), []string{"dlq", "retry", old}, advice.Problem{})
+			verdict := advice.Checker{DB: pgdb.Of(d.store)}.Check(t.Context(), []string{"dlq", "retry", old}, 0)
 			assert.Contains(t, verdict.Choices, "--allow later_run", "the status does not get past the stop by naming the job")
 		})
 	}

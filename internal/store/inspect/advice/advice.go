@@ -37,12 +37,6 @@ type Checker struct {
 	Queues []string
 }
 
-// Problem describes what a command is meant to solve.
-type Problem struct {
-	Size        int64 // its steps or periods
-	WantsRepeat bool  // to repeat completed work is the purpose of the advice
-}
-
 // Verdict is what the status should say.
 type Verdict struct {
 	Command []string // the one that was checked, another that works, or nil if the operator must choose
@@ -66,15 +60,12 @@ type choice struct {
 	effect  string // completes "to ..."
 }
 
-// Check judges a command. Any other than a retry, a rerun, a backfill or a trigger passes.
-func (c Checker) Check(ctx context.Context, words []string, p Problem) Verdict {
+// Check judges a command for a problem with some number of steps or periods. Any other than a retry, a rerun, a backfill or a trigger passes.
+func (c Checker) Check(ctx context.Context, words []string, size int64) Verdict {
 	var first outcome
 	queue := []command{words}
 	for i := 0; i < len(queue) && i < maxPlans; i++ {
-		o, err := c.plan(ctx, queue[i], p.Size)
-		if p.WantsRepeat {
-			o.repeats = nil
-		}
+		o, err := c.plan(ctx, queue[i], size)
 		isClean := len(o.stops)+len(o.repeats) == 0 && o.refusal == ""
 		switch {
 		case i == 0 && errors.Is(err, errTooLarge):
@@ -104,10 +95,10 @@ func (c Checker) Check(ctx context.Context, words []string, p Problem) Verdict {
 // CheckOnAll judges a retry by filter, which runs on every node. A command that replaces it on one node may be wrong for the others.
 func CheckOnAll(ctx context.Context, nodes []Checker, retry []string) Verdict {
 	if len(nodes) == 1 {
-		return nodes[0].Check(ctx, retry, Problem{})
+		return nodes[0].Check(ctx, retry, 0)
 	}
 	for _, node := range nodes {
-		if node.Check(ctx, retry, Problem{}).Changed {
+		if node.Check(ctx, retry, 0).Changed {
 			return Unplanned(retry, "the retry is not known to be safe on every node")
 		}
 	}

@@ -148,6 +148,7 @@ func reachOrphans(words command, plan *deadletter.RestorePlan) outcome {
 func rerunOptions(words command) rerun.Options {
 	o := rerun.Options{
 		Skip: words.values("--skip"), Replace: words.has("--replace"), AllowUndone: words.has("--allow-undone"), RepeatOnceOnly: words.has("--repeat-once-only"),
+		Repeat: words.values("--repeat"),
 	}
 	if from := ids(words.values("--from")); from != nil {
 		o.From = from[0]

@@ -12,7 +12,7 @@ import (
 // checkAdvice puts the commands of the listed problems through their planners. The status of a cluster may list some of the others.
 func (s *Status) checkAdvice(ctx context.Context, checker advice.Checker) {
 	for i, p := range s.Problems {
-		s.Problems[i].follow(checker.Check(ctx, p.Command, advice.Problem{Size: p.Count.N, WantsRepeat: p.Type == PurgedChildren}))
+		s.Problems[i].follow(checker.Check(ctx, p.Command, p.Count.N))
 	}
 	for i, p := range s.unlisted {
 		if standing.IsAction(p.Command) {

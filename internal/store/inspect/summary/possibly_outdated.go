@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
@@ -28,9 +29,10 @@ func possiblyOutdatedProblems(all []standing.PossiblyOutdated) (notes []Problem)
 func possiblyOutdatedProblem(group []standing.PossiblyOutdated) Problem {
 	first := group[0]
 	runs := pgdb.SortedUnique(pgdb.Column(group, func(s standing.PossiblyOutdated) string { return fmt.Sprintf("%s in tree %d", s.UpstreamPeriod, s.By) }))
+	periods := pgdb.SortedUnique(pgdb.Column(group, func(s standing.PossiblyOutdated) string { return s.UpstreamPeriod }))
 	steps := slices.CompactFunc(group, func(a, b standing.PossiblyOutdated) bool { return a.Job == b.Job })
 	cause := first.Upstream + " for " + FirstNames(runs)
-	accept := first.Upstream
+	accept := first.Upstream + " --period " + strings.Join(periods[:min(len(periods), standing.MaxArguments)], ",")
 	if first.Hidden {
 		cause = "a needed step"
 		accept = "--job " + first.Job.String()

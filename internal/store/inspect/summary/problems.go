@@ -170,6 +170,8 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addAnswers(ctx, db, undecided); err != nil {
 		return err
 	}
+	checker := advice.Checker{DB: db, Queues: queues}
+	checkReruns(ctx, checker, undecided)
 	if err := f.needs.addCauses(ctx, db, queues); err != nil {
 		return err
 	}
@@ -187,7 +189,7 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addChanges(ctx, db, s.Problems, limit); err != nil {
 		return err
 	}
-	s.checkAdvice(ctx, advice.Checker{DB: db, Queues: queues})
+	s.checkAdvice(ctx, checker)
 	return s.findRepetitions(ctx, db, queues)
 }
 

@@ -3,6 +3,7 @@ package summary
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -78,7 +80,7 @@ func addRepairs(ctx context.Context, db *pgdb.DB, groups []purgedTrees) (err err
 }
 
 // repairOf returns the command that runs a whole tree again, or nil. A rerun copies the tree, so it cannot bring back a child that was
-// inserted with it. A backfill can, because it starts from the definition. Both repeat completed work, so the command is a dry run.
+// inserted with it. A backfill can, because it starts from the definition. Both repeat completed work, so the status only quotes their dry run.
 func repairOf(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) {
 	const storedSQL = `SELECT (SELECT true FROM {s}.history WHERE id = $1::bigint LIMIT 1) IS TRUE,
 		(SELECT count(*) FROM (SELECT FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT $2::integer) j)`
@@ -105,7 +107,7 @@ func repairOf(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) 
 
 func (t purgedTrees) problem() Problem {
 	first := t.Roots[0]
-	outcome, next, command := "completed", "", t.repair
+	outcome, next, command := "completed", "", []string{"audit", "--tree", first.String()}
 	switch {
 	case t.Live:
 		outcome, next, command = "continued", "; rerun each when it has ended, or cancel it", []string{"tree", "watch", first.String()}
@@ -113,7 +115,9 @@ func (t purgedTrees) problem() Problem {
 		next, command = "; a rerun is in progress", []string{"tree", "show", first.String()}
 	case t.repair == nil:
 		next = "; no rerun can bring those back, so import them if they were archived, or insert their work again; this problem ends a day after the purge"
-		command = []string{"audit", "--tree", first.String()}
+	default:
+		next = `; your choices: import those if they were archived, or "coppice ` + strings.Join(pgdb.Column(t.repair, shell.Quote), " ") +
+			`" to plan a repeat of a whole tree, including its completed work`
 	}
 	return Problem{
 		Type: PurgedChildren, NeedsAttention: true, Queue: t.Queue, Job: first, Tree: first, Count: Count{N: int64(len(t.Roots))},

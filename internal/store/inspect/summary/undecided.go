@@ -3,11 +3,13 @@ package summary
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/advice"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
 	"github.com/coppicehq/coppice/internal/store/periods/once"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -29,7 +31,8 @@ type undecidedLetters struct {
 	// IsSuperseded is set if an older run of its period has taken its tree's place. That run has done, or will do, the steps after the job.
 	IsSuperseded bool
 
-	doneBy tree.ID // a job that has completed its work since; 0: none
+	doneBy   tree.ID // a job that has completed its work since; 0: none
+	obstacle string  // continues a sentence with why the rerun of an orphan would not work, and the choices; "": it would
 }
 
 // undecidedSQL reads the first $2 entries of dead_jobs_effect, without locks. It leaves out the trees that a later run has replaced,
@@ -66,6 +69,21 @@ func addAnswers(ctx context.Context, db *pgdb.DB, letters []undecidedLetters) er
 	})
 }
 
+// checkReruns plans the reruns that the questions about orphans would quote.
+func checkReruns(ctx context.Context, checker advice.Checker, letters []undecidedLetters) {
+	for i, u := range letters {
+		if !u.IsOrphan || u.doneBy != 0 {
+			continue
+		}
+		words := strings.Fields(deadletter.RepeatCommand(u.Tree, u.Job))[1:]
+		verdict := checker.Check(ctx, words, 1)
+		if verdict.Changed && verdict.Command != nil { // that would clear the way, but not answer the question
+			verdict = advice.Unplanned(words, "a finding stops its rerun")
+		}
+		letters[i].obstacle = verdict.Choices
+	}
+}
+
 func (u undecidedLetters) problem() Problem {
 	p := Problem{Type: Undecided, NeedsAttention: true, Queue: u.Queue, Job: u.Job, Tree: u.Tree, Count: Count{N: u.Count}}
 	if u.doneBy == 0 {
@@ -91,6 +109,8 @@ func (u undecidedLetters) question() string {
 		text += fmt.Sprintf(", and so may that of %s in queue %s", human.Plural(u.Count-1, "more job"), u.Queue)
 	}
 	switch {
+	case u.obstacle != "":
+		return text + "; find out, and then complete the job or rerun it" + u.obstacle
 	case u.IsOrphan:
 		return text + `; find out, and then complete the job or run it with "` + deadletter.RepeatCommand(u.Tree, u.Job) + `"`
 	case u.Count > 1:

@@ -135,8 +135,12 @@ func (o *outdated) explain(f *Finding, p *standing.Problem) {
 			f.Fact += " (" + p.Detour.Reason + ")"
 		}
 		if p.Upstream != "" {
-			f.Alternative = tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream}
-			f.Options = "; repeat them, or accept them with " + quote(f.Alternative.Command()...)
+			f.Alternative = p.Acceptance
+			accepted := "them"
+			if p.Acceptance.Jobs != nil && len(p.Inputs) > 1 {
+				accepted = "each, beginning"
+			}
+			f.Options = "; repeat them, or accept " + accepted + " with " + quote(f.Alternative.Command()...)
 		}
 	}
 }

@@ -62,6 +62,8 @@ type Problem struct {
 	Source *OutdatedStep // the user of the first input
 	Detour Detour        // of its run
 	Advice
+	// Acceptance is the alternative to a repair from upstream. It accepts no step of another problem, and so may cover only Source.
+	Acceptance tree.Remedy
 
 	sources  []*OutdatedStep
 	bySource map[*OutdatedStep][]tree.StepRef // the outdated steps of all problems
@@ -97,6 +99,9 @@ func (o *Outdated) Problems(runs map[tree.ID]Run, known map[string]bool) (proble
 	}
 	for _, p := range problems {
 		p.Advice = o.adviceOn(p, runs[p.Source.Tree])
+		if p.Way == RepairUpstream || p.Way == RepairRun {
+			p.Acceptance = o.acceptanceOf(p).Remedy
+		}
 	}
 	return problems
 }
@@ -152,21 +157,24 @@ func (o *Outdated) adviceOn(p *Problem, run Run) Advice {
 	case AcceptStep:
 		return acceptStep(p.Steps[0].Job)
 	case AcceptSkip, AcceptOnce:
-		if len(p.Inputs) > 1 && o.acceptsOnly(p, periods) {
-			return Advice{Remedy: tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream, Periods: firstArguments(periods)}}
+		if len(p.Inputs) > 1 {
+			return o.acceptanceOf(p)
 		}
 	case AcceptDismissed, AcceptGivenUp:
 	}
 	return acceptStep(p.Source.Job)
 }
 
-// acceptsOnly reports whether accepting the problem's periods would accept no step that can still be repaired.
-func (o *Outdated) acceptsOnly(p *Problem, periods []string) bool {
-	own := pgdb.SetOf(p.Inputs)
+// acceptanceOf accepts the problem's periods or, if that would accept a step of another problem too, only its source.
+func (o *Outdated) acceptanceOf(p *Problem) Advice {
+	own, periods := pgdb.SetOf(p.Inputs), p.Periods()
 	isOther := func(in *Input) bool {
 		return in.Schedule == p.Upstream && !own[in] && slices.Contains(periods, in.Period)
 	}
-	return p.Upstream != "" && !slices.ContainsFunc(o.Steps, func(s *OutdatedStep) bool { return slices.ContainsFunc(s.Changed, isOther) })
+	if p.Upstream == "" || slices.ContainsFunc(o.Steps, func(s *OutdatedStep) bool { return slices.ContainsFunc(s.Changed, isOther) }) {
+		return acceptStep(p.Source.Job)
+	}
+	return Advice{Remedy: tree.Remedy{Action: tree.RemedyAccept, Schedule: p.Upstream, Periods: firstArguments(periods)}}
 }
 
 func firstArguments(periods []string) []string { return periods[:min(len(periods), MaxArguments)] }

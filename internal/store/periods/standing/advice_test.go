@@ -148,6 +148,20 @@ func TestEachOriginGetsOneCommand(t *testing.T) {
 	}
 }
 
+func TestAnAcceptanceCoversNoOtherProblem(t *testing.T) {
+	t.Parallel()
+	for day, want := range map[string]string{"2": "schedule waive orders --period 1 --outdated --why REASON", "1": acceptSum} {
+		c := newAdviceCase()
+		other := completed(31, "audit", "check", day)
+		skipByOperator(other)
+		c.changeLoadOf(other)
+		problems := c.problems()
+		if assert.Len(t, problems, 2) {
+			assert.Equal(t, want, strings.Join(problems[0].Acceptance.Command(), " "))
+		}
+	}
+}
+
 func TestARefusedRepairIsNotSuggested(t *testing.T) {
 	t.Parallel()
 	for want, refusal := range map[string]Refusal{

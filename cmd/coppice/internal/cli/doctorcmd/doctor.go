@@ -227,7 +227,7 @@ func addObservations(ctx context.Context, a *app.App, db *app.Database, st *stor
 	if err == nil {
 		c.status, err = summary.Read(ctx, pgdb.Of(st), nil, summary.MaxRows)
 		c.check = retryChecker(func(retry []string) advice.Verdict {
-			return advice.Checker{DB: pgdb.Of(st)}.Check(ctx, retry, advice.Problem{})
+			return advice.Checker{DB: pgdb.Of(st)}.Check(ctx, retry, 0)
 		})
 	}
 	return c.unlessExplained(err)
