@@ -127,7 +127,7 @@ func TestPlaintextReachesNoTableAndNoLog(t *testing.T) {
 		pay("bad fan-out"), pay("bad result"), pay("bad checkpoint"),
 		tree.New(rawArgs{"picky", `{"When": "` + secret + `"}`}), tree.New(rawArgs{"picky", `{"Count": {"` + secret + `": ` + secret + `}}`}),
 	} {
-		assert.Contains(t, f.dead(c, f.insert(c, node)).Error, "details withheld")
+		assert.Contains(t, f.dead(c, f.insert(c, node)).Error, "details left out")
 	}
 	_, err = c.Insert(ctx, tree.New(unencodable(secret)))
 	require.ErrorIs(t, err, tree.ErrInvalid)

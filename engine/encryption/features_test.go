@@ -79,7 +79,7 @@ func TestPipelinesKeepPlaintextOutOfTablesAndErrors(t *testing.T) {
 		assert.Equal(t, secret, got)
 	}
 	require.Eventually(t, testdb.Paced(func() bool {
-		dead, _, err := dlq.New(c.Store()).List(t.Context(), dlq.Filter{Text: "details withheld"}, dlq.Page{})
+		dead, _, err := dlq.New(c.Store()).List(t.Context(), dlq.Filter{Text: "details left out"}, dlq.Page{})
 		return err == nil && len(dead) == 4
 	}), time.Minute, 10*time.Millisecond)
 	f.assertNoLeaks()

@@ -43,7 +43,7 @@ type ScheduleBackfill struct {
 	Missing bool           `json:"missing,omitempty"` // it runs only missing periods
 	Skip    []string       `json:"skip,omitempty"`    // the steps that do not run
 	Repeat  []string       `json:"repeat,omitempty"`  // the once-only steps that run although their work has happened
-	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
+	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out when they were reached; not part of done
 	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
 
 	Findings []tree.Finding `json:"findings,omitempty"` // at the start and in a dry run

@@ -33,7 +33,7 @@ type Bulk struct {
 
 	Matched   int64                               `json:"matched"`   // entries at the start: processed plus left
 	Processed int64                               `json:"processed"` // entries that need no more work; use this for progress
-	Done      int64                               `json:"done"`      // entries that were reached in turn, without those restored along with another
+	Done      int64                               `json:"done"`      // entries that were reached in order, without those restored along with another
 	Left      int64                               `json:"left"`
 	Entries   int64                               `json:"entries"`
 	Trees     int64                               `json:"trees"`

@@ -80,7 +80,7 @@ type Heartbeat struct {
 // Idleness says whether a remote worker has anything left to wait for.
 type Idleness struct {
 	Idle     bool     `json:"idle"`
-	Suspects bool     `json:"suspects,omitempty"` // lost jobs wait for their turn to be retried apart
+	Suspects bool     `json:"suspects,omitempty"` // lost jobs are still to be retried apart
 	Warnings []string `json:"warnings,omitempty"` // as in a heartbeat
 }
 

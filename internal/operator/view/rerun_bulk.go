@@ -17,7 +17,7 @@ type Reruns struct {
 	DryRun    bool  `json:"dry_run" doc:"Nothing was changed."`
 	Jobs      int64 `json:"jobs" doc:"The jobs that match."`
 	Matched   int64 `json:"matched" doc:"The trees to rerun."`
-	Unchecked int64 `json:"unchecked" doc:"Those of them that are checked only in their turn. The other counts and the warnings do not cover them."`
+	Unchecked int64 `json:"unchecked" doc:"Those of them that are checked only just before their rerun. The other counts and the warnings do not cover them."`
 
 	Repeated int64   `json:"repeated" doc:"The jobs that run again, not counting the children that they will add."`
 	Reused   int64   `json:"reused" doc:"The jobs whose outcomes are copied."`

@@ -51,7 +51,7 @@ type Schedule struct {
 	Last     *ScheduleRun      `json:"last,omitempty"`
 	Backfill *ScheduleBackfill `json:"backfill,omitempty"` // the newest
 
-	LagSeconds   float64    `json:"lag_seconds"`     // how long it has waited for a scheduler, or a missed tick for its turn
+	LagSeconds   float64    `json:"lag_seconds"`     // how long it has waited for a scheduler, or a missed tick to start
 	Overdue      bool       `json:"overdue"`         // it has waited for a scheduler for more than a minute
 	Error        string     `json:"error,omitempty"` // why its last tick failed
 	ErrorAt      *time.Time `json:"error_at"`

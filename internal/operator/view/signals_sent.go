@@ -10,7 +10,7 @@ type SentSignals struct {
 	DryRun    bool `json:"dry_run"`
 	Matched   int  `json:"matched"`   // waiting steps
 	Delivered int  `json:"delivered"` // those that were completed or rejected
-	Skipped   int  `json:"skipped"`   // those that had stopped waiting when their turn came
+	Skipped   int  `json:"skipped"`   // those that had stopped waiting when they were reached
 
 	Failing int64 `json:"failing,omitempty"` // other jobs that a rejection makes dead letters
 

@@ -118,7 +118,7 @@ func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
 		if _, err := tx.Exec(ctx, db.SQL(beginLateTurnsSQL), schedule, roots); err != nil {
 			return err
 		}
-		rows, _ = tx.Query(ctx, db.SQL(releaseRunSQL), roots, "its turn in schedule "+schedule+" has come")
+		rows, _ = tx.Query(ctx, db.SQL(releaseRunSQL), roots, "no earlier run of schedule "+schedule+" is in progress")
 		woken, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		return err
 	})

@@ -180,7 +180,7 @@ var recordTurnsSQL = sync.OnceValue(func() string {
 	), audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT tree, tree, 'hold', (SELECT queue FROM {s}.jobs WHERE id = u.tree), 'coppice',
-			format('runs of schedule %s do not overlap; this one is released when its turn comes', name), '{"scope": "tree"}'
+			format('runs of schedule %s do not overlap; this one is released when those before it have ended', name), '{"scope": "tree"}'
 		FROM u WHERE waits
 	), woken AS (
 		UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true

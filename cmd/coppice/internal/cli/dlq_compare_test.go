@@ -66,7 +66,7 @@ func TestCompareIsSilentAboutHiddenAndEncryptedData(t *testing.T) {
 	f.run("queue", "hide", "secret").ok()
 	require.Contains(t, f.run("dlq", "compare").ok(), "with 0 completed jobs\n  args.card is \"visa\": 100% of dead\n")
 	f.exec(`UPDATE {s}.dead_jobs SET args = '["coppice.encrypted",1,"k1","AAAA"]'`)
-	require.Contains(t, f.run("dlq", "compare").ok(), "the args of 100 are encrypted\n  nothing stands out")
+	require.Contains(t, f.run("dlq", "compare").ok(), "the args of 100 are encrypted\n  nothing sets them apart")
 	f.run("queue", "hide", "q").ok()
 	require.Equal(t, dlqtype.Comparison{Kinds: []dlqtype.KindComparison{}, Hidden: 100}, readJSON[dlqtype.Comparison](f.run("dlq", "compare", "--json")))
 }

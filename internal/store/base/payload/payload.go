@@ -151,7 +151,7 @@ func (c Cipher) RedactPlanError(err error) error {
 		return err
 	}
 	redacted := *e
-	redacted.Problem = "do not encode as JSON" + withheld
+	redacted.Problem = "do not encode as JSON" + detailsLeftOut
 	return &redacted
 }
 
@@ -165,18 +165,18 @@ func (c Cipher) Redact(err error) error {
 	case *json.UnsupportedTypeError, *json.InvalidUnmarshalError:
 		return err
 	case *json.MarshalerError:
-		return fmt.Errorf("json: the encoder of type %v failed"+withheld, e.Type)
+		return fmt.Errorf("json: the encoder of type %v failed"+detailsLeftOut, e.Type)
 	case *json.UnmarshalTypeError:
 		what, _, _ := strings.Cut(e.Value, " ")
 		if !slices.Contains([]string{"array", "bool", "number", "object", "string"}, what) {
 			what = "value"
 		}
-		return fmt.Errorf("json: cannot unmarshal %s into Go value of type %v"+withheld, what, e.Type)
+		return fmt.Errorf("json: cannot unmarshal %s into Go value of type %v"+detailsLeftOut, what, e.Type)
 	}
-	return fmt.Errorf("error of type %T"+withheld, err)
+	return fmt.Errorf("error of type %T"+detailsLeftOut, err)
 }
 
-const withheld = " (details withheld because payloads are encrypted)"
+const detailsLeftOut = " (details left out because payloads are encrypted)"
 
 // call turns a panic of a codec into an error. The panic's value may contain plaintext.
 func call(f func() error) (err error) {

@@ -61,7 +61,7 @@ func Hazards() ([]Hazard, []Operation) {
 		row("skipped_dependency", tree.FindingAbsentInput, "follows a skipped step that may have a result"),
 		row("other_params", tree.FindingDoneElsewhere, "was done with other params"),
 		row("waiting_run", tree.FindingPending, "has a run that waits for needs"),
-		row("requested", tree.FindingPending, "waits for its turn in a backfill"),
+		row("requested", tree.FindingPending, "is queued in a backfill"),
 		row("paused", tree.FindingPaused, "belongs to a paused schedule"),
 		row("changed_definition", tree.FindingChangedDefinition, "has a new definition"),
 	}, g.operations

@@ -313,8 +313,10 @@ func (u *UnmetNeed) AdvisesBackfillOfRun() bool {
 // AdvisesWaiver reports whether the next command is the waiver, and the cause's own advice only the alternative. A waiver of outdated
 // work would spread the old data, so its repair comes first. So does the backfill of a cancelled run, whose plan tells whether it repeats any work.
 func (c Cause) AdvisesWaiver() bool {
-	isPlanned := c.Because == BecauseCancelled && c.Remedy.Action == tree.RemedyBackfill
-	return c.Never() && !c.canRun && !isPlanned && c.Because != BecauseOutdated
+	repairsOutdated := c.Because == BecauseOutdated
+	backfillsCancelled := c.Because == BecauseCancelled && c.Remedy.Action == tree.RemedyBackfill
+	ownAdviceComesFirst := c.canRun || repairsOutdated || backfillsCancelled
+	return c.Never() && !ownAdviceComesFirst
 }
 
 // Waiver returns the action that lets steps go on without the needed work in some periods. It is empty if that work can still come.

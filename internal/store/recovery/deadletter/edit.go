@@ -140,7 +140,7 @@ func (e *Edit) Check() error {
 		}
 	}
 	if e.StepDone == reserved.OnceEffect {
-		return fmt.Errorf("coppice: %s stands for the whole work of a once-only job; if that happened, complete the dead letter instead", e.StepDone)
+		return fmt.Errorf("coppice: %s marks the whole work of a once-only job; if that happened, complete the dead letter instead", e.StepDone)
 	}
 	for _, value := range []json.RawMessage{e.Args, e.StepResult} {
 		if string(bytes.TrimSpace(value)) == jobsql.HiddenJSON {

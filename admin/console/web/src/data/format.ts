@@ -94,6 +94,18 @@ export function label(name: string): string {
   return capitalize(name.replaceAll("_", " "));
 }
 
+const choices: Record<string, string> = {
+  repeat: "choosing to repeat it",
+  "repeat-once-only": "choosing to repeat once-only work",
+  skip: "choosing to skip it",
+  again: "including earlier reruns",
+};
+
+/** Words a message of the server for the console, which has checkboxes where a request has options. */
+export function withChoices(message: string): string {
+  return message.replace(/\bthe option ([\w-]+)/g, (match, name: string) => choices[name] ?? match);
+}
+
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,7 +1,7 @@
 import { Ban, Pause, Play, RotateCcw } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
-import { capitalize, count, duration, label, plural, rate } from "../data/format";
+import { capitalize, count, duration, label, plural, rate, withChoices } from "../data/format";
 import { pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
@@ -111,7 +111,7 @@ function Problems({ bulk }: { bulk: Bulk }) {
         <ul class="stack tight">
           {bulk.refusals.map((r) => (
             <li key={r.id}>
-              <JobLink id={r.id} /> {capitalize(r.detail || whyRefused(r.because))}
+              <JobLink id={r.id} /> {capitalize(withChoices(r.detail || whyRefused(r.because)))}
             </li>
           ))}
           {bulk.failures.map((f) => (

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
-import { capitalize, label, parseList, plural, sum } from "../data/format";
+import { capitalize, label, parseList, plural, sum, withChoices } from "../data/format";
 import { groupBy, refName } from "../data/needs";
 import { periodName } from "../data/periods";
 import { href } from "../data/route";
@@ -136,7 +136,7 @@ function partsOf(plan: Plan): PlanParts {
         ).map((runs) => (
           <Notice key={runs[0].because} tone="warn">
             <strong>{`${plural(runs.length, "run")} left out: ${label(runs[0].because).toLowerCase()}`}</strong>
-            <span class="wrap">{capitalize(runs[0].detail)}</span>
+            <span class="wrap">{capitalize(withChoices(runs[0].detail))}</span>
             <Names label="Runs" names={runs.map((run) => refName(run) || `Tree #${run.tree}`)} />
           </Notice>
         ))}

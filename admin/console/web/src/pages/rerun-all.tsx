@@ -1,5 +1,5 @@
 import { send, type Answer } from "../data/api";
-import { capitalize, count, label, parseList, plural } from "../data/format";
+import { capitalize, count, label, parseList, plural, withChoices } from "../data/format";
 import { href } from "../data/route";
 import { describeStopped, stops } from "../data/stops";
 import { Unevaluated } from "../search/coverage";
@@ -69,7 +69,7 @@ function partsOf(plan: Plan): PlanParts {
       <Replaced plan={plan} />
       <Unevaluated of={plan} />
       {partial && (
-        <Notice tone="info">{`The figures and warnings leave out ${plural(plan.unchecked, "tree")}. Each is checked when its turn comes.`}</Notice>
+        <Notice tone="info">{`The figures and warnings leave out ${plural(plan.unchecked, "tree")}. Each is checked just before its rerun.`}</Notice>
       )}
       <Findings warnings={plan.warnings} findings={plan.findings} unstated={plan.unstated_findings ?? []} />
       {Object.entries(plan.refused_by)
@@ -77,7 +77,7 @@ function partsOf(plan: Plan): PlanParts {
         .map(([because, n]) => (
           <Notice key={because} tone="warn">
             <strong>{`${plural(n, "tree")} refused: ${label(because).toLowerCase()}`}</strong>
-            <span class="wrap">{capitalize(plan.refusals.find((refusal) => refusal.because === because)?.detail ?? "")}</span>
+            <span class="wrap">{capitalize(withChoices(plan.refusals.find((refusal) => refusal.because === because)?.detail ?? ""))}</span>
           </Notice>
         ))}
     </>

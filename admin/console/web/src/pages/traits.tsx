@@ -87,7 +87,7 @@ export function InCommon({ params }: { params: DeadParams }) {
                   <span class="muted">
                     {`${count(of.dead)} dead, ${of.completed > 0 ? `compared with ${count(of.completed)} completed` : "and none completed to compare with"}.`}
                     {Boolean(of.encrypted) && " Encrypted args are left out."}
-                    {of.traits.length === 0 && " Nothing stands out."}
+                    {of.traits.length === 0 && " Nothing sets them apart."}
                   </span>
                 </p>
                 {of.traits.length > 0 && (

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
-import { capitalize } from "../data/format";
+import { capitalize, withChoices } from "../data/format";
 import { Invalid, type FieldError } from "../data/invalid";
 import { Store, useStore } from "../data/store";
 import { Notice } from "./layout";
@@ -31,7 +31,7 @@ export function ErrorNotice({ error, alert }: { error?: Error; alert?: boolean }
   if (!error || invalid?.fields.every((field) => concerns(field, names))) return null;
   return (
     <Notice tone="bad" alert={alert}>
-      {error.message}
+      {withChoices(error.message)}
     </Notice>
   );
 }

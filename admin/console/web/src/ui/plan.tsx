@@ -1,7 +1,7 @@
 import { createContext, type ComponentChildren, type FunctionComponent } from "preact";
 import { useContext, useRef, useState } from "preact/hooks";
 import type { Schema } from "../data/api";
-import { capitalize, plural } from "../data/format";
+import { capitalize, plural, withChoices } from "../data/format";
 import { stops, whyRefused } from "../data/stops";
 import { ActionDialog, type ActionProps, type Preview } from "./action";
 import { ErrorNotice } from "./errors";
@@ -33,7 +33,7 @@ const few = 3;
 function FindingLines({ of }: { of: Finding[] }) {
   const lines = of.map(({ text, remedy }) => (
     <div key={text} class="row finding">
-      <span class="grow">{text}</span>
+      <span class="grow">{withChoices(text)}</span>
       <Remedies of={[remedy]} />
     </div>
   ));
@@ -77,7 +77,7 @@ export function Findings({ warnings, findings, unstated = findings }: FindingsPr
           text &&
           !repeatsStop(text, findings) && (
             <Notice key={text} tone="warn">
-              {capitalize(text)}
+              {capitalize(withChoices(text))}
             </Notice>
           ),
       )}

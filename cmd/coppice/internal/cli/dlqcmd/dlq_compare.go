@@ -69,7 +69,7 @@ func writeTraits(a *app.App, k dlqtype.KindComparison) {
 	line("%s: %s compared with %s%s", k.Kind, human.Plural(k.Dead, "dead letter"), human.Plural(k.Completed, "completed job"),
 		app.TextIf(k.Encrypted > 0, "; the args of "+human.Count(k.Encrypted)+" are encrypted"))
 	if len(k.Traits) == 0 {
-		line("  nothing stands out")
+		line("  nothing sets them apart")
 	}
 	for _, t := range k.Traits {
 		line("  %s: %s of dead%s", traitName(t), percent(t.DeadShare),
