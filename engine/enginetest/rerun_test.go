@@ -41,6 +41,8 @@ type reruns struct {
 	by       engine.By
 	run      int    // 1 after an insert, and one more with each rerun
 	fails    string // the step that dies
+	charges  int    // by the step "order"
+	recharge bool   // its finalizer has an effect of the same name
 }
 
 func newReruns(t *testing.T) *reruns {
@@ -65,6 +67,11 @@ func (r *reruns) work(ctx context.Context, job *engine.Job[stamped]) (string, er
 		return "", engine.Skip("nothing to do")
 	case "pay":
 		return engine.Effect(ctx, engine.Once, "charge", func(context.Context) (string, error) { return out, nil })
+	case "order":
+		if err := job.Effect(ctx, engine.Once, "charge", func(context.Context) error { r.charges++; return nil }); err != nil {
+			return "", err
+		}
+		return "", engine.FanOut(stamp("x"))
 	case "cursor":
 		if err := job.SetProgress(ctx, 0, 1); err != nil {
 			return "", err
@@ -89,6 +96,11 @@ func (r *reruns) finalize(ctx context.Context, job *engine.Job[stamped], kids *e
 	}
 	if name := job.Args.Name; job.Round == 1 && (name == "pages" || name == "cursor") {
 		return "", engine.FanOut(stamp("later"))
+	}
+	if r.recharge {
+		if err := job.Effect(ctx, engine.Once, "charge", func(context.Context) error { r.charges++; return nil }); err != nil {
+			return "", err
+		}
 	}
 	var values []string
 	for result, err := range engine.Results[string](ctx, kids) {
@@ -216,6 +228,28 @@ func TestASingleRerunRepeatsAnEffectOnlyOnRequest(t *testing.T) {
 	r.run++
 	r.finish(beside.Tree, "[a2 pay1]")
 	r.again(beside.Tree, "pay", "[a2 pay3]")
+}
+
+func TestARerunSeesAnEffectFromBeforeAFanOut(t *testing.T) {
+	t.Parallel()
+	r := newReruns(t)
+	id := r.start(tree.New(stamped{"order"}))
+	for range 3 { // the later trees have not run the handler themselves
+		_, err := r.store.RerunTree(t.Context(), id, store.RerunOptions{}, r.by)
+		require.ErrorIs(t, err, store.ErrRerunRefused)
+		require.ErrorContains(t, err, "an effect before the fan-out in job ")
+
+		fromChild, err := r.store.RerunTree(t.Context(), id, store.RerunOptions{FromKey: "x"}, r.by)
+		require.NoError(t, err, "it repeats only the finalizer")
+		r.run++
+		id = fromChild.Tree
+		r.finish(id, fmt.Sprintf("[x%d]", r.run))
+	}
+	require.Equal(t, 1, r.charges)
+
+	r.recharge = true
+	r.again(id, "", "[x5]")
+	require.Equal(t, 3, r.charges, "on request, and once in each round")
 }
 
 func TestABackfillRepeatsAnEffectOnlyOnRequest(t *testing.T) {

@@ -149,6 +149,7 @@ CREATE TABLE coppice.jobs (
   -- The checkpoint at its last fan-out, from which a repeated round starts.
   round_checkpoint json,
   -- The results of its completed once-only effects, by name, so that a later attempt does not repeat them. These are not a pipeline's steps.
+  -- An empty object means that it has completed effects only before its last fan-out.
   steps json,
   -- The handler's input, byte for byte, which jsonb would not keep. It may be encrypted.
   args json NOT NULL,

@@ -31,7 +31,7 @@ BEGIN
   IF TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
     RETURN NULL;
   ELSIF OLD.once_ms IS NOT NULL THEN
-    IF OLD.steps IS NOT NULL AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
+    IF OLD.steps::text <> '{}' AND starts_with(OLD.effect, 'coppice.once') IS NOT TRUE THEN
       UPDATE once_work SET interrupted_at = clock_timestamp(), due_at = now() + greatest(once_ms * interval '1 millisecond', interval '30 days')
       WHERE begun_by = OLD.id AND interrupted_at IS NULL;
     END IF;

@@ -74,6 +74,6 @@ func RestartedColumns(overrides map[string]string) string {
 // concatenation operator.
 func AppendStep(row, name, result string) string {
 	one := `json_build_object(` + name + `::text, ` + result + `::text::json)`
-	return `CASE WHEN ` + row + `.steps IS NULL THEN ` + one + `
+	return `CASE WHEN coalesce(` + row + `.steps::text, '{}') = '{}' THEN ` + one + `
 		ELSE (left(` + row + `.steps::text, -1) || ', ' || right(` + one + `::text, -1))::json END`
 }

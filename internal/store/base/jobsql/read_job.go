@@ -35,7 +35,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
 	keep_ms * 1000000 AS keep, tags, ` + RedactedMeta + ` AS meta,
 	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint,
-	` + RedactJSON("steps", "queue") + ` AS steps`
+	` + RedactJSON(StepsOfRound, "queue") + ` AS steps`
 
 // jobSQL finds a job by jobs_pkey, dead_jobs_pkey or each history partition's history_id index. No locks.
 var jobSQL = `SELECT found.*, ` + ImpactColumns("found.meta") + `, ` + ShareKeyOf("found.meta") + ` AS share,

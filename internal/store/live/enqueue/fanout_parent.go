@@ -140,7 +140,7 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1, started_at = coalesce(j.started_at, now()),
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
 	meta = ` + jobsql.MetaAfterFanOut + `, skipped_hash = nullif(b.skipped_hash, 0), fanned_out_in_tx = coalesce(nullif($8::boolean, false), j.fanned_out_in_tx),
-	steps = NULL, max_suspects = NULL, pending = j.pending + b.children, progress = coalesce(b.progress, j.progress),
+	steps = ` + jobsql.StepsAfterFanOut + `, max_suspects = NULL, pending = j.pending + b.children, progress = coalesce(b.progress, j.progress),
 	checkpoint = coalesce(b.checkpoint::json, j.checkpoint), round_checkpoint = coalesce(b.checkpoint::json, j.checkpoint),
 	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
 	state = CASE WHEN j.pending + b.children > 0 OR b.seal_ms IS NOT NULL THEN 'waiting'

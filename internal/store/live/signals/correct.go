@@ -36,7 +36,7 @@ var correctableSQL = readersSQL + `
 SELECT true, coalesce((` + jobsql.RedactJSON("r.value", "coalesce(h.queue, p.queue)") + `)::text, '')
 FROM (SELECT queue, round, false AS died FROM {s}.jobs WHERE id = $2::bigint AND state <> 'running' AND closing IS NULL
 	UNION ALL
-	SELECT queue, round, attempt > 0 AND steps IS NULL AND effect IS NULL FROM {s}.dead_jobs WHERE id = $2::bigint) p
+	SELECT queue, round, attempt > 0 AND ` + jobsql.StepsOfRound + ` IS NULL AND effect IS NULL FROM {s}.dead_jobs WHERE id = $2::bigint) p
 LEFT JOIN {s}.results r ON r.parent_id = $2::bigint AND r.child_id = $1::bigint
 LEFT JOIN (SELECT queue, parent_round FROM {s}.history WHERE id = $1::bigint LIMIT 1) h ON true
 WHERE (p.died AND p.round = coalesce(r.round, h.parent_round, 1) OR EXISTS (SELECT FROM readers WHERE state = 'dead' AND attempt > 0))

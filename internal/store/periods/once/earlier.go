@@ -40,7 +40,7 @@ var recordsSQL = `SELECT u.n, w.run, coalesce(w.begun_by, 0), coalesce(w.interru
 		coalesce(w.undo_in, 0), coalesce(w.undo_at, 'epoch')
 	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, item, n)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.once_work w WHERE (w.name, w.schedule, w.period, w.item) = (u.name, u.schedule, u.period, u.item) OFFSET 0) w
-	LEFT JOIN LATERAL (SELECT ` + jobsql.HasOnceEffect("j") + ` AS marked, j.steps IS NOT NULL AS has_effects
+	LEFT JOIN LATERAL (SELECT ` + jobsql.HasOnceEffect("j") + ` AS marked, ` + jobsql.StepsOfRound + ` IS NOT NULL AS has_effects
 		FROM {s}.jobs j WHERE j.id = w.begun_by OFFSET 0) j ON true`
 
 // readRecords adds the events in once_work to the jobs.

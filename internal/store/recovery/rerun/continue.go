@@ -41,9 +41,11 @@ func Continue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, c schedule.Continuat
 	return out, err
 }
 
-func (j *job) didWork() bool {
-	return j.end == endstate.Completed || j.end == endstate.CompletedByOperator || j.steps != ""
+func (j *job) hasCompleted() bool {
+	return j.end == endstate.Completed || j.end == endstate.CompletedByOperator
 }
+
+func (j *job) didWork() bool { return j.hasCompleted() || j.steps != "" }
 
 // decideRest decides a rerun that starts from no job, so that only the unfinished ones run. It reports whether that repeats no work.
 func decideRest(jobs []*job, skip []string) bool {
@@ -51,7 +53,7 @@ func decideRest(jobs []*job, skip []string) bool {
 	if jobs[0].hasUndo || markSkipped(jobs, none, skip) != nil || decide(jobs, none, nil) != nil {
 		return false
 	}
-	return !slices.ContainsFunc(jobs, func(j *job) bool { return j.didWork() && j.repeatsWork() })
+	return !slices.ContainsFunc(jobs, func(j *job) bool { return j.hasCompleted() && j.repeatsWork() || j.repeatsEffects() })
 }
 
 // specOf returns what a definition has for the root or one of its children, or nil.

@@ -46,8 +46,8 @@ func (d *draft) describe(elsewhere []*job) {
 	effects := func(j *job) string {
 		return clip.String(cmp.Or(j.steps, "an operator's work"), 100) + " in " + j.String()
 	}
-	onceOnly := those(jobs, func(j *job) bool { return j.steps != "" && j.repeatsWork() })
-	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
+	onceOnly := those(jobs, (*job).repeatsEffects)
+	byHand := those(jobs, func(j *job) bool { return j.runsOnRequest() && !j.repeatsEffects() && j.repeatsWork() })
 	byHand = pgdb.Without(byHand, d.staysOnce)
 	out.OnceOnly = len(onceOnly) + len(elsewhere) + len(byHand)
 	out.Effects = pgdb.Column(those(slices.Concat(onceOnly, elsewhere), func(j *job) bool { return j.steps != "" }), effects)

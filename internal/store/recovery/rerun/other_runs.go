@@ -49,9 +49,13 @@ func readOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, st
 		return out, err
 	}
 	uncounted := map[Job]int{} // the jobs that run again, and for which the old tree gives no warning
+	rewound := map[Job]bool{}  // those of which a round before the last runs again
 	for _, j := range jobs {
+		if j.repeatsEarlierRound() {
+			rewound[Job{Kind: j.Kind, Key: j.Key}] = true
+		}
 		n := uncounted[Job{Kind: j.Kind, Key: j.Key}]
-		hasWarning := j.steps != "" || j.runsOnRequest()
+		hasWarning := j.repeatsEffects() || j.runsOnRequest()
 		if j.repeatsWork() && !hasWarning && !j.isOnce { // a once-only job checks the other runs when it starts
 			n++
 		}
@@ -60,7 +64,8 @@ func readOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, st
 	var other job
 	read := pgdb.ScanEach([]any{&other.ID, &other.Kind, &other.Key, &other.steps}, func() {
 		name := Job{Kind: other.Kind, Key: other.Key}
-		if n, known := uncounted[name]; n > 0 || !known {
+		isReached := other.steps != jobsql.EarlierEffects || rewound[name]
+		if n, known := uncounted[name]; n > 0 && isReached || !known {
 			out.done, uncounted[name] = append(out.done, new(other)), n-1
 		}
 	})

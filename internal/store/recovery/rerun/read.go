@@ -30,7 +30,7 @@ type job struct {
 	state            tree.State
 	after            []string // the keys of its dependencies
 	conditions       []string // as jobsql.Conditions
-	steps            string   // the names of its once-only effects since its last fan-out
+	steps            string   // its once-only effects, as jobsql.EffectNames lists them
 	round            int32    // 0 for a blocked job that would not start as a finalizer
 	parentRound      int32    // 0: it was inserted with its parent, or added before that ran
 	counted, removed int32    // children, according to its counters

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/periods/gate"
@@ -172,7 +173,7 @@ func planOf(document *treedoc.Job) (*tree.Plan, error) {
 // attempts, or an operator's hold. It uses the primary keys and jobs_tree, without locks.
 const busyJobSQL = `SELECT id, CASE WHEN held AND state <> 'running' THEN 'held' ELSE 'in progress' END
 	FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint UNION ALL SELECT * FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j
-	WHERE state = 'running' OR closing IS NOT NULL OR (state <> 'waiting' AND NOT held AND (steps IS NOT NULL OR checkpoint IS NOT NULL))
+	WHERE state = 'running' OR closing IS NOT NULL OR (state <> 'waiting' AND NOT held AND (` + jobsql.StepsOfRound + ` IS NOT NULL OR checkpoint IS NOT NULL))
 		OR (held AND (hold_below OR NOT ` + control.AwaitsRepair + ` AND NOT EXISTS (SELECT FROM {s}.schedule_waits
 			WHERE schedule = (SELECT schedule FROM {s}.period_runs WHERE root_id = $1::bigint) AND root_id = $1::bigint))) LIMIT 1`
 

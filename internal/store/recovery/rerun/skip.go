@@ -3,6 +3,7 @@ package rerun
 import (
 	"errors"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/periods/endstate"
@@ -65,6 +66,20 @@ func (j *job) skipsUnfinishedWork() bool {
 
 // repeatsWork reports whether the job's work is done again, by its successor or by a job that a fan-out adds.
 func (j *job) repeatsWork() bool { return j.next.action != reuse && j.skippedWith == nil }
+
+// repeatsEarlierRound reports whether the job does again what it did before its last fan-out.
+func (j *job) repeatsEarlierRound() bool {
+	onlyFinalizes := j.next.action == resume && j.next.round == j.round
+	return j.repeatsWork() && !onlyFinalizes
+}
+
+// repeatsEffects reports whether once-only effects of the job run again. A finalizer does not repeat those of its handler.
+func (j *job) repeatsEffects() bool {
+	if j.steps == jobsql.EarlierEffects {
+		return j.repeatsEarlierRound()
+	}
+	return j.steps != "" && j.repeatsWork()
+}
 
 // skipKeepsDismissal reports whether a dismissed job may be skipped. The new tree shows only the skip, so a later rerun has to find the
 // dismissal in this tree, by the kind of the step. That works for the step itself and for its rows, but not for a child of another kind.

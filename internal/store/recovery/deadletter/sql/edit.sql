@@ -11,7 +11,7 @@ WITH found AS MATERIALIZED (
 			priority = coalesce(p.new_priority, d.priority), max_attempts = coalesce(p.new_max_attempts, d.max_attempts),
 			dropped_key = coalesce(p.new_key, d.dropped_key), effect = CASE WHEN p.step IS NULL THEN d.effect ELSE nullif(left(right(
 	replace(', ' || d.effect || ', ', ', ' || p.step || ', ', ', '), -2), -2), '') END, restores = 0,
-			steps = CASE WHEN p.step IS NULL THEN d.steps ELSE CASE WHEN d.steps IS NULL THEN json_build_object(p.step::text, p.step_result::text::json)
+			steps = CASE WHEN p.step IS NULL THEN d.steps ELSE CASE WHEN coalesce(d.steps::text, '{}') = '{}' THEN json_build_object(p.step::text, p.step_result::text::json)
 		ELSE (left(d.steps::text, -1) || ', ' || right(json_build_object(p.step::text, p.step_result::text::json)::text, -1))::json END END
 		FROM found p WHERE d.id = ANY (ARRAY[p.id]) AND p.fits
 		RETURNING p.root_id, p.id, p.queue, CASE WHEN p.step IS NULL THEN json_build_object(
