@@ -348,6 +348,7 @@ func TestBadPipelineFilesAreRefusedBeforeConnecting(t *testing.T) {
 		"p.yaml": "name: p\nlease: 5s\nkinds: {k: {command: [echo]}}" + steps, "same.yaml": "name: p" + steps, "nameless.yaml": steps,
 		"lease.yaml": "name: q\nlease: 6s" + steps, "kinds.yaml": "kinds: {k: {command: [echo]}}", "tree.yaml": "kind: k",
 		"queues.yaml": "queues: [q]\nkinds: {l: {command: [echo]}}", "typo.yaml": "name: p\nshedule: '@daily'" + steps,
+		"more.yaml": "kinds: {m: {command: [echo]}}",
 	} {
 		require.NoError(t, os.WriteFile(dir+"/"+name, []byte(text), 0o600))
 	}
@@ -368,7 +369,7 @@ func TestBadPipelineFilesAreRefusedBeforeConnecting(t *testing.T) {
 		"schedule create s --job ~/p.yaml":            "--cron is required",
 		"schedule create s --job ~/p.yaml --queue q":  "cannot change a pipeline",
 
-		"work --config ~/missing.yaml --config ~/kinds.yaml --config ~/queues.yaml --kind x": `has no kind "x"; it has l`,
+		"work --config ~/kinds.yaml --config ~/more.yaml --kind x": `has no kind "x"; it has k, m`,
 	} {
 		newConsole(t).run(strings.Fields(strings.ReplaceAll(command, "~", dir))...).fails(exitUsage, want)
 	}

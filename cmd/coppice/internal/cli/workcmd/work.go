@@ -3,7 +3,6 @@ package workcmd
 
 import (
 	"cmp"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -141,7 +140,7 @@ func (f *workFlags) parseOperands(cmd *cobra.Command, args []string) error {
 	case changed("config") && slices.Contains(f.Configs, ""):
 		return app.Usage(cmd, "--config is empty (is a shell variable unset?)")
 	case changed("config"):
-		f.Configs = configNames(f.app, f.Configs, args)
+		f.Configs = append(f.Configs, args...) // as from --config *.yaml
 		return nil
 	case len(args) == 0:
 		return app.Usage(cmd, "missing program; use --kind KIND -- PROGRAM [ARG...], or --config FILE")
@@ -155,19 +154,4 @@ func (f *workFlags) parseOperands(cmd *cobra.Command, args []string) error {
 	}
 	f.Program = args
 	return nil
-}
-
-// configNames returns the files and folders to read, given the values of --config and the operands, as from --config *.yaml.
-// If the flag names only files of kinds, the last one applies, so that a caller can replace the file that a wrapper script passes.
-func configNames(a *app.App, flags, operands []string) []string {
-	combines := func(name string) bool {
-		info, err := os.Stat(name)
-		return err == nil && info.IsDir() || workconfig.IsPipeline(name)
-	}
-	if len(flags) < 2 || len(operands) > 0 || slices.ContainsFunc(flags, combines) {
-		return slices.Concat(flags, operands)
-	}
-	last := flags[len(flags)-1]
-	a.Hint("note: only the last --config applies, %s; to combine files of kinds, list them last, as in --config a.yaml b.yaml", last)
-	return []string{last}
 }
