@@ -14,18 +14,19 @@ import (
 // takeRiverJobsSQL skips the rows that River is claiming, and River skips those that it has locked. River's default priority is 1,
 // and Coppice's is 0. River's own metadata is left behind, because it can contain long logs.
 const takeRiverJobsSQL = `
-	WITH batch AS MATERIALIZED (
-		SELECT id FROM river_job
-		WHERE kind = $1 AND state IN ('available', 'scheduled', 'retryable')
-		ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED
-	), taken AS (
-		DELETE FROM river_job WHERE id IN (SELECT id FROM batch) RETURNING *
-	)
-	SELECT args, queue, priority - 1, scheduled_at, max_attempts - attempt, tags,
+	SELECT id, args, queue, priority - 1, scheduled_at, max_attempts - attempt, tags,
 		(SELECT jsonb_object_agg(key, value) FROM jsonb_each_text(metadata) WHERE key NOT LIKE 'river:%')
-	FROM taken ORDER BY id`
+	FROM river_job
+	WHERE kind = $1 AND state IN ('available', 'scheduled', 'retryable')
+	ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED`
+
+// finishRiverJobsSQL deletes the jobs that were moved, and sets the others aside. River neither runs nor deletes a pending job.
+const finishRiverJobsSQL = `
+	WITH moved AS (DELETE FROM river_job WHERE id = ANY ($1))
+	UPDATE river_job SET state = 'pending' WHERE id = ANY ($2)`
 
 type riverJob[A tree.Args] struct {
+	ID           int64
 	Args         A
 	Queue        string
 	Priority     int
@@ -39,7 +40,8 @@ type riverJob[A tree.Args] struct {
 // into your program; it does not import River. Both systems must be in the pool's database, and may be running.
 //
 // The move is one transaction, so after any error each job is in exactly one system. The jobs get the DefaultOptions of A and then
-// the given options. If those set a dedup key that is held, the job is dropped as a duplicate.
+// the given options. If those set a dedup key that is held, the job stays in River as pending, because it may be other work, such as
+// that of a later period. It counts as taken.
 func MoveFromRiver[A tree.Args](ctx context.Context, pool *pgxpool.Pool, client *engine.Client, options ...tree.Option) (int, error) {
 	var zero A
 	var nodes []*tree.Node
@@ -60,7 +62,19 @@ func MoveFromRiver[A tree.Args](ctx context.Context, pool *pgxpool.Pool, client 
 			}
 			nodes = append(nodes, node.With(options...))
 		}
-		_, err = client.InTx(tx).InsertMany(ctx, nodes...)
+		receipts, err := client.InTx(tx).InsertMany(ctx, nodes...)
+		if err != nil {
+			return err
+		}
+		var moved, duplicates []int64
+		for i, receipt := range receipts {
+			if receipt.Duplicate {
+				duplicates = append(duplicates, jobs[i].ID)
+			} else {
+				moved = append(moved, jobs[i].ID)
+			}
+		}
+		_, err = tx.Exec(ctx, finishRiverJobsSQL, moved, duplicates)
 		return err
 	})
 	if err != nil {

@@ -66,8 +66,8 @@ func TestSwitchAndGoBack(t *testing.T) {
 	s.runGuideSQL(t, "'running'")
 	assert.Equal(t, 1, s.move(t))
 	s.runGuideSQL(t, "'discarded'")
-	assert.Equal(t, 2, s.move(t))
-	assert.ElementsMatch(t, []string{"other", "running its last attempt", "running and cancelled"}, s.unfinishedInRiver(t))
+	assert.Equal(t, 3, s.move(t), "also the duplicate, whose key is still held")
+	assert.ElementsMatch(t, []string{"other", "in both", "running its last attempt", "running and cancelled"}, s.unfinishedInRiver(t))
 	s.env.RunFor(t, time.Minute)
 	assert.ElementsMatch(t, []string{"available", "unique", "in both", "periodic", "running", "pending", "discarded"}, s.ran)
 
@@ -75,7 +75,7 @@ func TestSwitchAndGoBack(t *testing.T) {
 	s.runGuideSQL(t, "INSERT INTO river_job")
 	assert.Subset(t, s.unfinishedInRiver(t), []string{"scheduled", "retryable", "sent back"})
 	assert.JSONEq(t, `{"To": "sent back"}`, s.runRiver(t, "back", 1)[0])
-	assert.Len(t, s.unfinishedInRiver(t), 5)
+	assert.Len(t, s.unfinishedInRiver(t), 6)
 }
 
 // systems is a database with both River and Coppice.
