@@ -27,11 +27,14 @@ func TestTheStatusReportsFilesThatAWorkerOrAScheduleHasNotTakenUp(t *testing.T) 
 
 	w.put("sales", first+"  check: {script: ':'}\n")
 	awaitStatus("the files on disk have differed", true)
+	w.run("status", "--exit-code").ok()
 	w.reload()
 	awaitStatus("the files on disk have differed", false)
 	awaitStatus("schedule yearly was created from an older file, and runs without sales:check;", true)
+	assert.Equal(t, exitFailed, w.run("status", "--exit-code").code)
 	w.run("schedule", "update", "yearly", "--job", w.path("p/sales.yaml"), "--yes").ok()
 	awaitStatus("older file", false)
+	w.run("status", "--exit-code").ok()
 }
 
 func TestARollbackByRestartAppliesAtOnce(t *testing.T) {

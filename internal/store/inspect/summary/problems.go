@@ -96,6 +96,8 @@ func (p Problem) isSerious() bool {
 		return p.NeedsAttention && !p.underRepair
 	case UnhandledKind:
 		return p.Wait > restartTime
+	case DifferentFiles:
+		return p.Cause == causeOldCopy // its runs leave out steps; the other causes pass with a deployment
 	case EncryptedCondition, UnevenSettings:
 		return true
 	}

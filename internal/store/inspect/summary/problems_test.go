@@ -40,6 +40,19 @@ func addJobs(k *storetest.Fixture, n int, queue, kind string, due time.Duration)
 const addWorker = `INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
 	VALUES (1, now() + interval '1 hour', 1, 'w', 'h', '{q,rated,narrow,grouped,broken}', '{k}')`
 
+func TestStatusFailsForAFinalizerWithoutAHandler(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(addWorker)
+	addJobs(k, 1, "q", "k", time.Hour)
+	require.False(t, read(t, k.Store, summary.MaxRows).NeedsAttention())
+
+	k.Exec(`UPDATE coppice.jobs SET round = 1`)
+	s := read(t, k.Store, summary.MaxRows)
+	require.Contains(t, s.Problems[0].Text, "of kind k, which none of its workers finalizes")
+	require.True(t, s.NeedsAttention())
+}
+
 func TestStatusListsJobsThatNoWorkerWillRun(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
