@@ -253,7 +253,7 @@ WITH failed AS (
 )
 UPDATE "${COPPICE_SCHEMA:-coppice}".once_work w SET begun_by = f.id, begun_at = now(), interrupted_at = now(), due_at = greatest(w.due_at, now() + interval '30 days')
 FROM in_runs f WHERE w.original_id = f.original_id AND f.step IS NOT DISTINCT FROM CASE WHEN w.item = '' THEN w.name END
-  AND w.begun_by IS NULL AND w.done_by IS NULL;
+  AND w.begun_by IS NULL AND w.done_by IS NULL AND NOT starts_with(w.item, 'rows of tree '); -- a comparison of rows is no work
 
 -- A job that waits for another attempt still has its record, and asks when it starts.
 UPDATE "${COPPICE_SCHEMA:-coppice}".once_work w SET interrupted_at = now(), due_at = greatest(w.due_at, now() + interval '30 days')
