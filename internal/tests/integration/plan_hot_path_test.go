@@ -35,7 +35,7 @@ func indexes() map[string][]string {
 		"lock dead":                 {"dead_jobs_pkey"},
 		"complete":                  {"jobs_pkey", "workers_pkey"},
 		"complete in trees":         {"dead_jobs_pkey", "jobs_blocked", "jobs_pkey", "results_pkey", "workers_pkey"},
-		"dead letter":               {"dead_jobs_pkey", "jobs_blocked", "jobs_pkey", "queues_pkey", "workers_pkey"},
+		"dead letter":               {"dead_jobs_pkey", "jobs_blocked", "jobs_pkey", "keeps_pkey", "queues_pkey", "workers_pkey"},
 		"reschedule":                {"jobs_pkey", "queues_pkey", "workers_pkey"},
 		"insert allocating":         nil,
 		"results":                   {"results_pkey"},

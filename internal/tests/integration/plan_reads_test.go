@@ -57,7 +57,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 	}{
 		{
 			"a job", func() error { _, err := f.Job(t.Context(), 303); return err },
-			[]string{"jobs_pkey", "dead_jobs_pkey", "origins_pkey", "history_id", "job_errors_job", "workers_pkey", "keeps_pkey"},
+			[]string{"jobs_pkey", "dead_jobs_pkey", "origins_pkey", "history_id", "job_errors_job", "workers_pkey"},
 		},
 		{
 			"a job's errors", func() error { _, err := f.Errors(t.Context(), 305, 10); return err },

@@ -50,7 +50,7 @@ FROM (
 		'' AS error, false AS skipped, coalesce(` + LiveVersion("j") + `, '') AS app_version
 	FROM {s}.jobs j WHERE id = $1
 	UNION ALL
-	SELECT 'dead', ` + sharedSQL + `, failed_at, ` + Kept + `, reason, coalesce(fingerprint, ''),
+	SELECT 'dead', ` + sharedSQL + `, failed_at, kept, reason, coalesce(fingerprint, ''),
 		coalesce(dropped_key, ''), NULL, coalesce(closing_by, ''), NULL, coalesce(` + RedactText("error", "queue") + `, ''), false,
 		coalesce(app_version, '')
 	FROM {s}.dead_jobs WHERE id = $1

@@ -33,7 +33,7 @@ var expiringSQL = `WITH retained AS MATERIALIZED (
 		count(*) FILTER (WHERE r.archive AND d.pending + d.dead = 0 AND due.at < now() - interval '5 minutes') AS unarchived
 	FROM retained r CROSS JOIN LATERAL (
 		SELECT queue, root_id, parent_id, bulk_id, ` + deadletter.RetainedSince + ` AS since, pending, dead, effect FROM {s}.dead_jobs d
-		WHERE NOT ` + jobsql.KeptD + ` AND (queue, ` + deadletter.RetainedSince + `) > (r.queue, '-infinity') ORDER BY queue, since, id LIMIT r.cap) d
+		WHERE NOT kept AND (queue, ` + deadletter.RetainedSince + `) > (r.queue, '-infinity') ORDER BY queue, since, id LIMIT r.cap) d
 	CROSS JOIN LATERAL (SELECT greatest(d.since + r.keep, ` + deadletter.SparedUntil + `) AS at OFFSET 0) due
 	WHERE d.queue = r.queue AND NOT ` + deadletter.Undecided + ` AND due.at < now() + interval '3 days'
 	GROUP BY r.queue, r.cap, d.parent_id

@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -31,7 +30,7 @@ const postponedSQL = `WITH retained AS MATERIALIZED (
 ), expired AS MATERIALIZED (
 	SELECT d.*, count(*) OVER (PARTITION BY d.queue) = r.cap AS capped FROM retained r CROSS JOIN LATERAL (
 		SELECT queue, root_id, bulk_id, ` + deadletter.RetainedSince + ` AS since FROM {s}.dead_jobs d
-		WHERE NOT ` + jobsql.KeptD + ` AND (queue, ` + deadletter.RetainedSince + `) > (r.queue, '-infinity') ORDER BY queue, since, id LIMIT r.cap) d
+		WHERE NOT kept AND (queue, ` + deadletter.RetainedSince + `) > (r.queue, '-infinity') ORDER BY queue, since, id LIMIT r.cap) d
 	WHERE d.queue = r.queue AND d.since < r.before
 )
 SELECT d.queue, retry.bulk_id, count(*), bool_or(d.capped),

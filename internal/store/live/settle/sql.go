@@ -243,6 +243,9 @@ func (c completeVariants) choose(batch []*Outcome) string {
 	return c.standalone
 }
 
+// wasKept is true for a dying job that an operator had exempted from retention before its retry. It uses keeps_pkey.
+const wasKept = `(SELECT true FROM {s}.keeps WHERE job_id = id) IS TRUE`
+
 // deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
 // left to stopSQL. A once-only effect in flight overrides any other reason.
 var deadLetterSQL = sync.OnceValue(func() string {
@@ -254,11 +257,11 @@ var deadLetterSQL = sync.OnceValue(func() string {
 		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, b.logged, ` + workerVersion + ` AS app_version
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
-		reason, error, fingerprint)
+		reason, error, fingerprint, kept)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`,
 	}) + `,
-		worker_id, app_version, final_state, NULL, coalesce(dedup_key, dropped_key), dedup_ms, new_reason, new_error, new_fingerprint
+		worker_id, app_version, final_state, NULL, coalesce(dedup_key, dropped_key), dedup_ms, new_reason, new_error, new_fingerprint, ` + wasKept + `
 	FROM removed p
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)

@@ -107,10 +107,10 @@ var TerminateSQL = `archived AS (
 ), ` + discardSQL + `(bulk_id IS NOT NULL OR round > 0 OR ` + jobsql.HasFailureJob + `) AND NOT ` + keepsHistory + `
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
-		reason, error, fingerprint, failed_at)
+		reason, error, fingerprint, failed_at, kept)
 	SELECT ` + strings.ReplaceAll(jobsql.JobColumns, "closing_by", "term_actor") + `,
 		worker_id, app_version, final_state, NULL, coalesce(dedup_key, dropped_key), dedup_ms, term_outcome, term_error,
-		` + terminationFingerprintSQL + `, failed_at
+		` + terminationFingerprintSQL + `, failed_at, ` + wasKept + `
 	FROM removed CROSS JOIN LATERAL (SELECT ` + terminationErrorSQL + ` AS term_error OFFSET 0) e WHERE final_state = 'dead'
 ), stored_results AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)

@@ -11,7 +11,7 @@ import (
 // These expressions give the [State] of a row.
 const (
 	// OfDeadRow is for an unqualified row of dead_jobs.
-	OfDeadRow = `CASE WHEN ` + jobsql.Kept + ` THEN 'kept' ELSE 'dead' END`
+	OfDeadRow = `CASE WHEN kept THEN 'kept' ELSE 'dead' END`
 	// OfHistoryRow is for the row j of history. A rerun's copy of a dismissed job is dismissed too, even once that job is
 	// deleted. Only jobs that an operator completed, and signal steps, complete with an actor. It uses the primary keys and history_id.
 	OfHistoryRow = `CASE WHEN j.state = 'cancelled' THEN coalesce((SELECT 'dismissed' FROM {s}.dismissed_jobs d

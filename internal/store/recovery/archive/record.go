@@ -163,7 +163,7 @@ func recordsSQL(dismissed bool) string {
 			'status', replace(l.status, 'running', 'interrupted'), 'encrypted', ` + data("l.log") + `) ORDER BY l.claim_seq), '[]')
 			FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded),
 		` + data("checkpoint") + ` AS checkpoint, ` + data("steps") + ` AS steps, ` + jobsql.RedactedMeta + ` AS meta, coalesce(tags, '{}') AS tags,
-		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, ` + jobsql.KeptD + ` AS kept,
+		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, kept,
 		d.app_version, ` + dismissal + `, ` + optionsExpr() + `, CASE WHEN $2::timestamptz IS NULL THEN now() END, imported_at
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
 	WHERE (d.failed_at > $2::timestamptz) IS NOT TRUE`

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // replacedSQL reads the dead letters $1, and whether any must stay in the queue. It uses the primary keys, without locks.
-const replacedSQL = `SELECT array_agg(d.claim_seq ORDER BY u.n), array_agg(d.dead ORDER BY u.n), bool_or(` + jobsql.KeptD + ` OR ` + isProtected + `) IS TRUE
+const replacedSQL = `SELECT array_agg(d.claim_seq ORDER BY u.n), array_agg(d.dead ORDER BY u.n), bool_or(d.kept OR ` + isProtected + `) IS TRUE
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d`
 
 // Replaced is the dead letters whose work a rerun takes over. With a parent, it must have all of that parent's dead children.

@@ -48,7 +48,7 @@ func (f *DeadFilter) sampleGroups() sq.Sqlizer {
 		times, member = "g.first, g.last", `(SELECT * FROM {s}.dead_jobs d WHERE d.id = g.sample OFFSET 0)`
 	}
 	return sq.Select("g.queue, g.kind, g.reason, g.fingerprint, g.count, g.random").Column(total).Columns(times,
-		"z.id, z.root_id, coalesce("+jobsql.RedactText("z.error", "g.queue")+", ''), (SELECT "+jobsql.KeptD+" FROM (SELECT z.id, z.kept) d)::integer").
+		"z.id, z.root_id, coalesce("+jobsql.RedactText("z.error", "g.queue")+", ''), z.kept::integer").
 		PlaceholderFormat(sq.Dollar).
 		PrefixExpr(sq.ConcatExpr("WITH m AS MATERIALIZED (", matches, "),")).
 		Prefix(`g AS MATERIALIZED (SELECT DISTINCT ON (fingerprint, queue, kind, reason) * FROM (

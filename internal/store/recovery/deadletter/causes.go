@@ -154,7 +154,7 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.SelectB
 	}
 	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), errorStatus(), " ELSE '' END")
 	return sq.Select(groupOfD).Column(status).
-		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id), count(*) FILTER (WHERE "+jobsql.KeptD+")").
+		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id), count(*) FILTER (WHERE d.kept)").
 		Column("(array_agg(d.id ORDER BY hashint8(d.id)))[:4]").
 		FromSelect(rows, "d").GroupBy("1, 2, 3, 4, 5")
 }

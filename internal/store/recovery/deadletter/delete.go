@@ -87,7 +87,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 				jobsql.IsProducer+" AS producer, "+jobsql.IsOptional+" AS optional")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
-			"count(*) FILTER (WHERE "+jobsql.KeptD+" AND d.pending = 0)", orphansLeftExpr, undosExpr, removalExpr(),
+			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr, removalExpr(),
 			"array_agg(d.id) FILTER (WHERE d.pending = 0 AND d.parent_id IS NOT NULL AND "+onfailure.DefinedFor("d.root_id")+")").
 			From("d").PlaceholderFormat(sq.Dollar).
 			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL()))

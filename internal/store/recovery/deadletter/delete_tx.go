@@ -83,8 +83,8 @@ func lockRemovedSQL(lock string) string {
 	return `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, ` + endstate.OfDeadRow + `,
 		$2::text IS NULL OR (d.queue = $2::text AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + ` AND ` + RetainedSince + ` < now() - (
 			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text AND (q.archive IS NOT TRUE OR $3::boolean)))
-	FROM unnest($1::bigint[]) AS u(job)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.job` + lock + `) AS d`
+	FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`
 }
 
 // removalSet describes the dead letters to remove, as read under the locks.

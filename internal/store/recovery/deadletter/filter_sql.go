@@ -179,8 +179,8 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(len(f.excludedTrees) > 0, "d.root_id <> ALL (?::bigint[])", f.excludedTrees)
 	addIf(f.namedByBulk != 0, "d.id = ANY (ARRAY(SELECT unnest(ids) FROM {s}.bulks WHERE id = ?))", int64(f.namedByBulk))
 	addIf(f.storedByBulk != 0, wasStored, int64(f.storedByBulk), int64(f.storedByBulk))
-	addIf(f.Kept != nil, jobsql.KeptD+" = ?", f.Kept != nil && *f.Kept)
-	addIf(f.overdue, jobsql.KeptD+" AND "+PastRetention)
+	addIf(f.Kept != nil, "d.kept = ?", f.Kept != nil && *f.Kept)
+	addIf(f.overdue, "d.kept AND "+PastRetention)
 	return append(all, f.whereConditions()...)
 }
 

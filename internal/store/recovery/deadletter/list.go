@@ -92,7 +92,7 @@ var deadRowColumns = `d.id, d.root_id, coalesce(d.parent_id, 0) AS parent_id, d.
 	coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, '') AS error, d.failed_at, ` + pgdb.Nanos("now() - d.failed_at") + ` AS dead_for,
 	d.attempt, d.max_attempts, d.lost, coalesce(d.worker_id, 0) AS worker_id, coalesce(d.app_version, '') AS app_version, d.created_at,
 	coalesce(d.dropped_key, '') AS dropped_key, d.pending, d.completed, d.dead, d.cancelled, d.removed,
-	d.tags, ` + jobsql.KeptD + ` AS kept, ` + jobsql.ImpactColumns("d.meta")
+	d.tags, d.kept, ` + jobsql.ImpactColumns("d.meta")
 
 // MaxDeadIDs is how many ids one call of DeadIDs reads at most.
 const MaxDeadIDs = 10_000

@@ -109,9 +109,7 @@ func TestDeadLetterPagesUseIndex(t *testing.T) {
 			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 				scans := p.Scans()
-				maps.DeleteFunc(scans, func(scan string, _ bool) bool { // small tables
-					return strings.Contains(scan, "origins") || strings.Contains(scan, "keeps")
-				})
+				maps.DeleteFunc(scans, func(scan string, _ bool) bool { return strings.Contains(scan, "origins") }) // a small table
 				require.Equal(t, map[string]bool{l.index: true}, scans, "%s, %s, %s", l.name, statistics, mode)
 				require.Equal(t, l.index == "dead_jobs_tree", p.Sorts(), "%s, %s, %s: only a tree is sorted", l.name, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), l.read, "%s, %s, %s", l.name, statistics, mode)

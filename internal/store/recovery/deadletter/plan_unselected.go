@@ -6,7 +6,6 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,7 +22,7 @@ func (p *batchPlanner) addUnselected(ctx context.Context) error {
 	if p.out.Jobs <= selected && len(p.out.Refused)+p.out.Skipped == 0 { // the entries account for all jobs
 		return nil
 	}
-	q := sq.Select("d.id", jobsql.KeptD, "d.reason = 'rejected'", failedItself).PlaceholderFormat(sq.Dollar).
+	q := sq.Select("d.id, d.kept, d.reason = 'rejected'", failedItself).PlaceholderFormat(sq.Dollar).
 		Prefix("WITH RECURSIVE "+pickedForBuilder(), pickedIDsSQL().args(p.picked)...).
 		From("subtree b CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id OFFSET 0) d").
 		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(p.ids), pgdb.SortedKeys(p.rs.skip.jobs)...)).

@@ -118,14 +118,14 @@ var purgeableSQL = sync.OnceValue(func() statement {
 	FROM (SELECT now() - (` + DeadRetention + `) AS before FROM {s}.queues q WHERE q.name = @queue::text AND q.dead_retention IS NOT NULL) r
 	CROSS JOIN LATERAL (
 		SELECT d.queue, ` + RetainedSince + ` AS since FROM {s}.dead_jobs d
-		WHERE NOT ` + jobsql.KeptD + ` AND (d.queue, ` + RetainedSince + `, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
+		WHERE NOT d.kept AND (d.queue, ` + RetainedSince + `, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
 		ORDER BY d.queue, ` + RetainedSince + `, d.id LIMIT 1) oldest
 	CROSS JOIN LATERAL (
 		SELECT d.queue, ` + RetainedSince + ` AS since, d.id FROM {s}.dead_jobs d
-		WHERE NOT ` + jobsql.KeptD + ` AND (d.queue, ` + RetainedSince + `, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
+		WHERE NOT d.kept AND (d.queue, ` + RetainedSince + `, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
 			AND (d.queue <> @queue::text OR ` + RetainedSince + ` >= r.before OR d.pending = 0 AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + `
 				AND (d.dead = 0 OR NOT @leaves_only::boolean AND d.dead <= @limit::integer AND d.dead = (SELECT count(*) FROM {s}.dead_jobs c
-					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND coalesce(c.imported_at, c.failed_at) < r.before AND NOT ` + jobsql.Kept + `
+					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND coalesce(c.imported_at, c.failed_at) < r.before AND NOT c.kept
 						AND NOT ` + jobsql.HasOnceEffect("c") + `)))
 		ORDER BY d.queue, ` + RetainedSince + `, d.id LIMIT @limit::integer) d
 	WHERE oldest.queue = @queue::text AND oldest.since < r.before AND d.queue = @queue::text AND d.since < r.before`)
@@ -145,7 +145,7 @@ func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 // queues, uses dead_jobs_due and takes no locks.
 func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT `+jobsql.KeptD+`
+		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
@@ -158,7 +158,7 @@ func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 // [control.Overdue] are ended. It also uses jobs_pkey.
 func FailureJobsOfReaper(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
 	ids, err := db.QueryIDs(ctx, `SELECT d.id FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT `+jobsql.KeptD+`
+		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`
 			AND d.pending = 0 AND d.parent_id IS NOT NULL AND `+onfailure.DefinedFor("d.root_id")+` OFFSET 0) d
 		WHERE q.dead_retention IS NOT NULL`)
@@ -184,7 +184,7 @@ const maxLeftOver = 100 * PurgeLimit
 // have to stay for their children. It uses queues_pkey and dead_jobs_due, without locks.
 func LeftOver(ctx context.Context, db *pgdb.DB, queue string) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT count(*) FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT pending, dead FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT `+jobsql.KeptD+`
+		SELECT pending, dead FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND NOT `+Undecided+` AND NOT `+AwaitsRetry+`
 		ORDER BY d.queue, `+RetainedSince+`, d.id LIMIT $2::integer) d
 		WHERE q.name = $1::text AND d.pending + d.dead = 0`, queue, int32(maxLeftOver))

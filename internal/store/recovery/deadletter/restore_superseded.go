@@ -254,7 +254,7 @@ var cancelSkippedSQL = sync.OnceValue(func() string {
 		DELETE FROM {s}.dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
-		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT ` + jobsql.KeptD + `
+		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
 		RETURNING d.*, u.note, u.successor, ` + isProtected + ` AS protected
 	), entries AS (
 		SELECT *, (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE AS counted FROM removed WHERE protected

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/validate"
 	"github.com/coppicehq/coppice/tree"
@@ -42,7 +41,7 @@ func RepeatCommand(root, orphan tree.ID) string {
 }
 
 // isSpared is true for a dead letter d that retention does not purge.
-const isSpared = `(` + jobsql.KeptD + ` OR ` + Undecided + `)`
+const isSpared = `(d.kept OR ` + Undecided + `)`
 
 // decideSQL records an operator's decision on the restored jobs $1, made at $2 or else now. It uses jobs_pkey; the transaction has
 // inserted the rows.

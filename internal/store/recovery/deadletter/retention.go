@@ -95,7 +95,7 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by sto
 				CROSS JOIN LATERAL (SELECT d.id FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE SKIP LOCKED) d
 			), changed AS (
 				UPDATE {s}.dead_jobs d SET kept = $2::boolean FROM unlocked u
-				WHERE d.id = ANY (ARRAY[u.id]) AND ` + jobsql.KeptD + ` <> $2::boolean RETURNING d.root_id, d.id, d.queue
+				WHERE d.id = ANY (ARRAY[u.id]) AND d.kept <> $2::boolean RETURNING d.root_id, d.id, d.queue
 			), listed AS (
 				INSERT INTO {s}.keeps (job_id) SELECT id FROM changed WHERE $2::boolean ON CONFLICT DO NOTHING
 			), unlisted AS (
@@ -114,7 +114,7 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by sto
 	if pgdb.IsLockTimeout(err) {
 		err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, change, pgdb.Step{
 			SQL: db.SQL(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[])
-				AND ` + jobsql.KeptD + ` <> $2::boolean`), // by dead_jobs_pkey
+				AND d.kept <> $2::boolean`), // by dead_jobs_pkey
 			Args: []any{requested, keep},
 			Rows: pgdb.ScanRow(&left, &first),
 		})

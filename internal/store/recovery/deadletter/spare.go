@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/dlq/dlqtype"
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -154,7 +153,7 @@ func spareForCall(ctx context.Context, db *pgdb.DB, list func(tx pgx.Tx, call in
 // It reads like [CountExpired], but only while some tree is listed.
 func CountSpared(ctx context.Context, db *pgdb.DB, bulk dlqtype.BulkID) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT `+jobsql.KeptD+`
+		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND `+RetainedSince+` < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND NOT `+Undecided+` AND (SELECT bool_and(sel.bulk_id = $1::bigint) FROM {s}.selected_trees sel
 				WHERE sel.list = d.root_id / `+idsPerList+` AND d.root_id = ANY (sel.roots)
 					AND sel.bulk_id IS DISTINCT FROM d.bulk_id AND `+listEnds+` > now())) d

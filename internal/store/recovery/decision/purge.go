@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store/storetype"
@@ -26,7 +25,7 @@ const (
 	Expired = `d.failed_at < ` + cutoff + ` AND d.dismissed_at < ` + cutoff
 
 	// Protection names the setting that preserves the job as evidence, or is NULL. It uses queues_pkey.
-	Protection = `CASE WHEN ` + jobsql.KeptD + ` THEN 'kept' ELSE (SELECT CASE WHEN q.archive THEN 'export'
+	Protection = `CASE WHEN d.kept THEN 'kept' ELSE (SELECT CASE WHEN q.archive THEN 'export'
 		WHEN ` + deadletter.RetainedSince + ` >= now() - q.dead_floor THEN 'floor' END FROM {s}.queues q WHERE q.name = d.queue) END`
 
 	// due is true if nothing but its tree can hold the job back.

@@ -47,7 +47,7 @@ var returnSQL = `WITH entries AS (
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{"root_id": currentRoot, "bulk_id": `NULL`}) + `, ` + deadletter.DeadColumns + ` FROM entries p`
 
 // expiredSQL counts the dismissed jobs $1 that a purge may remove as soon as they are dead letters again. It takes no locks.
-var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT ` + jobsql.KeptD + ` AND NOT ` + deadletter.Undecided + ` AND ` + deadletter.PastRetention
+var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND NOT ` + deadletter.Undecided + ` AND ` + deadletter.PastRetention
 
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
 func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by storetype.By) (Result, error) {

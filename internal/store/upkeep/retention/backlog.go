@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
@@ -96,7 +95,7 @@ const (
 			FROM {s}.queues q WHERE dead_retention IS NOT NULL) r
 		CROSS JOIN LATERAL (
 			SELECT *, row_number() OVER () AS n FROM (` + deadWithHolder + `
-				WHERE NOT ` + jobsql.KeptD + ` AND (queue, ` + deadletter.RetainedSince + `) > (r.name, '-infinity')
+				WHERE NOT kept AND (queue, ` + deadletter.RetainedSince + `) > (r.name, '-infinity')
 					AND (` + deadHeldBy + ` IS NULL OR queue <> r.name OR ` + deadletter.RetainedSince + ` >= r.before) ORDER BY queue, since, id LIMIT r.cap) due
 			UNION ALL SELECT * FROM (
 				SELECT *, row_number() OVER () FROM (` + deadWithHolder + `
@@ -104,7 +103,7 @@ const (
 			) numbered WHERE held_by IS NOT NULL
 		) d WHERE d.queue = r.name`
 	deadWithHolder = `SELECT queue, ` + deadletter.RetainedSince + ` AS since, ` + deadHeldBy + ` AS held_by FROM {s}.dead_jobs d`
-	deadHeldBy     = `CASE WHEN ` + jobsql.KeptD + ` THEN 'kept' WHEN ` + deadletter.Undecided + ` THEN 'undecided'
+	deadHeldBy     = `CASE WHEN d.kept THEN 'kept' WHEN ` + deadletter.Undecided + ` THEN 'undecided'
 		WHEN ` + deadletter.AwaitsRetry + ` THEN 'retry' WHEN d.pending + d.dead > 0 THEN 'children' END`
 
 	// dismissedBacklogSQL uses dismissed_jobs_failed and the primary key.

@@ -23,7 +23,7 @@ const (
 	lockCompletedSQL = `SELECT r.id FROM (SELECT DISTINCT h.root_id` + heldRows + `) t CROSS JOIN LATERAL (
 		SELECT id FROM {s}.history WHERE id = t.root_id AND state = 'completed' AND finished_at + $3::bigint * interval '1 microsecond' < now()
 			AND (SELECT true FROM {s}.jobs j WHERE j.root_id = t.root_id AND j.parent_id IS NOT NULL LIMIT 1) IS NULL
-			AND (SELECT bool_or(` + jobsql.KeptD + ` OR ` + deadletter.AwaitsRetry + `) FROM {s}.dead_jobs d WHERE d.root_id = t.root_id) IS NOT TRUE
+			AND (SELECT bool_or(d.kept OR ` + deadletter.AwaitsRetry + `) FROM {s}.dead_jobs d WHERE d.root_id = t.root_id) IS NOT TRUE
 		FOR UPDATE SKIP LOCKED) r`
 
 	// purgeHeldSQL deletes those of the rows, in the trees $3, that no dead letter needs. Three kinds of rows stay:

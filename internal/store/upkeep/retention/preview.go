@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/tree"
@@ -45,7 +44,7 @@ const (
 			WHERE h.parent_id IS NOT NULL AND h.state = 'completed' AND h.actor IS NULL AND p.expiry < now() GROUP BY h.root_id
 		)
 		SELECT (scale * total)::bigint, scale > 1 OR total > 0 FROM sample, (SELECT coalesce(sum(n), 0) AS total FROM expired e
-			WHERE (SELECT bool_or(` + jobsql.KeptD + `) FROM {s}.dead_jobs d WHERE d.root_id = e.root_id) IS FALSE
+			WHERE (SELECT bool_or(d.kept) FROM {s}.dead_jobs d WHERE d.root_id = e.root_id) IS FALSE
 				AND (SELECT true FROM {s}.history WHERE id = e.root_id AND state = 'completed' AND finished_at < ` + cutoff + ` LIMIT 1)) t`
 )
 

@@ -71,7 +71,7 @@ WITH RECURSIVE given AS MATERIALIZED (
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	once_ms, once_key, once_decided_at, once_repeat_at, skip_on_timeout, fanned_out_in_tx, more_pages, page_ratio,
 	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, dropped_key, dedup_ms,
-		reason, error, fingerprint, failed_at)
+		reason, error, fingerprint, failed_at, kept)
 	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
@@ -92,7 +92,7 @@ WITH RECURSIVE given AS MATERIALIZED (
 		WHEN term_error = 'it was stopped, so its once-only work may have happened' THEN '6ade82000cb96ec2'
 		WHEN term_error = 'it was stopped and its worker was lost, so its once-only work may have happened; the attempt may still be running, so make sure that it has ended before you decide' THEN '3be5447ea68137c7'
 		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
-		ELSE 'c24c99292fa2e651' END, failed_at
+		ELSE 'c24c99292fa2e651' END, failed_at, (SELECT true FROM "coppice".keeps WHERE job_id = id) IS TRUE
 	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
 		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error
 		ELSE removed.term_reason || ' in queue ' || to_json(o.queue)::text || ': ' || CASE

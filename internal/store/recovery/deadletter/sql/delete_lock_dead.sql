@@ -1,7 +1,7 @@
-SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, CASE WHEN (kept OR (SELECT min(job_id) FROM "coppice".keeps) IS NOT NULL AND (SELECT true FROM "coppice".keeps WHERE job_id = id) IS TRUE) THEN 'kept' ELSE 'dead' END,
+SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead, CASE WHEN kept THEN 'kept' ELSE 'dead' END,
 		$2::text IS NULL OR (d.queue = $2::text AND NOT (d.effect IS NOT NULL) AND NOT (CASE WHEN (SELECT min(list) FROM "coppice".selected_trees) IS NOT NULL THEN (SELECT until FROM (SELECT sel.bulk_id, (CASE WHEN sel.bulk_id = 0 THEN sel.selected_at ELSE coalesce((SELECT coalesce(stepped_at, started_at) FROM "coppice".bulks WHERE id = sel.bulk_id AND finished_at IS NULL), (SELECT coalesce(stepped_at, started_at) FROM "coppice".rerun_bulks WHERE id = sel.bulk_id AND finished_at IS NULL)) END + interval '7 days') AS until FROM "coppice".selected_trees sel
 		WHERE (SELECT min(list) FROM "coppice".selected_trees) IS NOT NULL AND sel.list = d.root_id / 128 AND d.root_id = ANY (sel.roots)
 			AND sel.bulk_id IS DISTINCT FROM d.bulk_id AND (CASE WHEN sel.bulk_id = 0 THEN sel.selected_at ELSE coalesce((SELECT coalesce(stepped_at, started_at) FROM "coppice".bulks WHERE id = sel.bulk_id AND finished_at IS NULL), (SELECT coalesce(stepped_at, started_at) FROM "coppice".rerun_bulks WHERE id = sel.bulk_id AND finished_at IS NULL)) END + interval '7 days') > now() ORDER BY 2 DESC LIMIT 1) sparing) END IS NOT NULL) AND coalesce(d.imported_at, d.failed_at) < now() - (
 			SELECT CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END FROM "coppice".queues q WHERE q.name = $2::text AND (q.archive IS NOT TRUE OR $3::boolean)))
-	FROM unnest($1::bigint[]) AS u(job)
-	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = u.job FOR UPDATE) AS d
+	FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = u.id FOR UPDATE) AS d

@@ -2,7 +2,7 @@ WITH removed AS (
 		DELETE FROM "coppice".dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
-		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT (d.kept OR (SELECT min(job_id) FROM "coppice".keeps) IS NOT NULL AND (SELECT true FROM "coppice".keeps WHERE job_id = d.id) IS TRUE)
+		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
 		RETURNING d.*, u.note, u.successor, (SELECT q.archive OR coalesce(d.imported_at, d.failed_at) >= now() - q.dead_floor FROM "coppice".queues q WHERE q.name = d.queue) IS TRUE AS protected
 	), entries AS (
 		SELECT *, (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE AS counted FROM removed WHERE protected
