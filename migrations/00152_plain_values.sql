@@ -318,6 +318,9 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_trees (
   CONSTRAINT bulk_trees_pkey PRIMARY KEY (root_id, bulk_id)
 );
 
+-- Whether a dead letter still needs the record of a once-only completion.
+CREATE INDEX dead_jobs_once ON "${COPPICE_SCHEMA:-coppice}".dead_jobs (once_key, created_at) WHERE once_key IS NOT NULL;
+
 -- A dead letter can return from an archive. The primary key is built again, so that it remains newer than dead_jobs_due.
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs ADD imported_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".dismissed_jobs ADD imported_at timestamptz;

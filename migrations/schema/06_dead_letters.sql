@@ -60,6 +60,10 @@ CREATE INDEX dead_jobs_sample ON coppice.dead_jobs
   (hashtextextended(fingerprint || ' ' || queue || ' ' || reason || ' ' || kind, 0), hashint8(id))
   WHERE hashint8(id) < -1879048192;
 
+-- Whether a dead letter still needs the record of a once-only completion.
+CREATE INDEX dead_jobs_once ON coppice.dead_jobs (once_key, created_at)
+  WHERE once_key IS NOT NULL;
+
 -- What a purge reads, so that it need not pass the kept dead letters each time.
 CREATE INDEX dead_jobs_due ON coppice.dead_jobs (queue, (coalesce(imported_at, failed_at)), id)
   WHERE NOT kept;

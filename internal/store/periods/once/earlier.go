@@ -26,6 +26,7 @@ type record struct {
 	doneBy        tree.ID
 	doneIn        tree.ID
 	doneAt        time.Time
+	isExpired     bool    // the time for which that completion is remembered has passed
 	hasUndo       bool    // the tree doneIn has an undo job, which has not completed
 	undoIn        tree.ID // a tree that skipped the work, and whose undo job was then started
 	undoAt        time.Time
@@ -34,8 +35,8 @@ type record struct {
 // recordsSQL reads the rows for the work $1 to $4 in all runs. It uses the primary keys, without locks.
 var recordsSQL = `SELECT u.n, w.run, coalesce(w.begun_by, 0), coalesce(w.interrupted_at, w.begun_at, 'epoch'), w.interrupted_at IS NOT NULL,
 		j.marked IS NOT NULL, j.marked IS TRUE, j.has_effects IS TRUE,
-		CASE WHEN w.once_ms = 0 OR w.done_at + w.once_ms * interval '1 millisecond' > clock_timestamp() THEN coalesce(w.done_by, 0) ELSE 0 END,
-		coalesce(w.done_in, 0), coalesce(w.done_at, 'epoch'),
+		coalesce(w.done_by, 0), coalesce(w.done_in, 0), coalesce(w.done_at, 'epoch'),
+		(w.once_ms > 0 AND w.done_at + w.once_ms * interval '1 millisecond' <= clock_timestamp()) IS TRUE,
 		(SELECT undoes AND NOT retried AND job_id IS NOT NULL FROM {s}.failures WHERE root_id = w.done_in) IS TRUE,
 		coalesce(w.undo_in, 0), coalesce(w.undo_at, 'epoch')
 	FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u(name, schedule, period, item, n)
@@ -49,7 +50,7 @@ func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) erro
 	var r record
 	targets := []any{
 		&n, &r.run, (*int64)(&r.begunBy), &r.begunAt, &r.isInterrupted, &r.isLive, &r.isRunning, &r.isPartlyDone,
-		(*int64)(&r.doneBy), (*int64)(&r.doneIn), &r.doneAt, &r.hasUndo, (*int64)(&r.undoIn), &r.undoAt,
+		(*int64)(&r.doneBy), (*int64)(&r.doneIn), &r.doneAt, &r.isExpired, &r.hasUndo, (*int64)(&r.undoIn), &r.undoAt,
 	}
 	return pgdb.QueryTx(ctx, tx, db.SQL(recordsSQL), workArgs(jobs)[:4], pgdb.ScanEach(targets, func() {
 		j := jobs[n-1]
@@ -59,6 +60,9 @@ func readRecords(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) erro
 }
 
 // events says what the row means to a job.
+//
+// A completion does not expire for a job that was inserted before it. Suppose that a charge is declined in January, and that a second job
+// with its key pays a day later. The first is still a dead letter when somebody retries the whole queue in June, and is still that charge.
 func (r record) events(j *job) (found []event) {
 	own := j.work.Identity
 	other := own
@@ -73,6 +77,9 @@ func (r record) events(j *job) (found []event) {
 		found = append(found, event{kind: interrupted, job: r.begunBy, at: r.begunAt})
 	case r.isRunning, r.isPartlyDone:
 		found = append(found, event{kind: running, job: r.begunBy})
+	}
+	if r.isExpired && !j.insertedAt.Before(r.doneAt) {
+		r.doneBy = 0
 	}
 	done := event{kind: completed, job: r.doneBy, tree: r.doneIn, at: r.doneAt}
 	switch {

@@ -182,6 +182,43 @@ func TestARecordIsPurgedWhenNoJobCanAskAboutIt(t *testing.T) {
 	require.EqualValues(t, 1, purgeAfter("2 days"))
 }
 
+func TestACompletionDoesNotExpireForAnOlderJob(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]deadletter.RestoreOptions{"a plain retry": {}, "a retry with an option": {Only: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			purgeAfter := func(d string) int64 {
+				k.Exec(`UPDATE coppice.once_work SET due_at = due_at - $1::interval, done_at = done_at - $1::interval`, d)
+				k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - $1::interval`, d)
+				k.Exec(`UPDATE coppice.jobs SET created_at = created_at - $1::interval`, d)
+				removed, _, err := retention.PurgeOnceWork(t.Context(), pgdb.Of(k.Store))
+				require.NoError(t, err)
+				return removed
+			}
+			declined := newPayer(k)
+			require.Equal(t, once.Run, declined.start())
+			declined.giveUp()
+			paid := newPayer(k)
+			require.Equal(t, once.Run, paid.start())
+			paid.complete()
+			require.Zero(t, purgeAfter("1 year"), "the dead letter needs it")
+
+			k.MustRestore(o, declined.claim.ID)
+			require.Zero(t, purgeAfter("29 days"), "so does the retried job")
+			retried := claimPayer(k)
+			answer := retried.startOn(k.Store)
+			require.Equal(t, once.Skip, answer.Verdict)
+			k.MustSettle(retried.worker, failure.OfOnce(retried.claim, answer))
+
+			next := newPayer(k)
+			require.Equal(t, once.Run, next.start(), "a job from after the period is new work")
+			next.complete()
+			require.EqualValues(t, 1, purgeAfter("2 hours"))
+		})
+	}
+}
+
 func TestAnUndoMayHaveReversedTheWorkThatItsTreeSkipped(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)

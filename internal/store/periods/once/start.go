@@ -22,7 +22,7 @@ type Request struct {
 
 // lockJobsSQL locks and reads the claims $1, $2 of the worker $3, using jobs_pkey with SKIP LOCKED.
 var lockJobsSQL = `SELECT ` + jobColumns + ` FROM unnest($1::bigint[], $2::bigint[]) AS b(id, seq) CROSS JOIN LATERAL (
-		SELECT id, claim_seq, root_id, parent_id, parent_round, child_key, kind, queue, round, args, closing, effect, started_at,
+		SELECT id, claim_seq, root_id, parent_id, parent_round, child_key, kind, queue, round, args, closing, effect, created_at, started_at,
 			once_ms, once_key, once_decided_at, once_repeat_at
 		FROM {s}.jobs j WHERE j.id = ANY (ARRAY[b.id]) AND ` + isHeld + ` FOR NO KEY UPDATE SKIP LOCKED) j
 	` + withAncestors

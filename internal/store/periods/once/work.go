@@ -36,6 +36,7 @@ type job struct {
 	onceMillis  int64
 	key         *string
 	args        []byte // unless it has a key
+	insertedAt  time.Time
 	terminating bool
 	marked      bool // it has the marker in effect
 	started     bool
@@ -66,7 +67,7 @@ type run struct {
 var jobColumns = `j.id, j.claim_seq, j.root_id, j.kind, j.queue, j.round, j.once_ms, j.once_key, CASE WHEN j.once_key IS NULL THEN j.args END,
 	j.closing IS NOT NULL, ` + jobsql.HasOnceEffect("j") + `, j.started_at IS NOT NULL, coalesce(j.once_decided_at, 'epoch'),
 	coalesce(greatest(j.once_repeat_at, above.repeat_at), 'epoch'), coalesce(above.step, ''), j.parent_id IS NULL OR above.is_step IS TRUE,
-	above.step_is_once IS NOT FALSE`
+	above.step_is_once IS NOT FALSE, j.created_at`
 
 // withAncestors follows job j to its root, by the primary keys and history_id. A child that a handler has added to the root is no step:
 // its key may be just its number.
@@ -86,7 +87,7 @@ func scanJobs(into *[]*job) func(pgdb.RowScanner) error {
 		j := &job{}
 		*into = append(*into, j)
 		return row.Scan((*int64)(&j.ID), &j.Seq, (*int64)(&j.root), &j.kind, &j.queue, &j.round, &j.onceMillis, &j.key, &j.args, &j.terminating,
-			&j.marked, &j.started, &j.decidedAt, &j.repeatAt, &j.step, &j.isStep, &j.stepIsOnce)
+			&j.marked, &j.started, &j.decidedAt, &j.repeatAt, &j.step, &j.isStep, &j.stepIsOnce, &j.insertedAt)
 	})
 }
 

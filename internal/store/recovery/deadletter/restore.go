@@ -78,9 +78,9 @@ var restoreSubtreeSQL = sync.OnceValue(func() string {
 	SELECT tid, regained, inherited_hold, 0::bigint AS spread_us FROM subtree ORDER BY id
 ), deleted AS (
 	DELETE FROM {s}.dead_jobs d USING ordered o WHERE d.ctid = o.tid
-	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, d.created_at AS inserted_at, d.deadline_at,
+	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, d.once_key, d.created_at AS inserted_at, d.deadline_at,
 		o.regained, o.inherited_hold, @delay_us::bigint + o.spread_us AS delay_us
-), ` + jobsql.SaveDeadlines("(SELECT id, inserted_at AS created_at, deadline_at FROM deleted) d") + `, restored AS (
+), ` + jobsql.SaveDeadlines("(SELECT id, inserted_at AS created_at, deadline_at FROM deleted) d") + `, ` + keepCompletionsSQL + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, dropped_key, dedup_ms, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
 		"run_at":     `CASE WHEN can_run AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END`,

@@ -22,9 +22,9 @@ var restoreSinglesSQL = sync.OnceValue(func() statement {
 	return named(`WITH deleted AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id, unnest(@versions::bigint[]) AS seq, unnest(@ctids::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at,
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.once_key, d.created_at, d.deadline_at,
 		CASE WHEN ` + jobsql.HasRelatives + ` THEN d.id END AS apart
-), ` + jobsql.SaveDeadlines("deleted") + `, restored AS (
+), ` + jobsql.SaveDeadlines("deleted") + `, ` + keepCompletionsSQL + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, dropped_key, dedup_ms, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
 		"run_at":     `CASE WHEN @delay_us::bigint > 0 THEN statement_timestamp() + @delay_us::bigint * interval '1 microsecond' ELSE now() END`,

@@ -47,6 +47,15 @@ const isSpared = `(d.kept OR ` + Undecided + `)`
 // inserted the rows.
 const decideSQL = `UPDATE {s}.jobs SET once_decided_at = least($2::timestamptz, clock_timestamp()) WHERE id = ANY ($1::bigint[])`
 
+// keepCompletionsSQL keeps the completions of the deleted dead letters' keys on record for 30 more days, so that the restored jobs find
+// them at their start. Until now the dead letters have kept them, but a reaper cannot look up a retried job by its key. It uses
+// once_work_pkey, and locks those rows with SKIP LOCKED. It leaves out work that has begun again, whose row a settle would wait for.
+const keepCompletionsSQL = `kept_completions AS (
+	UPDATE {s}.once_work SET due_at = greatest(due_at, now() + interval '30 days') WHERE ctid = ANY (ARRAY(
+		SELECT w.ctid FROM (SELECT once_key FROM deleted WHERE once_key IS NOT NULL) k CROSS JOIN LATERAL (SELECT ctid FROM {s}.once_work
+			WHERE (name, schedule, period) = (k.once_key, '', '') AND (done_by IS NOT NULL AND begun_by IS NULL) IS TRUE FOR UPDATE SKIP LOCKED) w))
+)`
+
 // handlersEffects is the effects in flight of dead letter p, without the marker.
 const handlersEffects = `replace(nullif(p.effect, '` + reserved.OnceEffect + `'), '` + reserved.OnceEffect + validate.StepSeparator + `', '')`
 

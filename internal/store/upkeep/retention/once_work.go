@@ -12,12 +12,15 @@ import (
 
 // purgeOnceWorkSQL examines the first $1 rows that are due, deletes those that nothing needs, and counts both. A row is needed while the job
 // that began its work is live, dead or dismissed. That of a step is also needed while its period or run is on record, or its tree could be rerun.
-// That of a local run is kept for a year, like the run itself.
+// That of a local run is kept for a year, like the run itself. The completion of a key is needed by the older jobs with that key: the
+// dead letters, and the live job that holds it. A retried job holds none, so its retry postpones the next look instead.
 // Each further look comes after a quarter of the row's age, so that a year of records costs little. It uses once_work_due, the primary keys,
-// history_id, period_runs_period and reruns_original. It locks the rows that it examines, with SKIP LOCKED.
+// dead_jobs_once, jobs_dedup, history_id, period_runs_period and reruns_original. It locks the rows that it examines, with SKIP LOCKED.
 const purgeOnceWorkSQL = `WITH due AS MATERIALIZED (
 	SELECT place, (SELECT true FROM {s}.jobs WHERE id = w.begun_by UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = w.begun_by
 		UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE id = w.begun_by
+		UNION ALL SELECT true FROM {s}.dead_jobs WHERE w.once_ms > 0 AND once_key = w.name AND created_at < w.done_at
+		UNION ALL SELECT true FROM {s}.jobs WHERE w.once_ms > 0 AND dedup_key = w.name AND created_at < w.done_at
 		UNION ALL SELECT true WHERE starts_with(w.run, '` + standing.LocalRun + `') AND greatest(w.done_at, w.begun_at) > now() - interval '365 days'
 		UNION ALL SELECT true FROM {s}.periods WHERE schedule = w.schedule AND starts_at = w.starts_at
 		UNION ALL SELECT true FROM {s}.period_runs WHERE schedule = w.schedule AND starts_at = w.starts_at

@@ -23,11 +23,15 @@ WITH RECURSIVE picked AS (
 	SELECT tid, regained, inherited_hold, 0::bigint AS spread_us FROM subtree ORDER BY id
 ), deleted AS (
 	DELETE FROM "coppice".dead_jobs d USING ordered o WHERE d.ctid = o.tid
-	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, d.created_at AS inserted_at, d.deadline_at,
+	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, d.once_key, d.created_at AS inserted_at, d.deadline_at,
 		o.regained, o.inherited_hold, $9::bigint + o.spread_us AS delay_us
 ), saved_deadlines AS (
 	INSERT INTO "coppice".lifted_deadlines (job_id, deadline)
 	SELECT id, deadline_at - created_at FROM (SELECT id, inserted_at AS created_at, deadline_at FROM deleted) d WHERE isfinite(deadline_at) ON CONFLICT DO NOTHING
+), kept_completions AS (
+	UPDATE "coppice".once_work SET due_at = greatest(due_at, now() + interval '30 days') WHERE ctid = ANY (ARRAY(
+		SELECT w.ctid FROM (SELECT once_key FROM deleted WHERE once_key IS NOT NULL) k CROSS JOIN LATERAL (SELECT ctid FROM "coppice".once_work
+			WHERE (name, schedule, period) = (k.once_key, '', '') AND (done_by IS NOT NULL AND begun_by IS NULL) IS TRUE FOR UPDATE SKIP LOCKED) w))
 ), restored AS (
 	INSERT INTO "coppice".jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,

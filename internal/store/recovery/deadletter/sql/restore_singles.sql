@@ -1,12 +1,16 @@
 WITH deleted AS (
 	DELETE FROM "coppice".dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at,
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.once_key, d.created_at, d.deadline_at,
 		CASE WHEN (strpos(meta::text, 'coppice.schedule') > 0 OR strpos(meta::text, '"coppice.on_failure":') > 0 OR strpos(meta::text, '"coppice.failed_tree":') > 0
 		OR strpos(meta::text, '"coppice.rerun_of":') > 0) THEN d.id END AS apart
 ), saved_deadlines AS (
 	INSERT INTO "coppice".lifted_deadlines (job_id, deadline)
 	SELECT id, deadline_at - created_at FROM deleted WHERE isfinite(deadline_at) ON CONFLICT DO NOTHING
+), kept_completions AS (
+	UPDATE "coppice".once_work SET due_at = greatest(due_at, now() + interval '30 days') WHERE ctid = ANY (ARRAY(
+		SELECT w.ctid FROM (SELECT once_key FROM deleted WHERE once_key IS NOT NULL) k CROSS JOIN LATERAL (SELECT ctid FROM "coppice".once_work
+			WHERE (name, schedule, period) = (k.once_key, '', '') AND (done_by IS NOT NULL AND begun_by IS NULL) IS TRUE FOR UPDATE SKIP LOCKED) w))
 ), restored AS (
 	INSERT INTO "coppice".jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
