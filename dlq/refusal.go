@@ -63,7 +63,8 @@ const (
 	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
 	// which it has received a signal, such as an approval. The entry can be detached.
 	RefusedResultUsed RefusedBecause = "result_used"
-	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
+	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results,
+	// or outside the run of its pipeline file.
 	RefusedInputsGone RefusedBecause = "inputs_gone"
 	// RefusedUndone means that the failure job in Ancestor undoes the tree's work. The option AllowUndone accepts that.
 	RefusedUndone RefusedBecause = "undone"

@@ -152,5 +152,5 @@ func (r *Retry) HasSideEffects() bool {
 		return false
 	}
 	s := deadletter.SideEffectsOf(&r.plan)
-	return s.Cancelled+s.Finalizers+s.Rejected+s.Stranded+s.OtherParams+s.Bypassed+s.Interrupted+len(s.Outlook.Outdated) > 0
+	return s.Cancelled+s.Finalizers+s.Rejected+s.OtherParams+s.Bypassed+s.Interrupted+len(s.Outlook.Outdated) > 0
 }

@@ -41,7 +41,8 @@ func TestRetryOfAToleratedRowSuggestsTheRerunThatWorks(t *testing.T) {
 		require.NotRegexp(t, `(reopen|detach)\b|be detached`, got.out+got.err, command)
 	}
 	require.NotContains(t, d.do("dlq show %s", row), "--detach")
-	require.Contains(t, d.do("dlq retry --all --detach --dry-run"), "2 detached jobs belong to a pipeline file")
+	require.Contains(t, d.do("dlq retry --all --detach --yes"), "2 refused: a detached job would lack")
+	require.Len(t, strings.Fields(d.deadIn(root)), 2, "they stay in their run, from which a rerun takes them")
 
 	d.run(append(suggestion(t, d.run("dlq", "retry", row).out), "--yes")...).ok()
 	d.serveFile().ok()

@@ -13,7 +13,6 @@ const (
 	FindingHeld                tree.FindingCode = "held"                 // restore jobs that stay held
 	FindingLocalRun            tree.FindingCode = "local_run"            // restore jobs of "coppice run", which no worker serves
 	FindingRemovedStep         tree.FindingCode = "removed_step"         // restore a run with a step that no worker runs
-	FindingStranded            tree.FindingCode = "stranded"             // detach a job that cannot run outside its pipeline
 	FindingGroups              tree.FindingCode = "groups"               // make live jobs of a group wait for delayed ones
 	FindingKeysHeld            tree.FindingCode = "keys_held"            // run a job beside a newer one with its dedup key
 	FindingKeysUnknown         tree.FindingCode = "keys_unknown"         // perhaps do so; the history does not tell

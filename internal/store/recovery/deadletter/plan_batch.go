@@ -112,7 +112,7 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	steps := []func(context.Context) error{b.addLifts, b.addSkipped, b.addParentsOfSkipped, b.addOtherParams}
 	if len(b.rs.chosen) > 0 {
 		steps = append(steps, b.addRestored, b.dropAnswered, b.addLeft, b.addUnselected, b.addKeys, b.addValues, b.addStalledKeys,
-			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addDivided, b.addStranded, b.addRejections)
+			b.addWaitingRuns, b.addPeriods, b.addRemovedSteps, b.addOptional, b.addDivided, b.addRejections)
 	}
 	for _, step := range append(steps, b.addFailureJobs) {
 		if err := step(ctx); err != nil {

@@ -179,8 +179,6 @@ func (l *noteList) addSideEffects() {
 	note.Steps = s.Outlook.Outdated[:min(len(steps), planExamples)]
 	note.Expected = len(l.ofRestored(tree.FindingOutdatedInput)) > 0 // those findings name the steps that run, and the repair
 
-	l.count(FindingStranded, s.Stranded, "detached job belongs", "detached jobs belong",
-		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	l.count(FindingDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
 		"superseded jobs are kept as dismissed, because their queues have", " a required archive or a floor")
 }
@@ -310,7 +308,7 @@ func (l *noteList) addRefusals() {
 		{RefusedUndecided, "once-only work may have happened; complete the jobs where it did, and then retry the others", allow},
 		{RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
-		{RefusedInputsGone, "a detached job would lack the results of its dependencies", nil},
+		{RefusedInputsGone, "a detached job would lack the results of its dependencies, or its run; without the option detach, the plan shows what works", nil},
 		{RefusedKept, "a superseded job of the tree is kept as evidence, and would be cancelled", nil},
 		{RefusedUnreadable, "a hidden or encrypted value cannot be compared with newer jobs", nil},
 		{RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},

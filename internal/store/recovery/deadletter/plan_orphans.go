@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -18,10 +17,6 @@ type OrphanRemedy struct {
 	ResultUsed     bool // later work has used the result that lacks them
 	Undecided      bool // Entry is an [UndecidedLeaf]
 }
-
-// inPipelineFileSQL uses dead_jobs_pkey and takes no locks.
-var inPipelineFileSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
-	WHERE (SELECT ` + jobsql.InPipelineFile("d") + ` FROM {s}.dead_jobs d WHERE d.id = u.id)`
 
 // undecidedLeavesSQL uses dead_jobs_pkey and takes no locks.
 const undecidedLeavesSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (SELECT ` + UndecidedLeaf + ` FROM {s}.dead_jobs d WHERE d.id = u.id)`
@@ -52,20 +47,15 @@ func FindOrphanRemedies(ctx context.Context, db *pgdb.DB, plan *RestorePlan) (re
 	if err != nil {
 		return nil, err
 	}
-	inFiles, err := db.QueryIDs(ctx, inPipelineFileSQL, pgdb.Bigints(ids))
-	if err != nil {
-		return nil, fmt.Errorf("find the runs of orphans: %w", err)
-	}
 	undecided, err := db.QueryIDs(ctx, undecidedLeavesSQL, pgdb.Bigints(ids))
 	if err != nil {
 		return nil, fmt.Errorf("find the undecided orphans: %w", err)
 	}
-	needsRun := pgdb.SetOf(inFiles)
 	for i, id := range ids {
 		remedies[i].Reopen = !reopening[id].orphaned()
 		remedies[i].ResultUsed = reopening[id] == RefusedResultUsed
 		remedies[i].Undecided = slices.Contains(undecided, int64(id))
-		remedies[i].Detach = detaching[id] != RefusedInputsGone && !needsRun[int64(id)]
+		remedies[i].Detach = detaching[id] != RefusedInputsGone
 	}
 	return remedies, nil
 }

@@ -30,7 +30,6 @@ type SideEffects struct {
 
 	OtherParams int // dead letters of pipeline files that are superseded by a run with other params
 
-	Stranded  int // jobs of pipeline files that are detached, and cannot run outside their runs
 	Dismissed int // superseded dead letters that are kept as dismissed, for their queues' archives or floors
 
 	RunsWithRemovedSteps int      // scheduled runs that would wait for a step that no longer exists
@@ -80,7 +79,6 @@ func (s *SideEffects) add(more SideEffects) {
 	s.Finalizers += more.Finalizers
 	s.Incomplete += more.Incomplete
 	s.OtherParams += more.OtherParams
-	s.Stranded += more.Stranded
 	s.Dismissed += more.Dismissed
 	s.RunsWithRemovedSteps += more.RunsWithRemovedSteps
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
@@ -125,12 +123,6 @@ func (p *planner) eachDead(ctx context.Context, ids []int64, q sq.SelectBuilder,
 	q = q.PlaceholderFormat(sq.Dollar).FromSelect(sq.Select().Column("unnest(?::bigint[]) AS wanted", ids), "u").
 		JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.wanted OFFSET 0) d")
 	return queryBuilt(ctx, p.db, p.tx, q, read)
-}
-
-func (p *batchPlanner) addStranded(ctx context.Context) error {
-	var id int64
-	return p.eachDead(ctx, pgdb.SortedKeys(p.rs.detached), sq.Select("d.id").Where(jobsql.InPipelineFile("d")),
-		pgdb.ScanEach([]any{&id}, func() { p.effects.Stranded += 1 + p.alike[id] }))
 }
 
 func (p *batchPlanner) addRemovedSteps(ctx context.Context) error {

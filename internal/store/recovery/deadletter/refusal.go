@@ -110,7 +110,7 @@ func (r Refusal) String() string {
 	case RefusedOperatorResult:
 		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: an operator has completed it"+detachOnly, r.Ancestor)
 	case RefusedInputsGone:
-		why = "is an orphan, and cannot be detached: it would run without the results of its dependencies"
+		why = "is an orphan, and cannot be detached: it would lack the results of its dependencies, or the run of its pipeline file"
 	case RefusedResultUsed:
 		why = fmt.Sprintf("is an orphan, and cannot be reopened: a later step or a signal of its ancestor %d "+
 			"relies on the result without it"+detachOnly, r.Ancestor)

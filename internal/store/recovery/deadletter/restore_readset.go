@@ -28,7 +28,7 @@ type readSet struct {
 	ended      map[int64]*endedJob // ended ancestors, from the history
 
 	used       map[int64]bool // with Reopen, the ended ancestors and orphans whose outcome must stay
-	withInputs map[int64]bool // orphans with dependencies, if they would be detached
+	withInputs map[int64]bool // orphans with dependencies or of pipeline files, if they would be detached
 
 	// The results of decide.
 
