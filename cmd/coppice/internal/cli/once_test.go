@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // payrollPipeline has a payment between two ordinary steps. A program whose name is in the file "crash" is killed after its work.
@@ -345,6 +346,22 @@ func TestAToleratedOnceOnlyRowCanStillBePaid(t *testing.T) {
 			assert.Empty(t, d.column("SELECT id FROM {s}.dead_jobs WHERE error LIKE 'not run%'"))
 		})
 	}
+}
+
+func TestTheAdviceToCompleteAPaymentInventsNoResult(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newPayroll(t, payrollPipeline)
+	d.write("crash", "pay\n")
+	d.runAndServe(triggerPayday)
+	pay := d.undecided()[0]
+	advice := "dlq complete " + pay + " --result JSON --why REASON"
+	require.Contains(t, d.do("dlq show %s", pay), advice)
+
+	d.runWords(advice+" --yes").fails(exitUsage, "pass what the job would have returned")
+	require.Len(t, d.undecided(), 1)
+	d.runWords(strings.Replace(advice, "JSON", "null", 1) + " --yes").ok()
+	require.Empty(t, d.column("SELECT id FROM {s}.dead_jobs"))
 }
 
 func TestEitherDeadLetterOfAReplacedRunDecidesButNotBoth(t *testing.T) {

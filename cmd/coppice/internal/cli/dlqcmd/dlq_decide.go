@@ -92,8 +92,8 @@ is refused, so that a script does not go on to retry it.`,
 	a.AddStrictFlag(cmd)
 	text := cmd.Flags().String("result", "", "the result as JSON or @FILE; null for none (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *text == "" {
-			return app.Usage(cmd, "--result is required; pass null for jobs that return nothing")
+		if *text == "" || *text == "JSON" { // the second is from a suggested command
+			return app.Usage(cmd, "--result is required: pass what the job would have returned, as JSON, or null for jobs that return nothing")
 		}
 		result, err := app.ReadJSONFlag(cmd, "result", *text, tree.MaxResultBytes)
 		if err != nil {

@@ -202,9 +202,10 @@ func stepInFlight(a *app.App, j *store.JobRow) string {
 	return text
 }
 
-// CompleteCommand returns the command that says that the work of a dead letter has happened.
+// CompleteCommand returns the command that says that the work of a dead letter has happened. It leaves the result to the operator:
+// null would give later steps an empty value, and skip those that name the job as their condition.
 func CompleteCommand(a *app.App, id tree.ID) string {
-	return a.Invocation.Command("dlq", "complete", id.String(), "--result", "null", "--why", "REASON")
+	return a.Invocation.Command("dlq", "complete", id.String(), "--result", "JSON", "--why", "REASON")
 }
 
 // StepDoneCommand returns the command that marks a step of a dead letter as done.

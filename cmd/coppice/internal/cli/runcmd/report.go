@@ -156,7 +156,7 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	}
 	if strings.HasPrefix(job.Effect, reserved.OnceEffect) {
 		s.Hint("  decide first: if its work did not happen, run %s; if it did, run %s",
-			s.Invocation.Command("dlq", "retry", id.String()), s.Invocation.Command("dlq", "complete", id.String(), "--result", "null", "--why", "REASON"))
+			s.Invocation.Command("dlq", "retry", id.String()), s.Invocation.Command("dlq", "complete", id.String(), "--result", "JSON", "--why", "REASON"))
 	}
 	return nil
 }
