@@ -51,7 +51,8 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 	}
 	require.Equal(t, tree.Dead, readJSON[view.Job](f.run("job", "show", "12", "--json")).State)
 	f.exec(`UPDATE {s}.dead_jobs SET effect = 'charge card' WHERE id = 12`)
-	f.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", `"ch_81"`, "--retry").ok()
+	marked := f.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", `"ch_81"`, "--retry").ok()
+	require.NotContains(t, marked, "repeat once-only work")
 	job := readJSON[view.Job](f.run("job", "show", "12", "--json"))
 	require.Equal(t, tree.Ready, job.State)
 	require.JSONEq(t, `{"reserve": 7, "charge card": "ch_81"}`, string(job.Steps))

@@ -263,8 +263,8 @@ func (l *noteList) addCounts() {
 	note.Expected = true
 	note = l.count(FindingFinalizers, l.Stopped+l.Reopened, "finalizer has", "finalizers have", " already started or completed and will run again")
 	note.Expected = l.Stopped == 0 // to run them again is the purpose of reopening
-	note = l.count(FindingInFlight, l.InFlight, "job", "jobs", " would repeat once-only work that may have happened")
-	note.Expected = l.InFlight == s.MarkedDone || s.AllowsUndecided
+	note = l.count(FindingInFlight, l.InFlight-s.MarkedDone, "job", "jobs", " would repeat once-only work that may have happened")
+	note.Expected = s.AllowsUndecided
 	l.count(FindingAlreadyRerun, l.AlreadyRerun, "tree is superseded by a rerun or a repair; its", "trees are superseded by reruns or repairs; their",
 		" work, including once-only effects, may be done twice, except that workers skip a pipeline file's on_failure")
 	note = l.count(FindingGivenUp, l.GivenUp, "tree runs although its period was", "trees run although their periods were", " given up")
