@@ -283,6 +283,8 @@ func TestAgesCanBeInDays(t *testing.T) {
 	}
 	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--until", "30d", "--dry-run").ok())
 	require.Equal(t, "1 dead letter would be deleted; no changes made\n", f.run("dlq", "delete", "--since", "29d12h", "--dry-run").ok())
+	require.Contains(t, f.run("dlq", "delete", "--until", "2026-01-31", "--dry-run").err, "failed before 2026-01-31 00:00:00 UTC")
+	require.NotContains(t, f.run("dlq", "list", "--until", "2026-01-31").err, "failed before")
 	f.run("dlq", "list", "--since", "0d").fails(exitUsage, "invalid time")
 }
 

@@ -72,6 +72,16 @@ func (f *filterFlags) parse(cmd *cobra.Command) (filter deadletter.DeadFilter, e
 	return filter, nil
 }
 
+// showTimeBounds says how --since and --until were read. A date is in UTC, so in Auckland "--until" today includes this morning.
+func showTimeBounds(a *app.App, filter deadletter.DeadFilter) {
+	if !filter.FailedAfter.IsZero() {
+		a.Hint("note: --since selects what failed at or after %s", human.Time(&filter.FailedAfter))
+	}
+	if !filter.FailedBefore.IsZero() {
+		a.Hint("note: --until selects what failed before %s", human.Time(&filter.FailedBefore))
+	}
+}
+
 // open checks the arguments and flags, opens a session, and resolves the selection in it. Only a list may have none.
 func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *ops.Session, sel ops.DeadSelection, err error) {
 	filter, err := f.parse(cmd)
@@ -92,6 +102,9 @@ func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *op
 		return s, sel, err
 	}
 	s.Dismissed, s.Destroys = f.dismissed, destroys(cmd)
+	if s.Destroys {
+		showTimeBounds(a, filter)
+	}
 	s.OnUnknown = func(field, value string) {
 		if field == "cause" {
 			a.Hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, value)
