@@ -65,6 +65,21 @@ func TestTreeRerunRepeatsTheTreesOfMatchingJobsOnce(t *testing.T) {
 	require.Equal(t, want, rerun)
 }
 
+func TestBulkRerunSaysWhereTheHistoryEnds(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newPayroll(t, yearlyPeriodsHeader+"  load: {command: [sh, do, load]}\n")
+	d.runAndServe("schedule backfill p --period 2023-01-01..2025-01-01 --yes")
+	planSince := func(day string) string {
+		return d.do("tree rerun --where root.args.day>=%s --where root.args.day<=2025-01-01 --dry-run", day)
+	}
+	require.NotContains(t, planSince("2023-01-01"), "left the history")
+
+	d.exec(`DELETE FROM {s}.history WHERE root_id = (SELECT root_id FROM {s}.periods WHERE value = '2023-01-01')`)
+	require.Contains(t, planSince("2023-01-01"), "coppice schedule backfill p --period FIRST..2023-01-01 --rerun")
+	require.NotContains(t, planSince("2025-01-01"), "left the history", "the conditions leave out 2024, which is stored")
+}
+
 func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {
 	t.Parallel()
 	c := newActionCluster(t)
