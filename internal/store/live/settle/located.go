@@ -46,26 +46,28 @@ const locatedOutcome = `($5::boolean[])[` + batchIndex + `] AS keep, 'completed'
 
 // completeLocatedSQL is completeByIDSQL for completions that are found by location.
 //
-// Handing some seventy columns from the DELETE to the INSERT takes a fifth of the statement's time. So the history is copied from the
-// deleted rows themselves, which the statement's snapshot still sees. That is safe only here: a DELETE that waits for a row may delete a
-// newer version of it. Jobs in trees pay for a join, because their parents need the results too, which would otherwise be parsed twice.
+// Handing some seventy columns from the DELETE to the INSERT takes a fifth of the statement's time. So the history of standalone jobs is copied
+// from the deleted rows themselves, which the statement's snapshot still sees. That is safe only here: a DELETE that waits for a row may
+// delete a newer version of it. Jobs in trees hand their columns on, because their parents need the results too. A second scan would
+// compute those twice, and a join by ctid asks the kernel for the table's size at each row.
 var completeLocatedSQL = sync.OnceValue(func() completeVariants {
 	const (
-		keys       = `, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue`
-		links      = `, j.parent_id, j.round, j.child_key, j.parent_round, j.kind, ` + locatedOutcome
-		standalone = `(SELECT j.*, ` + locatedOutcome + `
+		keys  = `, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue`
+		ended = `(SELECT j.*, ` + locatedOutcome + `
 		FROM {s}.jobs j WHERE j.ctid = ANY (ARRAY(SELECT place FROM removed))) ended`
-		inTrees = `(SELECT j.*, r.keep, r.final_state, r.new_result, r.note FROM removed r JOIN {s}.jobs j ON j.ctid = r.place) ended`
 	)
-	with := func(columns, ended string) string {
+	with := func(columns string) string {
 		return `WITH removed AS (` + deleteLocatedSQL + `
 	RETURNING j.ctid AS place, j.id, j.claim_seq, j.awaited` + columns + `
 ), ` + historySQL(ended, workerVersion)
 	}
+	whole := `removed AS (` + deleteLocatedSQL + `
+	RETURNING ` + locatedOutcome + `, ` + removedColumns + `
+)`
 	return completeVariants{
-		standalone: with(``, standalone) + selectSettled,
-		keyed:      with(keys, standalone) + `, ` + unparkSQL + selectSettled,
-		trees:      with(links+keys, inTrees) + `, ` + resultsSQL + `, ` + unparkSQL + `, ` + countCompletedSQL + selectSettledAndParents,
+		standalone: with(``) + selectSettled,
+		keyed:      with(keys) + `, ` + unparkSQL + selectSettled,
+		trees:      newCompleteVariants(whole, unparkSQL, workerVersion).trees,
 	}
 })
 

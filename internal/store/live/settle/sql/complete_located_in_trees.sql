@@ -5,11 +5,11 @@ WITH removed AS (
 		WHERE j.ctid = ANY ($4::tid[]) AND j.worker_id + 0 = $3::bigint
 			AND j.id + 0 = ($1::bigint[])[width_bucket(j.id, $1::bigint[])] AND j.claim_seq = ($2::bigint[])[width_bucket(j.id, $1::bigint[])]
 		FOR UPDATE SKIP LOCKED))
-	RETURNING j.ctid AS place, j.id, j.claim_seq, j.awaited, j.parent_id, j.round, j.child_key, j.parent_round, j.kind, ($5::boolean[])[width_bucket(j.id, $1::bigint[])] AS keep, 'completed'::text AS final_state,
+	RETURNING ($5::boolean[])[width_bucket(j.id, $1::bigint[])] AS keep, 'completed'::text AS final_state,
 		CASE WHEN $6::bytea IS NOT NULL THEN nullif(convert_from(
 			substr($6::bytea, ($7::integer[])[width_bucket(j.id, $1::bigint[])], ($8::integer[])[width_bucket(j.id, $1::bigint[])]),
 			pg_client_encoding()), '')::json END AS new_result,
-		NULL::text AS note, j.followed, j.limit_key, j.group_key, j.tree_limit, j.root_id, j.queue
+		NULL::text AS note, j.id, j.claim_seq, j.awaited, j.parent_id, j.round, j.followed, j.limit_key, j.tree_limit, j.root_id, j.closing, j.closing_why, j.parent_round, j.child_key, j.kind, j.worker_id, j.dedup_key, j.run_at, j.created_at, j.started_at, j.age_from, j.stalled_at, j.deadline_at, j.seal_by, j.timeout_ms, j.max_age_ms, j.backoff_base_ms, j.backoff_cap_ms, j.keep_ms, j.bulk_id, j.pending, j.completed, j.dead, j.cancelled, j.removed, j.attempt, j.max_attempts, j.lost, j.snoozes, j.restores, j.tolerate_count, j.tolerate_ratio, j.backoff_factor, j.backoff_jitter, j.progress, j.priority, j.sealed, j.blocked_on, j.held, j.hold_below, j.queue, j.on_dead, j.on_lost, j.closing_by, j.group_key, j.effect, j.tags, j.meta, j.once_ms, j.once_key, j.once_decided_at, j.once_repeat_at, j.skip_on_timeout, j.fanned_out_in_tx, j.more_pages, j.page_ratio, j.tree_level, j.checkpoint, j.round_checkpoint, j.steps, j.args
 ), archived AS (
 	INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
@@ -28,7 +28,7 @@ WITH removed AS (
 	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id,
 		(SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint), final_state, dedup_key, note, new_result,
 		final_state = 'completed' AND note IS NOT NULL
-	FROM (SELECT j.*, r.keep, r.final_state, r.new_result, r.note FROM removed r JOIN "coppice".jobs j ON j.ctid = r.place) ended WHERE keep
+	FROM removed WHERE keep
 ), stored_results AS (
 	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key, value, outcome)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result,
