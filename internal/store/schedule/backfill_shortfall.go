@@ -82,7 +82,8 @@ func (r *startedRuns) add(start time.Time, root tree.ID) {
 
 // backfillOutcomesSQL counts the runs that the latest backfill of each schedule $1 has started. A later run of the same period can make up
 // for one, and a period that was given up counts nowhere. It uses the primary keys and period_runs_period, without locks.
-var backfillOutcomesSQL = `SELECT u.name, count(*) FILTER (WHERE outcome = 'completed'), count(*) FILTER (WHERE outcome = 'live'),
+func backfillOutcomesSQL() string {
+	return `SELECT u.name, count(*) FILTER (WHERE outcome = 'completed'), count(*) FILTER (WHERE outcome = 'live'),
 		count(*) FILTER (WHERE outcome = 'failed'), count(*) FILTER (WHERE outcome = 'live' AND idle),
 		count(*) FILTER (WHERE outcome = 'completed' AND partial), count(*) FILTER (WHERE outcome = 'failed' AND cancelled)
 	FROM unnest($1::text[]) AS u(name)
@@ -99,6 +100,7 @@ var backfillOutcomesSQL = `SELECT u.name, count(*) FILTER (WHERE outcome = 'comp
 		GROUP BY r.starts_at, r.position, r.kind
 		HAVING bool_or(r.cause = 'backfill' AND r.root_id <= (b.runs ->> 'max_root')::bigint)) o
 	GROUP BY u.name`
+}
 
 // addBackfillOutcomes counts what has become of the runs of the schedules' backfills.
 func addBackfillOutcomes(ctx context.Context, db *pgdb.DB, schedules []scheduletype.Schedule) error {
@@ -115,7 +117,7 @@ func addBackfillOutcomes(ctx context.Context, db *pgdb.DB, schedules []schedulet
 	}
 	var name string
 	var completed, live, failed, waiting, incomplete, cancelled int64
-	return pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(backfillOutcomesSQL), []any{names},
+	return pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(backfillOutcomesSQL()), []any{names},
 		pgdb.ScanEach([]any{&name, &completed, &live, &failed, &waiting, &incomplete, &cancelled}, func() {
 			b := backfills[name]
 			b.Completed, b.Live, b.Failed, b.Waiting, b.Incomplete, b.CancelledRuns = completed, live, failed, waiting, incomplete, cancelled

@@ -189,19 +189,21 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]schedulet
 }
 
 // summarySQL reads the whole table, without locks.
-var summarySQL = `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE present AND paused_at IS NOT NULL),
+func summarySQL() string {
+	return `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE present AND paused_at IS NOT NULL),
 		count(*) FILTER (WHERE overdue), count(*) FILTER (WHERE failing),
 		(array_agg(name ORDER BY name) FILTER (WHERE overdue))[:5], (array_agg(name ORDER BY name) FILTER (WHERE failing))[:5],
 		coalesce(` + pgdb.Nanos("now() - min(due_at)") + `, 0),
 		coalesce(sum(runs_started), 0)::bigint, coalesce(sum(ticks_skipped), 0)::bigint, coalesce(sum(ticks_missed), 0)::bigint
 	FROM {s}.schedules, LATERAL (SELECT removed_at IS NULL AS present,
 		removed_at IS NULL AND ` + jobsql.ScheduleFailing + ` AS failing, ` + jobsql.ScheduleOverdue + ` AS overdue) flags`
+}
 
 // Summarize returns the totals of all schedules.
 func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {
 	var totals []Summary
 	var backlogs []Backlog
-	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(summarySQL), Rows: pgdb.ScanRows(&totals, pgx.RowToStructByPos[Summary])},
+	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(summarySQL()), Rows: pgdb.ScanRows(&totals, pgx.RowToStructByPos[Summary])},
 		ReadBacklogs(db, math.MaxInt32, &backlogs))
 	if err != nil {
 		return Summary{}, fmt.Errorf("summarize schedules: %w", db.ExplainMissing(err))

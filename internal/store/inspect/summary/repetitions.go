@@ -165,10 +165,12 @@ type failedRun struct {
 }
 
 // failedRunsSQL reads the runs $2 by dead_jobs_tree and jobs_stalled, without locks. It ignores dead letters outside the queues $1.
-var failedRunsSQL = `SELECT u.root, (SELECT true FROM {s}.jobs WHERE root_id = u.root AND ` + isStalled + ` LIMIT 1) IS TRUE,
+func failedRunsSQL() string {
+	return `SELECT u.root, (SELECT true FROM {s}.jobs WHERE root_id = u.root AND ` + isStalled + ` LIMIT 1) IS TRUE,
 		coalesce((array_agg(` + jobsql.RedactText("d.error", "d.queue") + ` ORDER BY d.id))[1], ''), count(DISTINCT d.fingerprint)
 	FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE root_id = u.root LIMIT 100) d
 	WHERE d.reason <> 'fail_fast' AND ` + inQueues + ` GROUP BY u.root`
+}
 
 // findRepetitions applies the rules to the listed problems. A problem has room for one error, so if its runs have several,
 // their dead letters stay in the list of causes.
@@ -189,7 +191,7 @@ func (s *Status) findRepetitions(ctx context.Context, db *pgdb.DB, queues []stri
 	if roots == nil {
 		return nil
 	}
-	runs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[failedRun], failedRunsSQL, queues, pgdb.SortedUnique(pgdb.Bigints(roots)))
+	runs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[failedRun], failedRunsSQL(), queues, pgdb.SortedUnique(pgdb.Bigints(roots)))
 	if err != nil {
 		return err
 	}

@@ -62,13 +62,15 @@ func readUsed(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) error {
 }
 
 // withInputsSQL uses the primary keys and history_id, without locks.
-var withInputsSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
+func withInputsSQL() string {
+	return `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
 	WHERE (SELECT ` + jobsql.HasInputs + ` OR ` + jobsql.Blocked + ` OR ` + jobsql.InPipelineFile("d") + ` FROM {s}.dead_jobs d WHERE d.id = u.id)`
+}
 
 // readWithInputs finds the orphans that cannot be detached, because only their ancestors had their inputs: the results of their
 // dependencies, or the params of a pipeline file's run.
 func readWithInputs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) error {
-	ids, err := db.QueryIDsTx(ctx, tx, withInputsSQL, rs.orphans())
+	ids, err := db.QueryIDsTx(ctx, tx, withInputsSQL(), rs.orphans())
 	rs.withInputs = pgdb.SetOf(ids)
 	return err
 }
