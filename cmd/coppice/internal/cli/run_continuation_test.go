@@ -75,7 +75,10 @@ func TestRunDoesNotRunTheJobsOfAReplacedTree(t *testing.T) {
 	d.write("broken", "")
 	d.start("--new").ok()
 	assert.Contains(t, d.run("dlq", "retry", "--all", "--detach", "--yes").out, "0 jobs in 0 trees restored")
-	d.run("dlq", "retry", "4", "--detach", "--yes").ok()
+	d.run("dlq", "retry", "4", "--detach", "--yes").fails(exitFailed, "inputs_gone")
+
+	d.exec(`UPDATE {s}.dead_jobs SET root_id = id, parent_id = NULL, parent_round = NULL, child_key = NULL WHERE id = 4`) // as 0.6.0 detached it
+	d.run("dlq", "retry", "4", "--yes").ok()
 	assert.Contains(t, d.start("--concurrency", "1").err, "it belongs to an earlier run")
 	d.ran("x x y y")
 }

@@ -23,8 +23,9 @@ func dlqKeep(a *app.App, keep bool) *cobra.Command {
 		Short: short,
 		Long: short + `, selected by ID or by filter.
 
-A kept dead letter is never purged, but can still be retried or deleted. If it dies again, it is still
-kept. Keeping a job does not keep the dead letters below it; use --tree to select a whole tree.` + prompts,
+A kept dead letter is never purged, but can still be retried or deleted. If it dies again, it is
+still kept. Keeping a job does not keep the dead letters below it; use --tree to select a whole
+tree.` + prompts,
 		Example: fmt.Sprintf("  coppice dlq %s 4711 --why \"evidence\"\n  coppice dlq %s --tree 4700 --json", name, name),
 	}
 	selection := newTargetFlags(cmd)
