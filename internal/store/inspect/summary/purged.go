@@ -107,7 +107,8 @@ func repairOf(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) 
 
 func (t purgedTrees) problem() Problem {
 	first := t.Roots[0]
-	outcome, next, command := "completed", "", []string{"audit", "--tree", first.String()}
+	var next string
+	outcome, command := "completed", []string{"audit", "--tree", first.String()}
 	switch {
 	case t.Live:
 		outcome, next, command = "continued", "; rerun each when it has ended, or cancel it", []string{"tree", "watch", first.String()}
