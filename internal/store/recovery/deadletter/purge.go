@@ -113,6 +113,7 @@ const purgePages = 50
 // purgeableSQL lists a page of a queue's expired dead letters, oldest first, using dead_jobs_due. For the few with dead children,
 // it checks that these have all expired too (dead_jobs_tree); with @leaves_only it omits such parents. The scan starts only if
 // the first row has expired, and ends because rows past the expired range bypass the filter and fill the limit (see indexRange).
+// IS TRUE keeps the count of children off dead_jobs_due, where it would read all of the queue's expired rows for each parent.
 var purgeableSQL = sync.OnceValue(func() statement {
 	return named(`SELECT d.since, d.id
 	FROM (SELECT now() - (` + DeadRetention + `) AS before FROM {s}.queues q WHERE q.name = @queue::text AND q.dead_retention IS NOT NULL) r
@@ -125,7 +126,7 @@ var purgeableSQL = sync.OnceValue(func() statement {
 		WHERE NOT d.kept AND (d.queue, ` + RetainedSince + `, d.id) > (@queue::text, @after_time::timestamptz, @after_id::bigint)
 			AND (d.queue <> @queue::text OR ` + RetainedSince + ` >= r.before OR d.pending = 0 AND NOT ` + Undecided + ` AND NOT ` + AwaitsRetry + `
 				AND (d.dead = 0 OR NOT @leaves_only::boolean AND d.dead <= @limit::integer AND d.dead = (SELECT count(*) FROM {s}.dead_jobs c
-					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = @queue::text AND coalesce(c.imported_at, c.failed_at) < r.before AND NOT c.kept
+					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND (c.queue = @queue::text AND coalesce(c.imported_at, c.failed_at) < r.before AND NOT c.kept) IS TRUE
 						AND NOT ` + jobsql.HasOnceEffect("c") + `)))
 		ORDER BY d.queue, ` + RetainedSince + `, d.id LIMIT @limit::integer) d
 	WHERE oldest.queue = @queue::text AND oldest.since < r.before AND d.queue = @queue::text AND d.since < r.before`)
