@@ -141,9 +141,17 @@ func (s *scenario) addCopy(j *job, row *enginetest.Job) {
 	j.revision, j.limit, j.restored, j.reused = j.source.revision, j.source.limit, true, !row.State.Live()
 	if j.reused {
 		j.value = j.source.value
-	} else if j.plan.fields["deadline"] != nil && row.Options.Deadline == 0 {
+	} else if j.plan.fields["deadline"] != nil && row.Options.Deadline == 0 && !s.deadlineAwaitsTurn(j) {
 		s.breachf(decisionsStand, "%v has lost the deadline of %v", j, j.source)
 	}
+}
+
+// deadlineAwaitsTurn reports whether the deadline of j is set aside, and starts when its run has its turn.
+func (s *scenario) deadlineAwaitsTurn(j *job) bool {
+	ids, err := pgdb.Of(s.store).QueryIDs(s.ctx(), `SELECT l.job_id FROM {s}.lifted_deadlines l
+		JOIN {s}.schedule_waits w ON l.job_id = ANY (w.deadline_jobs) WHERE l.job_id = $1`, int64(j.id))
+	s.check(nil, err)
+	return len(ids) > 0
 }
 
 // doer returns the job whose outcome j has: itself, or the one that reruns have reused.
