@@ -5,8 +5,8 @@
 // that is the only check:
 //
 //   - work.go says which work a job does.
-//   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one, and
-//     other_names.go whether the work may be on record under another name.
+//   - earlier.go reads what other jobs have done about that work. rows.go finds out whether a new row may be an old one,
+//     other_names.go whether the work may be on record under another name, and expired.go whether its record may have expired.
 //   - decide.go, a pure function, says whether the job runs.
 //   - start.go is the transaction around them, and lost_results.go keeps a skip from losing a result.
 //     complete.go records what an operator has done by hand.
@@ -70,6 +70,7 @@ const (
 	keyKept                        // it has completed with the same dedup key, and keeps that, but no completion of the work is on record
 	renamed                        // it has done or begun work that this may be under another name
 	unrecorded                     // the asking job's own run has no record, so nothing can be known
+	forgotten                      // the record of the asking job's period may have expired
 )
 
 // event is one such fact.
@@ -178,6 +179,8 @@ func (e event) String() string {
 		return fmt.Sprintf("job %d has completed with its dedup key", e.job)
 	case renamed:
 		return fmt.Sprintf("job %d has done or begun %s, and this may be the same work under another name", e.job, e.name)
+	case forgotten:
+		return "the record of its period has expired, if there was one"
 	case unrecorded, running:
 	}
 	return "its run is not on record, because the job was detached or its schedule was deleted"

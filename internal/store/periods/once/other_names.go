@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/periods/period"
 	"github.com/coppicehq/coppice/internal/store/periods/standing"
 )
 
@@ -20,6 +22,8 @@ import (
 //  1. A step that is once-only or has rows, and that this run lacks, in a run of the period that lacks this step.
 //  2. This step, in a tick of the period whose params gave it another value, as before a date param became a time, or a required one was added.
 //  3. This step and period in another schedule, which was last declared before this one was created, or at least a minute ago.
+//  4. This step, for a date between this period and $7, which the expression has before it. If payday moves from the 25th to the 28th on
+//     January 26, the 28th has a new date and the same salaries. That is no move if $7 ran first, as when a daily schedule drops its weekends.
 //
 // It uses period_runs_period and the primary keys, without locks.
 const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
@@ -38,6 +42,9 @@ const otherNamesSQL = `WITH RECURSIVE runs AS MATERIALIZED (
 	), candidates (name, schedule, period, before) AS (
 		SELECT name, $2::text, $3::text, 'infinity'::timestamptz FROM gone
 		UNION SELECT $1::text, $2::text, value, 'infinity' FROM runs WHERE value <> $3::text
+		UNION SELECT $1::text, $2::text, value, 'infinity' FROM {s}.period_runs r
+		WHERE schedule = $2::text AND starts_at > $7::timestamptz AND starts_at < $4::timestamptz AND cause IN ('tick', 'backfill')
+			AND NOT EXISTS (SELECT FROM {s}.period_runs WHERE schedule = $2::text AND starts_at = $7::timestamptz AND root_id + 0 < r.root_id)
 		UNION SELECT $1::text, o.schedule, $3::text, own.created_at
 		FROM others o JOIN {s}.schedules own ON own.name = $2::text LEFT JOIN {s}.schedules old ON old.name = o.schedule
 		WHERE o.schedule <> $2::text AND (old.name IS NULL OR old.removed_at IS NOT NULL
@@ -83,7 +90,7 @@ func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) e
 			read[key] = nil
 			var other work
 			e := event{kind: renamed}
-			query, args := otherNamesSQL, []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree)}
+			query, args := otherNamesSQL, []any{j.step, r.Schedule, r.identity.Period, r.Start, r.Value, int64(r.tree), r.previousDate()}
 			if r.isLocalPeriod() {
 				query, args = localNamesSQL(), []any{j.step, r.identity.Schedule, r.identity.Period, int64(r.tree)}
 			}
@@ -97,6 +104,20 @@ func readOtherNames(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) e
 			}
 		}
 		j.events = append(j.events, read[key]...)
+	}
+	return nil
+}
+
+// previousDate returns the start of the period before the run's, by the current expression. It is nil unless the periods are dates.
+func (r *run) previousDate() *time.Time {
+	if r.Kind != period.ByDate || r.schedule.Cron == nil {
+		return nil
+	}
+	const longestGap = 8 // years, between two leap days
+	calendar := period.NewCalendar(r.schedule.Cron, r.schedule.Params)
+	from, _ := calendar.Span(r.Start, r.Start)
+	if earlier := calendar.Latest(from.AddDate(-longestGap, 0, 0), from.Add(-time.Second), 1); len(earlier) > 0 {
+		return &earlier[0].Start
 	}
 	return nil
 }

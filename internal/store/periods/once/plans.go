@@ -50,6 +50,9 @@ func Foresee(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p Prospect) (answers 
 	if err := readOtherNames(ctx, db, tx, jobs); err != nil {
 		return nil, err
 	}
+	if err := readForgotten(ctx, db, tx, jobs); err != nil {
+		return nil, err
+	}
 	if p.InPlace {
 		if err := readOwnSteps(ctx, db, tx, own, jobs); err != nil {
 			return nil, err

@@ -193,6 +193,9 @@ func (s *starter) lockAndRead(ctx context.Context, jobs []*job) (_ []*job, locke
 	if err := readOtherNames(ctx, s.db, s.tx, rest); err != nil {
 		return nil, nil, err
 	}
+	if err := readForgotten(ctx, s.db, s.tx, rest); err != nil {
+		return nil, nil, err
+	}
 	if err := readUncheckedRows(ctx, s.db, s.tx, rest); err != nil {
 		return nil, nil, err
 	}
