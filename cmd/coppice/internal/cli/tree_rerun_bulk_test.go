@@ -65,7 +65,7 @@ func TestTreeRerunRepeatsTheTreesOfMatchingJobsOnce(t *testing.T) {
 	require.Equal(t, want, rerun)
 }
 
-func TestBulkRerunSaysWhereTheHistoryEnds(t *testing.T) {
+func TestBulkRerunFailsIfItsRangeHasExpiredRuns(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	d := newPayroll(t, yearlyPeriodsHeader+"  load: {command: [sh, do, load]}\n")
@@ -76,8 +76,17 @@ func TestBulkRerunSaysWhereTheHistoryEnds(t *testing.T) {
 	require.NotContains(t, planSince("2023-01-01"), "left the history")
 
 	d.exec(`DELETE FROM {s}.history WHERE root_id = (SELECT root_id FROM {s}.periods WHERE value = '2023-01-01')`)
-	require.Contains(t, planSince("2023-01-01"), "coppice schedule backfill p --period FIRST..2023-01-01 --rerun")
+	const advice = "coppice schedule backfill p --period FIRST..2023-01-01 --rerun"
+	require.Contains(t, planSince("2023-01-01"), advice)
+	require.NotContains(t, planSince("2024-01-01"), "left the history")
 	require.NotContains(t, planSince("2025-01-01"), "left the history", "the conditions leave out 2024, which is stored")
+
+	for _, start := range []string{"root.args.day>=2023-01-01", `args.day>"2022-12-31"`, "tick>=2023-01-01", "created>now-1h"} {
+		d.runWords("tree rerun --yes --again --where "+start).fails(exitFailed, "runs that have left the history")
+		d.serveFile()
+	}
+	require.Contains(t, d.runAndServe("tree rerun --yes --again --where schedule=p"), advice, "without a start, it is only a note")
+	require.NotContains(t, d.runAndServe(`tree rerun --yes --again --where root.args.day>"2023-01-01"`), advice)
 }
 
 func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {

@@ -21,7 +21,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store/storetype"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -104,7 +103,7 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	}
 	p := &RerunPlan{Spec: spec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
 	err := p.selectTrees(ctx, db, progress)
-	stages := []func(context.Context, *pgdb.DB) error{p.compareRuns, p.orderByPeriod, p.checkTrees, p.warnOfOpenOperations, p.warnOfExpiredRuns}
+	stages := []func(context.Context, *pgdb.DB) error{p.compareRuns, p.orderByPeriod, p.checkTrees, p.warnOfOpenOperations, p.checkExpiredRuns}
 	for _, stage := range stages {
 		if err == nil {
 			err = stage(ctx, db)
@@ -113,7 +112,7 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	if err != nil {
 		return nil, fmt.Errorf("plan a bulk rerun: %w", err)
 	}
-	return p, p.checkStrict("")
+	return p, p.checkStrict(p.leftUndone)
 }
 
 // checkStrict fails a strict plan that has a finding or leaves work out. That is known before the operation starts, so it does not start.
@@ -341,32 +340,6 @@ func (p *RerunPlan) warnOfOpenOperations(ctx context.Context, db *pgdb.DB) error
 	for _, id := range open {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("bulk operation %d has yet to rerun some of these trees; "+
 			"none is rerun twice, but its pace, canary or pause does not hold back a new operation", id))
-	}
-	return err
-}
-
-// expiredRunsSQL takes, for each schedule, the last period that ran before those of the trees $1, and lists it if its tree is no longer
-// stored. It uses the primary keys and history_id, without locks.
-const expiredRunsSQL = `SELECT f.schedule, p.value FROM (
-		SELECT r.schedule, min(r.starts_at) AS starts_at FROM unnest($1::bigint[]) AS u(root)
-		CROSS JOIN LATERAL (SELECT schedule, starts_at FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r GROUP BY r.schedule) f
-	CROSS JOIN LATERAL (SELECT value, root_id FROM {s}.periods WHERE schedule = f.schedule AND starts_at < f.starts_at AND root_id IS NOT NULL
-		ORDER BY starts_at DESC LIMIT 1) p
-	WHERE (SELECT true FROM {s}.jobs WHERE id = p.root_id UNION ALL SELECT true FROM {s}.dead_jobs WHERE id = p.root_id
-		UNION ALL SELECT true FROM {s}.history WHERE id = p.root_id LIMIT 1) IS NULL ORDER BY f.schedule`
-
-// warnOfExpiredRuns is for a selection that reaches the end of the history. If a bug is ten days old and the history has seven, the
-// conditions find seven runs. Whether the other three would have matched can no longer be known.
-func (p *RerunPlan) warnOfExpiredRuns(ctx context.Context, db *pgdb.DB) error {
-	if p.Spec.asked().NamesRun {
-		return nil
-	}
-	type expiredRun struct{ Schedule, Period string }
-	expired, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[expiredRun], expiredRunsSQL, pgdb.Bigints(p.Selected))
-	for _, e := range expired {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("the runs of schedule %s up to %s have left the history, so the conditions cannot select them; "+
-			"if they were wrong too, repeat them with coppice schedule backfill %s --period FIRST..%[2]s --rerun",
-			e.Schedule, e.Period, shell.Quote(e.Schedule)))
 	}
 	return err
 }
