@@ -75,12 +75,20 @@ func (l *ledger) refund(root *job) {
 	}
 }
 
-// banDismissed forbids a tree the work that is dismissed in the tree since, or in a later one. A dismissal in an earlier tree
-// only tidies up after a rerun, unless it came before that rerun.
+// original returns the first tree of a root and its reruns. An import that starts over after a cancellation is an original too.
+func (j *job) original() *job {
+	for j.source != nil {
+		j = j.source
+	}
+	return j
+}
+
+// banDismissed forbids a tree the work that is dismissed in the tree since, or in a later rerun of their original. A dismissal in an earlier
+// tree only tidies up after a rerun, unless it came before that rerun.
 func (s *scenario) banDismissed(root, since *job) {
 	l := root.ledger
 	for _, d := range s.where(func(d *job) bool { return d.ledger == l && d.dismissed && d.plan.name != "" }) {
-		if d.origin.id >= since.id || l.banned[work{since, d.plan}] == d {
+		if d.origin.id >= since.id && d.origin.original() == since.original() || l.banned[work{since, d.plan}] == d {
 			l.banned[work{root, d.plan}] = d
 		}
 	}
