@@ -30,9 +30,6 @@ type Plan struct {
 	Superseded []dlqtype.HeldKey `json:"superseded"`
 	// ValuesMissing counts dead letters without children that would be restored because they have no value for SupersededBy.
 	ValuesMissing int `json:"values_missing,omitempty"`
-	// ValuesUnknown counts those that would be restored although a newer job may have their value: it may be hidden, encrypted or gone from the
-	// history.
-	ValuesUnknown int `json:"values_unknown,omitempty"`
 	// Differences says which of the selected dead letters may need other treatment than the rest.
 	Differences Differences `json:"differences,omitzero"`
 	// HalfDone lists up to 10 dead letters whose once-only work may have happened, and would be repeated.

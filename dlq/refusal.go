@@ -102,8 +102,8 @@ const (
 	RefusedRequired RefusedBecause = "required"
 	// RefusedKept means that the option SkipSuperseded would cancel the dead letter in Ancestor, which is kept as evidence.
 	RefusedKept RefusedBecause = "kept"
-	// RefusedUnreadable means that the field of the option SupersededBy is hidden or encrypted, in the dead letter itself or in the one
-	// in Ancestor, which would be restored with it.
+	// RefusedUnreadable means that the option SupersededBy cannot tell whether the dead letter is out of date, or the one in Ancestor, which
+	// would be restored with it. A value is hidden or encrypted, the history since its insert has expired, or an operator completed a newer job.
 	RefusedUnreadable RefusedBecause = "unreadable"
 	// RefusedLiveChildren means that the entry cannot be deleted, dismissed or completed because it has live children.
 	RefusedLiveChildren RefusedBecause = "live_children"

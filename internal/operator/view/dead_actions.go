@@ -66,7 +66,6 @@ type Retry struct {
 
 	SupersededBy  string `json:"superseded_by,omitempty"`  // the field by which jobs were compared
 	ValuesMissing int    `json:"values_missing,omitempty"` // restored jobs that have no value for it
-	ValuesUnknown int    `json:"values_unknown,omitempty"` // restored jobs whose successors may be hidden, encrypted or purged
 
 	ProgressSampled    int `json:"progress_sampled,omitempty"`    // only this many were examined for the warnings later_run and further
 	ProgressUnreadable int `json:"progress_unreadable,omitempty"` // examined, but with hidden or encrypted logs or checkpoints
@@ -168,7 +167,7 @@ func (r *Retry) summarize() {
 		RunsWaiting: p.RunsWaiting, WaitingRuns: orEmpty(p.WaitingRuns), ScheduledRuns: effects.ScheduledRuns,
 		Periods: List(effects.Periods, newRunPeriod), ProgressSampled: p.Differences.Sampled, ProgressUnreadable: p.Differences.Unreadable,
 		Groups: p.Groups, InFlight: p.InFlight, HalfDone: orEmpty(p.HalfDone), FailureJobs: p.FailureJobs,
-		ValuesMissing: p.ValuesMissing, ValuesUnknown: p.ValuesUnknown,
+		ValuesMissing:        p.ValuesMissing,
 		TreesWithStalledKeys: p.TreesWithStalledKeys, StalledKeys: p.StalledKeys,
 		FinalizersWithLaterRounds: p.FinalizersWithLaterRounds, LaterRounds: p.LaterRounds,
 	}

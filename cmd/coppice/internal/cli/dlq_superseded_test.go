@@ -110,7 +110,9 @@ func TestOnlyWorkThatWasDoneAndStandsSupersedes(t *testing.T) {
 
 	old := s.dead("manual")
 	s.run("dlq complete %d --result null --yes", s.dead("manual")).ok()
-	require.Equal(t, 1, s.plan(old).ValuesUnknown)
+	refused := s.run("dlq retry %d --superseded-by args.sku --yes", old)
+	refused.fails(exitFailed, "unreadable")
+	require.Contains(t, refused.out, "an operator completed a newer job")
 
 	old = s.dead("undone", tree.Dedup("undone"))
 	resumed := s.dead("resumed")
@@ -124,6 +126,16 @@ func TestOnlyWorkThatWasDoneAndStandsSupersedes(t *testing.T) {
 	s.CompleteNext(s.worker, "resumed", 1)
 	requireRetried(old)
 	require.Equal(t, 1, s.plan(resumed).Skipped, "that job ran after the undo")
+}
+
+func TestADeadLetterOlderThanTheHistoryIsNotRetriedAsTheNewest(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	old, recent := s.dead("a"), s.dead("b")
+	s.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '8 days' WHERE id = $1`, old)
+	s.run("dlq retry --all --superseded-by args.sku --yes").fails(exitFailed, "the history")
+	require.Equal(t, int(recent), s.QueryInt(`SELECT sum(id) FROM coppice.jobs`))
+	s.run("dlq retry --all --yes").ok()
 }
 
 func TestRowNumbersSupersedeNothing(t *testing.T) {

@@ -19,7 +19,6 @@ const (
 	FindingKeysShared          tree.FindingCode = "keys_shared"          // run several jobs that had one dedup key
 	FindingStalledKey          tree.FindingCode = "stalled_key"          // finish a tree that has been refusing newer inserts
 	FindingValuesMissing       tree.FindingCode = "values_missing"       // run jobs that have no value for SupersededBy
-	FindingValuesUnknown       tree.FindingCode = "values_unknown"       // run jobs whose successors cannot be compared
 	FindingAlreadyRerun        tree.FindingCode = "already_rerun"        // continue a tree that a later run supersedes
 	FindingGivenUp             tree.FindingCode = "given_up"             // continue a run whose period was given up
 	FindingOutdated            tree.FindingCode = "outdated"             // continue a run that keeps outdated steps

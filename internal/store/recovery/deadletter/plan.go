@@ -27,7 +27,6 @@ type RestorePlan struct {
 	KeysShared                int                         `json:"keys_shared"`
 	Superseded                []dlqtype.HeldKey           `json:"superseded"`
 	ValuesMissing             int                         `json:"values_missing,omitempty"`
-	ValuesUnknown             int                         `json:"values_unknown,omitempty"`
 	Differences               Differences                 `json:"differences,omitzero"`
 	HalfDone                  []dlqtype.InterruptedStep   `json:"half_done"`
 	InFlight                  int                         `json:"in_flight"`

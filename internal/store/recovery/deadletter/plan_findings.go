@@ -310,7 +310,7 @@ func (l *noteList) addRefusals() {
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
 		{RefusedInputsGone, "a detached job would lack the results of its dependencies, or its run; without the option detach, the plan shows what works", nil},
 		{RefusedKept, "a superseded job of the tree is kept as evidence, and would be cancelled", nil},
-		{RefusedUnreadable, "a hidden or encrypted value cannot be compared with newer jobs", nil},
+		{RefusedUnreadable, "may be out of date, because values are hidden or encrypted, the history has expired, or an operator completed a newer job", nil},
 		{RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},
 		{RefusedWithRejected, "a rejected step of the tree would be asked again", []string{"only"}},
 		{RefusedClosing, "an ancestor is being cancelled or stopped", nil},
@@ -332,6 +332,4 @@ func (l *noteList) addUncertain() {
 		": the history is purged or not kept")
 	l.count(FindingValuesMissing, l.ValuesMissing, "job has no value to compare with newer jobs, and is",
 		"jobs have no value to compare with newer jobs, and are", " retried")
-	l.count(FindingValuesUnknown, l.ValuesUnknown, "job is", "jobs are",
-		" retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them")
 }

@@ -202,7 +202,7 @@ func (p *RestorePlan) merge(more *RestorePlan) {
 	p.FailureJobs = onfailure.Sum(p.FailureJobs, more.FailureJobs)
 	p.WaitingRuns, p.RunsWaiting = slices.Concat(p.WaitingRuns, more.WaitingRuns), p.RunsWaiting+more.RunsWaiting
 	p.Groups, p.KeysUnknown = max(p.Groups, more.Groups), p.KeysUnknown+more.KeysUnknown
-	p.ValuesMissing, p.ValuesUnknown = p.ValuesMissing+more.ValuesMissing, p.ValuesUnknown+more.ValuesUnknown
+	p.ValuesMissing += more.ValuesMissing
 	p.StalledKeys = slices.Concat(p.StalledKeys, more.StalledKeys)
 	p.TreesWithStalledKeys += more.TreesWithStalledKeys
 	p.LaterRounds = slices.Concat(p.LaterRounds, more.LaterRounds)

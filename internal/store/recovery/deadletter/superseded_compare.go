@@ -40,8 +40,7 @@ type verdict struct {
 	newer      tree.ID   // the job that supersedes it
 	newerRoot  int64     // that job's tree; only a plan has it
 	hash       valueHash // what the two had in common
-	unreadable bool      // its value was hidden or encrypted
-	uncertain  bool      // a newer job may be unreadable or gone from the history, or an operator has completed it
+	unreadable bool      // its value or a newer job's was hidden, encrypted or perhaps purged, or an operator has completed the newer job
 }
 
 // comparison is the outcome of comparing the dead letters of a request. It does not change once it is made.
@@ -292,7 +291,7 @@ func (c *comparer) decide() {
 			case newest.after(job.position) && (newest.root != job.root || !job.isParent && !ofTree):
 				c.verdicts[job.id] = verdict{newer: tree.ID(newest.id), newerRoot: newest.root, hash: job.hash}
 			case job.expired || c.unreadable[kind].after(job.position) || c.byOperator[job.hash].after(job.position):
-				c.verdicts[job.id] = verdict{uncertain: true}
+				c.verdicts[job.id] = verdict{unreadable: true}
 			}
 		}
 	}

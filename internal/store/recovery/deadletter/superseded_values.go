@@ -49,8 +49,7 @@ func SaveComparison(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk dlqtype.B
 		return nil
 	}
 	verdicts := o.compared.verdicts
-	ids := pgdb.Without(pgdb.SortedKeys(verdicts), func(id int64) bool { return verdicts[id].uncertain })
-	for chunk := range slices.Chunk(ids, MaxRestoreEntries) {
+	for chunk := range slices.Chunk(pgdb.SortedKeys(verdicts), MaxRestoreEntries) {
 		newer := pgdb.Column(chunk, func(id int64) int64 { return int64(verdicts[id].newer) })
 		hashes := pgdb.Column(chunk, func(id int64) []byte { return new(verdicts[id].hash)[:] })
 		if err := db.ExecTx(ctx, tx, saveVerdictsSQL, int64(bulk), chunk, newer, hashes); err != nil {
@@ -122,7 +121,7 @@ func eachValue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, more [
 	}))
 }
 
-// refuseUnreadable returns the trees' entries without those whose own value is hidden or encrypted. Retrying these might apply an
+// refuseUnreadable returns the trees' entries without those that cannot be compared with newer jobs. Retrying these might apply an
 // outdated change, and cancelling them might lose the newest, so they stay dead.
 func refuseUnreadable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	e entrySet, roots []int64, o RestoreOptions,
@@ -138,15 +137,11 @@ func refuseUnreadable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	return e, refused, err
 }
 
-// addValues counts the dead letters that would be restored although they may be out of date. A parent is not expected to have the
+// addValues counts the dead letters that would be restored without a value to compare. A parent is not expected to have the
 // field of its children.
 func (p *batchPlanner) addValues(ctx context.Context) error {
 	return eachValue(ctx, p.db, p.tx, p.rs, nil, p.o, func(job *valuedJob) {
-		switch {
-		case p.rs.skip.has(job.id):
-		case job.uncertain:
-			p.plan.ValuesUnknown++
-		case job.value == "" && !job.isParent:
+		if !p.rs.skip.has(job.id) && job.value == "" && !job.isParent {
 			p.plan.ValuesMissing++
 		}
 	})

@@ -78,12 +78,12 @@ func TestOnlyTheNewestJobWithAValueIsRetried(t *testing.T) {
 			k.Exec(updatesSQL)
 			plan, _, err := deadletter.PlanInBatches(ctx, db, all, o, 8)
 			require.NoError(t, err)
-			require.Equal(t, []int{11, 4, 2, 1, 2},
-				[]int{plan.Jobs, plan.Skipped, plan.ValuesMissing, plan.ValuesUnknown, plan.RefusedBy[deadletter.RefusedUnreadable]})
+			require.Equal(t, []int{10, 4, 2, 3},
+				[]int{plan.Jobs, plan.Skipped, plan.ValuesMissing, plan.RefusedBy[deadletter.RefusedUnreadable]})
 			require.Equal(t, dlqtype.HeldKey{ID: 2, Key: "args.sku=7", By: 50}, plan.Superseded[1])
 			retry()
 			require.Equal(t, []int64{1, 2, 3, 13}, idsIn("history"), name)
-			require.Equal(t, []int64{16, 17}, idsIn("dead_jobs"), name)
+			require.Equal(t, []int64{15, 16, 17}, idsIn("dead_jobs"), name)
 		}
 	}
 
