@@ -40,8 +40,8 @@ func command(t *testing.T, db *testdb.DB, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// stoppingWorker returns a worker that has reacted to SIGTERM. Its program runs until the pipe is closed.
-func stoppingWorker(t *testing.T, db *testdb.DB) (worker *exec.Cmd, pipe *os.File) {
+// stoppingWorker returns a worker that has reacted to SIGTERM, and when that was sent. Its program runs until the pipe is closed.
+func stoppingWorker(t *testing.T, db *testdb.DB) (worker *exec.Cmd, pipe *os.File, signalled time.Time) {
 	t.Helper()
 	require.NoError(t, command(t, db, "job", "insert", "--kind", "k").Run())
 	path := filepath.Join(t.TempDir(), "pipe")
@@ -52,28 +52,37 @@ func stoppingWorker(t *testing.T, db *testdb.DB) (worker *exec.Cmd, pipe *os.Fil
 	require.NoError(t, worker.Start())
 	pipe, err = os.OpenFile(path, os.O_WRONLY, 0)
 	require.NoError(t, err)
+	signalled = time.Now()
 	require.NoError(t, worker.Process.Signal(syscall.SIGTERM))
 	for lines := bufio.NewScanner(stderr); !strings.Contains(lines.Text(), "stopping"); {
 		require.True(t, lines.Scan())
 	}
-	return worker, pipe
+	return worker, pipe, signalled
 }
 
 func TestSignalsThatArriveTogetherCountOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := storetest.New(t)
-	worker, pipe := stoppingWorker(t, f.DB)
-	require.NoError(t, syscall.Kill(-worker.Process.Pid, syscall.SIGTERM)) // as timeout(1) does next
-	require.NoError(t, pipe.Close())
-	require.NoError(t, worker.Wait())
-	assert.Equal(t, "completed", f.QueryText(`SELECT state::text FROM coppice.history`))
+	const together = 250 * time.Millisecond // half of what the command allows
+	for range 10 {
+		f := storetest.New(t)
+		worker, pipe, signalled := stoppingWorker(t, f.DB)
+		require.NoError(t, syscall.Kill(-worker.Process.Pid, syscall.SIGTERM)) // as timeout(1) does next
+		apart := time.Since(signalled)
+		require.NoError(t, pipe.Close())
+		if err := worker.Wait(); apart < together {
+			require.NoError(t, err)
+			assert.Equal(t, "completed", f.QueryText(`SELECT state::text FROM coppice.history`))
+			return
+		}
+	}
+	t.Fatal("the machine is too busy to send two signals together")
 }
 
 func TestALaterSignalEndsTheCommand(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	worker, pipe := stoppingWorker(t, storetest.New(t).DB)
+	worker, pipe, _ := stoppingWorker(t, storetest.New(t).DB)
 	ended := make(chan error, 1)
 	go func() { ended <- worker.Wait() }()
 	require.Eventually(t, func() bool { return worker.Process.Signal(syscall.SIGTERM) != nil }, storetest.Timeout, 50*time.Millisecond)
