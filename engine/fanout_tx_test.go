@@ -135,16 +135,20 @@ func TestFanOutTxCommitsTheChildrenWithTheHandlersWrites(t *testing.T) { //nolin
 		{"a lost claim that an old snapshot still shows", "took it", func(ctx context.Context, job *engine.JobInfo) error {
 			tx := k.open(job, pgx.RepeatableRead)
 			rescue(job)
-			assert.True(t, pgdb.HasCode(engine.FanOutTx(context.WithoutCancel(ctx), tx, child()), "40001"))
+			err := engine.FanOutTx(context.WithoutCancel(ctx), tx, child())
+			assert.True(t, pgdb.HasCode(err, "40001"), "%v", err)
 			assert.ErrorIs(t, tx.Commit(background), pgx.ErrTxCommitRollback)
 			return nil
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			firstReturned := make(chan struct{})
 			id := k.insert(k.node(func(ctx context.Context, job *engine.JobInfo) (any, error) {
 				if job.Attempt > 1 {
+					<-firstReturned // a rescued attempt could otherwise find its job gone
 					return nil, k.fanOut(ctx, job, child(), child())
 				}
+				defer close(firstReturned)
 				return 99, c.first(ctx, job)
 			})).ID
 			parents = append(parents, id)
