@@ -121,6 +121,13 @@ func (s *console) run(args ...string) result {
 // runWords runs a command whose arguments contain no spaces.
 func (f *fixture) runWords(line string) result { return f.run(strings.Fields(line)...) }
 
+// do runs a command that must succeed, whose arguments contain no spaces.
+func (f *fixture) do(format string, args ...any) string {
+	f.t.Helper()
+	got := f.run(strings.Fields(fmt.Sprintf(format, args...))...)
+	return got.ok() + got.err
+}
+
 func (s *console) runUntil(ctx context.Context, args ...string) result {
 	s.t.Helper()
 	var out, err strings.Builder

@@ -21,13 +21,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// do runs a command that must succeed, whose arguments contain no spaces.
-func (f *fixture) do(format string, args ...any) string {
-	f.t.Helper()
-	got := f.run(strings.Fields(fmt.Sprintf(format, args...))...)
-	return got.ok() + got.err
-}
-
 func TestPurgedImportIsNotTakenForASuccess(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
