@@ -33,7 +33,7 @@ func sendRefund(ctx context.Context, bank string, order int) error {
 	case http.StatusOK:
 		return nil
 	case http.StatusTooManyRequests:
-		return engine.NotDone(engine.RetryAfter(time.Minute, errors.New(response.Status)))
+		return engine.NotDone(engine.RetryAfter(time.Second, errors.New(response.Status)))
 	}
 	return errors.New(response.Status)
 }
