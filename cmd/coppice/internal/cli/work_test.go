@@ -79,7 +79,9 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 		{script: `echo fatal no such user` + outcome, reason: tree.ReasonFatal, error: `^no such user$`},
 		{script: `echo 1; echo complete` + outcome + `; exit 65`, result: `1`},
 		{script: `printf %s '"\u0000"'`, reason: tree.ReasonBadResult, error: `stored: its values hold a NUL`},
-		{script: `echo retry 0` + outcome, reason: spent, error: `^exit status 0$`},
+		{script: `echo retry 0` + outcome, reason: spent, error: `^the program wrote the outcome retry$`},
+		{script: `echo not_done fatal` + outcome, reason: tree.ReasonFatal, error: `^the program wrote the outcome fatal$`},
+		{script: `echo fatal` + outcome + `; exit 3`, reason: tree.ReasonFatal, error: `^exit status 3$`},
 		{script: `echo snooze soon` + outcome, reason: tree.ReasonFatal, error: `COPPICE_OUTCOME_FILE: invalid duration`},
 		{
 			script: `[ "$COPPICE_CHECKPOINT" ] && echo "[$COPPICE_CHECKPOINT, $COPPICE_ATTEMPT]" && exit

@@ -138,7 +138,7 @@ func (a *attempt) chosenOutcome(ctx context.Context, code int) error {
 // parseOutcome returns what a handler returns for the words of an outcome file, or else what is wrong with them.
 func (a *attempt) parseOutcome(ctx context.Context, words []string, code int) (outcome, invalid error) {
 	name, rest := strings.ToLower(words[0]), strings.Join(words[1:], " ")
-	status := a.exitStatus(code)
+	status := a.statusOfOutcome(name, code)
 	delay, delayErr := input.DurationOrSeconds(rest)
 	switch {
 	case name == "not_done":
@@ -167,6 +167,14 @@ func (a *attempt) parseOutcome(ctx context.Context, words []string, code int) (o
 	return engine.Snooze(delay), nil
 }
 
+// statusOfOutcome stands for the reason of a failure that the outcome file does not explain. An exit code of 0 would explain nothing.
+func (a *attempt) statusOfOutcome(name string, code int) string {
+	if code == 0 {
+		return "the program wrote the outcome " + name
+	}
+	return a.exitStatus(code)
+}
+
 // parseNotDone is parseOutcome for the words after not_done: another outcome, a reason, or none.
 func (a *attempt) parseNotDone(ctx context.Context, words []string, code int) (outcome, invalid error) {
 	reason := strings.Join(words, " ")
@@ -176,7 +184,7 @@ func (a *attempt) parseNotDone(ctx context.Context, words []string, code int) (o
 	case "retry", "fatal", "cancel", "skip", "snooze":
 		outcome, invalid = a.parseOutcome(ctx, words, code)
 	case "":
-		outcome = a.exitFailure(code, "not done, with "+a.exitStatus(code))
+		outcome = a.exitFailure(code, "not done: "+a.statusOfOutcome("not_done", code))
 	default:
 		outcome = a.exitFailure(code, runner.Quote(ctx, reason))
 	}
