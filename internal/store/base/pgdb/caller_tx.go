@@ -139,7 +139,7 @@ func inSavepoint(ctx context.Context, exec func(context.Context, string) error, 
 	if rollbackErr == nil {
 		rollbackErr = exec(ctx, "RELEASE SAVEPOINT coppice")
 	}
-	if rollbackErr != nil {
+	if rollbackErr != nil && !IsConnectionError(err) { // a lost connection has ended the whole transaction
 		return fmt.Errorf("%w (and the savepoint could not be rolled back: %w)", err, rollbackErr)
 	}
 	return err
