@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/dlq/dlqtype"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
-	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/twin"
 	"github.com/coppicehq/coppice/tree"
@@ -72,17 +71,16 @@ type RerunBulkPlan struct {
 	CancelledDeadLetters int64 // likewise
 	Outdates             int64 // as in [Rerun], counting each step once
 
-	findings []tree.Finding
+	findings  []tree.Finding
+	shortfall string
 }
 
 // Findings returns what the rerun does to earlier work that its caller may not expect. Warnings may say some of it in other words.
 func (p RerunBulkPlan) Findings() []tree.Finding { return slices.Clone(p.findings) }
 
-// Err returns an error if the plan refuses a tree, unless that has been rerun already, was given up or needs a dismissed job. The Err
-// method of the [dlq.Bulk] does the same.
-func (p RerunBulkPlan) Err() error {
-	return bulk.RerunPlanError(rerun.Shortfall(twin.Of[map[deadletter.RefusedBecause]int64](p.RefusedBy)))
-}
+// Err returns an error if the plan refuses a tree, unless that has been rerun already, was given up or needs a dismissed job. It also
+// returns one if the conditions start at a run that has left the history. The Err method of the [dlq.Bulk] does the same.
+func (p RerunBulkPlan) Err() error { return bulk.RerunPlanError(p.shortfall) }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
 // statements. Errors: [ErrBadFilter], also if more than a million trees match.
@@ -97,7 +95,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 		Refused: p.Refused, RefusedBy: twin.Of[map[dlq.RefusedBecause]int64](p.RefusedBy),
 		Refusals: twin.Of[[]dlq.Refusal](p.Refusals), Warnings: p.Warnings,
 		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters, Outdates: p.Outdates,
-		findings: p.Findings.All,
+		findings: p.Findings.All, shortfall: p.Shortfall(),
 	}, nil
 }
 

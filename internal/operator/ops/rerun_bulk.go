@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
-	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -49,7 +48,7 @@ func (s *Session) PlanReruns(ctx context.Context, r Rerun) (*Plan[view.Reruns], 
 	if err := s.ReviewWhere(ctx, spec.Where, SearchSource(browse.Search{Queues: spec.Queues}), false); err != nil {
 		return nil, err
 	}
-	p.Result.Shortfall = rerun.Shortfall(p.Result.RefusedBy)
+	p.Result.Shortfall = bulk.RerunShortfall(p.Result.LeftUndone, p.Result.RefusedBy)
 	ownParts := p.bulkParts
 	p.bulkParts = func() []bulk.Part { // a node with nothing to rerun gets no part, so the first part records what it left out
 		parts := ownParts()
@@ -78,7 +77,7 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 	if s.Scope == nil { // those steps may be in any queue
 		result.Outdates = planned.Outdates
 	}
-	result.Unevaluated = planned.Unevaluated
+	result.Unevaluated, result.LeftUndone = planned.Unevaluated, planned.LeftUndone
 	p := newPlan(s, result, result.Matched)
 	p.Empty, p.InBulk = result.Matched == 0, true
 	p.bulkParts = func() []bulk.Part {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -39,7 +40,8 @@ type Reruns struct {
 
 	Bulk *Bulk `json:"bulk"` // null: a dry run, or there is nothing to rerun
 
-	Selected []tree.ID `json:"-"` // the trees of all matching jobs
+	Selected   []tree.ID `json:"-"` // the trees of all matching jobs
+	LeftUndone string    `json:"-"` // the part of Shortfall that is not a refusal
 }
 
 // SetBulk records the operation that was started.
@@ -56,6 +58,7 @@ func (r *Reruns) Add(o Reruns) {
 	r.Warnings, r.Selected = orEmpty(slices.Concat(r.Warnings, o.Warnings)), slices.Concat(r.Selected, o.Selected)
 	r.All = slices.Concat(r.All, o.All)
 	r.Untold = slices.Concat(r.Untold, o.Untold)
+	r.LeftUndone = cmp.Or(r.LeftUndone, o.LeftUndone)
 	r.Outdates += o.Outdates
 	r.Skipped += o.Skipped
 	r.CancelledJobs += o.CancelledJobs

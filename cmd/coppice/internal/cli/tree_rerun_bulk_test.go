@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/operator/view"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -87,6 +88,22 @@ func TestBulkRerunFailsIfItsRangeHasExpiredRuns(t *testing.T) {
 	}
 	require.Contains(t, d.runAndServe("tree rerun --yes --again --where schedule=p"), advice, "without a start, it is only a note")
 	require.NotContains(t, d.runAndServe(`tree rerun --yes --again --where root.args.day>"2023-01-01"`), advice)
+
+	const shortfall = "runs that have left the history"
+	d.runWords("tree rerun --yes --again --no-wait --where tick>=2023-01-01").fails(exitFailed, shortfall)
+	d.serveFile()
+	plan, err := d.store.PlanRerunBulk(t.Context(), store.RerunBulkSpec{Where: []string{"tick>=2023-01-01"}})
+	require.NoError(t, err)
+	require.ErrorContains(t, plan.Err(), shortfall)
+
+	for _, onlyExpired := range []string{"root.args.day=2023-01-01", "tick>=2022-01-01 --where tick<2023-06-01"} {
+		ran := d.runWords("tree rerun --yes --where schedule=p --where " + onlyExpired)
+		ran.fails(exitFailed, shortfall)
+		require.Contains(t, ran.out, "coppice schedule backfill p --period FIRST..LAST --rerun")
+	}
+	for _, matchesNothing := range []string{"version=none", "version=none --where tick>=2024-01-01", "root.args.day=2030-01-01"} {
+		require.NotContains(t, d.do("tree rerun --yes --where schedule=p --where %s", matchesNothing), "left the history")
+	}
 }
 
 func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {

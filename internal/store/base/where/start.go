@@ -22,11 +22,21 @@ func (s Selection) StartsBy(run ExpiredRun) (hasStart, includes bool) {
 	}
 	for _, c := range s {
 		isParam := slices.Contains([]string{"args." + run.Param, "root.args." + run.Param}, c.field.String())
-		if isParam && (c.op == Greater || c.op == GreaterOrEqual) {
+		if isParam && slices.Contains([]Op{Greater, GreaterOrEqual, Equal}, c.op) {
 			values, _ := parseLiterals(c.op, c.value) // the condition has been parsed
-			from := values[0].text
-			hasStart, includes = true, includes && (run.Value > from || run.Value == from && c.op == GreaterOrEqual)
+			reaches := func(from literal) bool { return run.Value > from.text || run.Value == from.text && c.op != Greater }
+			hasStart, includes = true, includes && slices.ContainsFunc(values, reaches)
 		}
 	}
 	return hasStart, hasStart && includes
+}
+
+// Schedules returns the schedules that the conditions name with =.
+func (s Selection) Schedules() (names []string) {
+	for _, c := range s {
+		if c.field.name == "schedule" && c.op == Equal {
+			names = append(names, c.texts()...)
+		}
+	}
+	return names
 }

@@ -106,11 +106,11 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec RerunSpec) (*Downstr
 	}
 	leftOut := out.PassedOver
 	if spec.Tree != 0 && len(out.Runs) == 0 {
-		p.leftUndone = "it repeats nothing of tree " + spec.Tree.String()
+		p.LeftUndone = "it repeats nothing of tree " + spec.Tree.String()
 	}
 	if selection != nil {
 		repeated := out.PeriodsOf(spec.Schedule)
-		p.leftUndone = selection.Shortfall(func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] })
+		p.LeftUndone = selection.Shortfall(func(b *schedule.BackfillPeriod) bool { return repeated[b.Key] })
 		out.addBackfill(selection)
 		leftOut = selection.LeftOut()
 	}

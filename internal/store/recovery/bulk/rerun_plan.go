@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -46,12 +47,12 @@ type RerunPlan struct {
 	Refusals                     []deadletter.Refusal
 	Warnings                     []string
 	Findings                     rerun.Findings
+	LeftUndone                   string // as in [dlqtype.RerunBulk]
 
 	Skipped, CancelledJobs, CancelledDeadLetters, Outdates int64
 
 	downstream   *downstream.Plan // nil: the trees are all that it reruns
 	refusedTrees []tree.ID
-	leftUndone   string // as in [dlqtype.RerunBulk]
 
 	newestRun tree.ID
 	ownMatch  map[tree.ID]bool // the trees in which a job matches that is not a reused copy
@@ -61,7 +62,7 @@ func (p *RerunPlan) parameters() *dlqtype.RerunBulk {
 	o := p.Spec.Options
 	o.From, o.Strict, o.DryRun = 0, false, false // they concern only the plan
 	return &dlqtype.RerunBulk{
-		Where: p.Spec.Where, Queues: p.Spec.Queues, RerunOptions: o, Unevaluated: p.Unevaluated, Downstream: p.downstream != nil, LeftUndone: p.leftUndone,
+		Where: p.Spec.Where, Queues: p.Spec.Queues, RerunOptions: o, Unevaluated: p.Unevaluated, Downstream: p.downstream != nil, LeftUndone: p.LeftUndone,
 	}
 }
 
@@ -86,8 +87,9 @@ func askedBy(conditions []string, o rerun.Options) gate.Request {
 	return gate.Request{Allow: o.Allow, RepeatOnceOnly: o.RepeatOnceOnly, NamesRun: s.Requires("id", "root"), NamesSchedule: s.Requires("schedule")}
 }
 
-// AddLeftOut adds the refusals and the unevaluated jobs of another node's plan.
+// AddLeftOut adds what another node's plan leaves out.
 func (p *RerunPlan) AddLeftOut(other *RerunPlan) {
+	p.LeftUndone = cmp.Or(p.LeftUndone, other.LeftUndone)
 	p.Unevaluated, p.Refused, p.Refusals = p.Unevaluated+other.Unevaluated, p.Refused+other.Refused, append(p.Refusals, other.Refusals...)
 	for because, n := range other.RefusedBy {
 		p.RefusedBy[because] += n
@@ -112,7 +114,7 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	if err != nil {
 		return nil, fmt.Errorf("plan a bulk rerun: %w", err)
 	}
-	return p, p.checkStrict(p.leftUndone)
+	return p, p.checkStrict(p.LeftUndone)
 }
 
 // checkStrict fails a strict plan that has a finding or leaves work out. That is known before the operation starts, so it does not start.

@@ -12,8 +12,11 @@ import (
 )
 
 // Shortfall says what selected work the plan leaves undone, or returns "".
-func (p *RerunPlan) Shortfall() string {
-	return strings.Join(nonEmpty(p.leftUndone, rerun.Shortfall(p.RefusedBy)), "; ")
+func (p *RerunPlan) Shortfall() string { return RerunShortfall(p.LeftUndone, p.RefusedBy) }
+
+// RerunShortfall is [RerunPlan.Shortfall] for the sum of the plans of several nodes.
+func RerunShortfall(leftUndone string, refusedBy map[deadletter.RefusedBecause]int64) string {
+	return strings.Join(nonEmpty(leftUndone, rerun.Shortfall(refusedBy)), "; ")
 }
 
 // RerunPlanError returns the shortfall of a plan as an error, or nil.
