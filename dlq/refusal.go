@@ -17,8 +17,8 @@ type Refusal struct {
 	Ancestor tree.ID `json:"ancestor,omitempty"`
 	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
-	// Detail is the whole description, for a tree that a bulk rerun refused, a superseded failure job or a period that was given up. Its
-	// wording may change.
+	// Detail is the whole description, for a tree that a bulk rerun refused, a superseded failure job, a period that was given up or
+	// a dead letter that cannot be compared. Its wording may change.
 	Detail string `json:"detail,omitempty"`
 }
 

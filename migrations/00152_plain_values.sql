@@ -366,8 +366,9 @@ CREATE INDEX audit_shared_restores ON "${COPPICE_SCHEMA:-coppice}".audit
   USING gist (int8range((detail #>> '{ids,0}')::bigint, (detail #>> '{ids,-1}')::bigint, '[]'))
   WHERE action = 'restore' AND root_id IS NULL;
 
--- (end of: facts that statements record.)
-
+-- Why a dead letter could not be compared with newer jobs.
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulk_superseded ADD COLUMN obstacle text;
+UPDATE "${COPPICE_SCHEMA:-coppice}".bulk_superseded SET obstacle = 'own_value' WHERE newer_id IS NULL;
 
 -- The trees that retries and bulk reruns have selected. A row counts only while its owner is unfinished and makes progress.
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".selected_trees (

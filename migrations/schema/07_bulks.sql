@@ -172,8 +172,9 @@ CREATE TABLE coppice.bulk_trees (
 CREATE TABLE coppice.bulk_superseded (
   bulk_id    bigint NOT NULL,
   job_id     bigint NOT NULL, -- the dead letter
-  newer_id   bigint, -- the job that supersedes it; NULL: the dead letter's value was hidden or encrypted
+  newer_id   bigint, -- the job that supersedes it; NULL: it could not be compared
   value_hash bytea NOT NULL, -- of its kind and value, to detect a later edit
+  obstacle   text, -- why not: 'own_value' or 'newer_value' is hidden or encrypted, the 'history' has expired, or an 'operator' completed a newer job
   CONSTRAINT bulk_superseded_pkey PRIMARY KEY (bulk_id, job_id)
 );
 

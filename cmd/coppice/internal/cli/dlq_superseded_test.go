@@ -133,7 +133,10 @@ func TestADeadLetterOlderThanTheHistoryIsNotRetriedAsTheNewest(t *testing.T) {
 	s := newShop(t)
 	old, recent := s.dead("a"), s.dead("b")
 	s.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '8 days' WHERE id = $1`, old)
-	s.run("dlq retry --all --superseded-by args.sku --yes").fails(exitFailed, "the history")
+	s.run("dlq retry --all --superseded-by args.sku --yes").fails(exitFailed, "unreadable")
+	stored := readJSON[[]view.Bulk](s.run("bulk list --json"))[0].Refusals
+	require.Len(t, stored, 1)
+	require.Contains(t, stored[0].String(), "the history since its insert has expired")
 	require.Equal(t, int(recent), s.QueryInt(`SELECT sum(id) FROM coppice.jobs`))
 	s.run("dlq retry --all --yes").ok()
 }

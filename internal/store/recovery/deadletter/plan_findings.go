@@ -310,7 +310,7 @@ func (l *noteList) addRefusals() {
 		{RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
 		{RefusedInputsGone, "a detached job would lack the results of its dependencies, or its run; without the option detach, the plan shows what works", nil},
 		{RefusedKept, "a superseded job of the tree is kept as evidence, and would be cancelled", nil},
-		{RefusedUnreadable, "may be out of date, because values are hidden or encrypted, the history has expired, or an operator completed a newer job", nil},
+		{RefusedUnreadable, "cannot be compared with newer jobs, and may be out of date", nil},
 		{RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},
 		{RefusedWithRejected, "a rejected step of the tree would be asked again", []string{"only"}},
 		{RefusedClosing, "an ancestor is being cancelled or stopped", nil},

@@ -156,8 +156,7 @@ func (r Refusal) String() string {
 		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live or reopened descendants; "+
 			"cancel them, wait for them, or detach instead of reopening", r.Ancestor)
 	case RefusedUnreadable:
-		why = "stays: it may be out of date, because its value or a newer job's is hidden or encrypted, the history since its insert has expired, " +
-			"or an operator completed a newer job; compare by a field that is not encrypted, or check it and retry it without comparing"
+		why = "stays: it cannot be compared with newer jobs, and may be out of date"
 		if r.Ancestor != 0 {
 			why = fmt.Sprintf("would also restore %d, which cannot be compared with newer jobs and may be out of date", r.Ancestor)
 		}

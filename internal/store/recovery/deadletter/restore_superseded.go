@@ -15,13 +15,13 @@ import (
 )
 
 // findSuperseded returns which of the dead letters that rs restores, and of those in more, are superseded. unreadable has the
-// tree of each whose value of SupersededBy is hidden or encrypted.
+// tree of each that cannot be compared by SupersededBy.
 func findSuperseded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	rs *readSet, more []int64, o RestoreOptions,
 ) (found map[int64]dlqtype.HeldKey, unreadable map[int64]int64, err error) {
 	found, unreadable = map[int64]dlqtype.HeldKey{}, map[int64]int64{}
 	err = eachValue(ctx, db, tx, rs, more, o, func(job *valuedJob) {
-		if job.unreadable {
+		if job.obstacle != "" {
 			unreadable[job.id] = job.root
 		} else if job.newer != 0 {
 			found[job.id] = job.heldKey(o.SupersededBy)

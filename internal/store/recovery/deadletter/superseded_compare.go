@@ -37,10 +37,35 @@ func hashValue(kind, value string) valueHash {
 
 // verdict is what a comparison found for one dead letter. The zero value means that it is retried.
 type verdict struct {
-	newer      tree.ID   // the job that supersedes it
-	newerRoot  int64     // that job's tree; only a plan has it
-	hash       valueHash // what the two had in common
-	unreadable bool      // its value or a newer job's was hidden, encrypted or perhaps purged, or an operator has completed the newer job
+	newer     tree.ID   // the job that supersedes it
+	newerRoot int64     // that job's tree; only a plan has it
+	hash      valueHash // what the two had in common
+	obstacle  obstacle  // "": it was compared
+}
+
+// obstacle is why a dead letter cannot be compared with newer jobs. bulk_superseded stores it.
+type obstacle string
+
+const (
+	ownValueUnreadable   obstacle = "own_value"
+	newerValueUnreadable obstacle = "newer_value"
+	historyExpired       obstacle = "history"
+	completedByOperator  obstacle = "operator"
+)
+
+// refusal describes a dead letter that stays because of the obstacle.
+func (o obstacle) refusal(id tree.ID) Refusal {
+	const (
+		useAnotherField = "; compare by a field that identifies the item and is not encrypted, such as one of its metadata"
+		check           = "; check that it is current, and retry it without comparing"
+	)
+	why := map[obstacle]string{
+		ownValueUnreadable:   "its value is hidden or encrypted" + useAnotherField,
+		newerValueUnreadable: "the value of a newer job of its kind is hidden or encrypted" + useAnotherField,
+		historyExpired:       "the history since its insert has expired" + check,
+		completedByOperator:  "an operator completed a newer job with its value, which may not have been done" + check,
+	}[o]
+	return Refusal{ID: id, Because: RefusedUnreadable, Detail: fmt.Sprintf("dead letter %d stays, since it may be out of date: %s", id, why)}
 }
 
 // comparison is the outcome of comparing the dead letters of a request. It does not change once it is made.
@@ -254,7 +279,7 @@ func (c *comparer) scan(add func(*comparedRow)) rowReader {
 func (c *comparer) addDead(r *comparedRow) {
 	switch {
 	case r.unreadable:
-		c.verdicts[r.id] = verdict{unreadable: true}
+		c.verdicts[r.id] = verdict{obstacle: ownValueUnreadable}
 	case r.value == "":
 		if at := time.UnixMicro(r.firstCreated); c.missingSince.IsZero() || at.Before(c.missingSince) {
 			c.missingSince = at
@@ -290,8 +315,12 @@ func (c *comparer) decide() {
 			switch newest := c.newest[job.hash]; {
 			case newest.after(job.position) && (newest.root != job.root || !job.isParent && !ofTree):
 				c.verdicts[job.id] = verdict{newer: tree.ID(newest.id), newerRoot: newest.root, hash: job.hash}
-			case job.expired || c.unreadable[kind].after(job.position) || c.byOperator[job.hash].after(job.position):
-				c.verdicts[job.id] = verdict{unreadable: true}
+			case c.byOperator[job.hash].after(job.position):
+				c.verdicts[job.id] = verdict{obstacle: completedByOperator}
+			case job.expired:
+				c.verdicts[job.id] = verdict{obstacle: historyExpired}
+			case c.unreadable[kind].after(job.position):
+				c.verdicts[job.id] = verdict{obstacle: newerValueUnreadable}
 			}
 		}
 	}

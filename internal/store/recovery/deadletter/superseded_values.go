@@ -24,10 +24,11 @@ const maxValueExample = 200
 
 // These statements use bulk_superseded_pkey. Nothing updates its rows, so they need no locks.
 const (
-	saveVerdictsSQL = `INSERT INTO {s}.bulk_superseded (bulk_id, job_id, newer_id, value_hash)
-		SELECT $1::bigint, id, nullif(newer, 0), hash FROM unnest($2::bigint[], $3::bigint[], $4::bytea[]) AS u(id, newer, hash)
+	saveVerdictsSQL = `INSERT INTO {s}.bulk_superseded (bulk_id, job_id, newer_id, value_hash, obstacle)
+		SELECT $1::bigint, id, nullif(newer, 0), hash, nullif(obstacle, '')
+		FROM unnest($2::bigint[], $3::bigint[], $4::bytea[], $5::text[]) AS u(id, newer, hash, obstacle)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.id = u.id)`
-	verdictsSQL = `SELECT u.id, coalesce(v.newer_id, 0), v.value_hash FROM unnest($2::bigint[]) AS u(id)
+	verdictsSQL = `SELECT u.id, coalesce(v.newer_id, 0), v.value_hash, coalesce(v.obstacle, '') FROM unnest($2::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT * FROM {s}.bulk_superseded WHERE bulk_id = $1::bigint AND job_id = u.id OFFSET 0) v`
 )
 
@@ -52,7 +53,8 @@ func SaveComparison(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk dlqtype.B
 	for chunk := range slices.Chunk(pgdb.SortedKeys(verdicts), MaxRestoreEntries) {
 		newer := pgdb.Column(chunk, func(id int64) int64 { return int64(verdicts[id].newer) })
 		hashes := pgdb.Column(chunk, func(id int64) []byte { return new(verdicts[id].hash)[:] })
-		if err := db.ExecTx(ctx, tx, saveVerdictsSQL, int64(bulk), chunk, newer, hashes); err != nil {
+		obstacles := pgdb.Column(chunk, func(id int64) string { return string(verdicts[id].obstacle) })
+		if err := db.ExecTx(ctx, tx, saveVerdictsSQL, int64(bulk), chunk, newer, hashes, obstacles); err != nil {
 			return err
 		}
 	}
@@ -66,10 +68,9 @@ func loadVerdicts(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, o R
 	}
 	verdicts := map[int64]verdict{}
 	var id int64
-	var newer tree.ID
+	var v verdict
 	var hash []byte
-	return verdicts, pgdb.QueryTx(ctx, tx, db.SQL(verdictsSQL), []any{o.bulk, ids}, pgdb.ScanEach([]any{&id, &newer, &hash}, func() {
-		v := verdict{newer: newer, unreadable: newer == 0}
+	return verdicts, pgdb.QueryTx(ctx, tx, db.SQL(verdictsSQL), []any{o.bulk, ids}, pgdb.ScanEach([]any{&id, &v.newer, &hash, &v.obstacle}, func() {
 		copy(v.hash[:], hash)
 		verdicts[id] = v
 	}))
@@ -114,8 +115,11 @@ func eachValue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, more [
 	var kind string
 	var unreadable bool
 	return queryBuilt(ctx, db, tx, q, pgdb.ScanEach([]any{&job.root, &job.id, &kind, &job.isParent, &job.value, &unreadable}, func() {
-		if job.verdict = verdicts[job.id]; unreadable || job.newer != 0 && job.hash != hashValue(kind, job.value) {
-			job.verdict = verdict{unreadable: unreadable}
+		switch job.verdict = verdicts[job.id]; {
+		case unreadable:
+			job.verdict = verdict{obstacle: ownValueUnreadable}
+		case job.newer != 0 && job.hash != hashValue(kind, job.value):
+			job.verdict = verdict{}
 		}
 		each(&job)
 	}))
@@ -129,8 +133,8 @@ func refuseUnreadable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	entries, _ := e.entriesOf(roots)
 	unreadable := map[int64]bool{}
 	err = eachValue(ctx, db, tx, &readSet{}, entries, o, func(job *valuedJob) {
-		if job.unreadable {
-			unreadable[job.id], refused = true, append(refused, Refusal{ID: tree.ID(job.id), Because: RefusedUnreadable})
+		if job.obstacle != "" {
+			unreadable[job.id], refused = true, append(refused, job.obstacle.refusal(tree.ID(job.id)))
 		}
 	})
 	e.roots, e.byTree = e.filter(roots, func(id int64) bool { return !unreadable[id] })
