@@ -41,6 +41,7 @@ type DeletePlan struct {
 	Finalizers   int64 // live finalizers stalled by matches; they proceed once nothing else blocks them
 	Cancelled    int64 // live jobs that would be cancelled, because they require a match or one another
 	Kept         int64 // matches that would be deleted although exempt from retention
+	Protected    int64 // matches that would be deleted although their queue requires an archive, or has a floor that they have not passed
 	Orphans      int64 // remaining dead letters whose parents would be deleted
 	AtLeast      bool  // only 100,000 matches were examined: counts may be higher, and Orphans also lower
 

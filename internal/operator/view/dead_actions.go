@@ -198,6 +198,8 @@ type Delete struct {
 	Deleted  int   `json:"deleted"`
 	Resumed  int   `json:"resumed"` // finalizers that became ready
 
+	Protected int64 `json:"protected,omitempty"` // matches that are deleted although their queue requires an archive, or has a floor that they have not passed
+
 	Requiring int64 `json:"requiring"` // jobs that require the matches, directly or not, and would be cancelled
 	Cancelled int   `json:"cancelled"` // parents that were cancelled
 
@@ -221,7 +223,7 @@ func NewDelete(plan deadletter.DeletePlan, refused []deadletter.Refusal, dryRun 
 	return Delete{
 		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
 		Requiring: plan.Cancelled, Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
-		FailureJobs: plan.FailureJobs, Undos: plan.Undos, Affected: plan.Affected,
+		FailureJobs: plan.FailureJobs, Undos: plan.Undos, Affected: plan.Affected, Protected: plan.Protected,
 	}
 }
 

@@ -74,7 +74,7 @@ func (d *Delete) Add(o Delete) {
 	d.Blocks = cmp.Or(d.Blocks, o.Blocks) // only the home node has any
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Matched, d.Children, d.Stalled, d.Kept = d.Matched+o.Matched, d.Children+o.Children, d.Stalled+o.Stalled, d.Kept+o.Kept
-	d.Undos += o.Undos
+	d.Undos, d.Protected = d.Undos+o.Undos, d.Protected+o.Protected
 	d.Affected = d.Affected.Plus(o.Affected)
 	d.Orphans, d.Deleted, d.Resumed, d.Requiring = d.Orphans+o.Orphans, d.Deleted+o.Deleted, d.Resumed+o.Resumed, d.Requiring+o.Requiring
 	d.Cancelled, d.AtLeast, d.Partial = d.Cancelled+o.Cancelled, d.AtLeast || o.AtLeast, d.Partial || o.Partial

@@ -199,6 +199,19 @@ func TestDeleteWarnsAboutHeldEntriesAndOrphans(t *testing.T) {
 	f.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "permanently delete 6 dead letters; 2 of them are exempt from retention.")
 }
 
+func TestDeleteCountsWhatAFloorOrAnArchiveProtects(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for id, queue := range []string{"plain", "archived", "floor", "floor"} {
+		f.insert("dead_jobs", row{"id": id + 1, "queue": queue, "failed_at": time.Now().Add(-time.Duration(id) * 24 * time.Hour)})
+	}
+	f.runWords("queue retention archived --archive required --yes").ok()
+	f.runWords("queue retention floor --dead-floor 60h --yes").ok()
+	require.Equal(t, "4 dead letters would be deleted; 2 of them are under a floor or a required archive, which a delete ignores; no changes made\n",
+		f.runWords("dlq delete --all --dry-run").ok())
+	require.Zero(t, readJSON[view.Delete](f.runWords("dlq delete 1 4 --dry-run --json")).Protected)
+}
+
 func TestShowArgsPrintsTheStoredBytes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

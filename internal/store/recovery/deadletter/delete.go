@@ -83,15 +83,17 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
 		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)),
-			"d.id, d.root_id, d.pending, d.dead, d.kept, d.parent_id, d.kind, d.child_key, d.state, "+ // a filter may join other kinds
+			"d.id, d.root_id, d.pending, d.dead, d.kept, d.parent_id, d.kind, d.child_key, d.state, d.queue, d.failed_at, d.imported_at, "+ // a filter may join other kinds
 				jobsql.IsProducer+" AS producer, "+jobsql.IsOptional+" AS optional")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
-			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr, removalExpr(),
+			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", "count(*) FILTER (WHERE d.pending = 0 AND "+isProtected+")",
+			orphansLeftExpr, undosExpr, removalExpr(),
 			"array_agg(d.id) FILTER (WHERE d.pending = 0 AND d.parent_id IS NOT NULL AND "+onfailure.DefinedFor("d.root_id")+")").
 			From("d").PlaceholderFormat(sq.Dollar).
 			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL()))
-	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans, &plan.Undos, &plan.Affected, &mayFail))
+	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Protected,
+		&plan.Orphans, &plan.Undos, &plan.Affected, &mayFail))
 	if err == nil {
 		plan.FailureJobs, err = onfailure.AfterRemoval(ctx, db, db.Autocommit(), mayFail)
 	}

@@ -18,7 +18,7 @@ export function withRefusals(message: string, result: { refused: Record<string, 
 }
 
 function partsOfDelete(plan: Answer<"/dead-letters/delete", "post">): PlanParts {
-  const { at_least: atLeast, undos = 0 } = plan;
+  const { at_least: atLeast, undos = 0, protected: guarded = 0 } = plan;
   const some = (n: number, noun: string) => plural(n, noun, undefined, atLeast);
   return {
     work: (
@@ -35,6 +35,7 @@ function partsOfDelete(plan: Answer<"/dead-letters/delete", "post">): PlanParts 
             plan.stalled > 0 && "A tree that loses a job is reported as incomplete.",
             undos > 0 && `${some(undos, "undo job")} can then never complete, so the failed work may stay in effect.`,
             plan.kept > 0 && `${some(plan.kept, "dead letter")} will be deleted although exempt from retention.`,
+            guarded > 0 && `${some(guarded, "dead letter")} will be deleted despite a floor or a required archive.`,
             plan.orphans > 0 && `${some(plan.orphans, "dead letter")} below them will lose their parent.`,
             plan.live_children > 0 && `${some(plan.live_children, "dead letter")} with live children will not be deleted.`,
           ]}

@@ -28,7 +28,8 @@ A finalizer that waited only for the deleted jobs runs without them, and its tre
 is cancelled instead if it has on_missing: cancel, or if they waited for a signal.
 
 Dead letters below a deleted job become orphans. A dead letter with live children is refused. An
-exemption from retention ("coppice dlq keep") does not prevent a deletion.
+exemption from retention ("coppice dlq keep"), a floor and a required archive do not prevent a
+deletion, and nothing is archived.
 
 The command counts the dead letters and asks for confirmation. With a filter, it then starts and
 watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bulk".`,
@@ -111,6 +112,9 @@ func describeDelete(r view.Delete, verb string) string {
 	atLeast := app.TextIf(r.AtLeast, "at least ")
 	if r.Kept > 0 {
 		text += fmt.Sprintf("; %s%s exempt from retention", atLeast, human.Inflect(r.Kept, "of them is", "of them are"))
+	}
+	if r.Protected > 0 {
+		text += fmt.Sprintf("; %s%s under a floor or a required archive, which a delete ignores", atLeast, human.Inflect(r.Protected, "of them is", "of them are"))
 	}
 	switch {
 	case r.Orphans > 0 && r.AtLeast:
