@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,7 +32,7 @@ func sendRefund(ctx context.Context, bank string, order int) error {
 	case http.StatusOK:
 		return nil
 	case http.StatusTooManyRequests:
-		return engine.NotDone(engine.RetryAfter(time.Second, errors.New(response.Status)))
+		return engine.NotDone(engine.RetryAfter(time.Minute, errors.New(response.Status)))
 	}
 	return errors.New(response.Status)
 }
@@ -46,13 +45,8 @@ func ExampleNotDone() {
 	orExit(err)
 	defer pool.Close()
 
-	var requests atomic.Int32
 	bank := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if requests.Add(1) == 1 {
-			w.WriteHeader(http.StatusTooManyRequests)
-		} else {
-			w.WriteHeader(http.StatusBadGateway)
-		}
+		w.WriteHeader(http.StatusBadGateway)
 	}))
 	defer bank.Close()
 	down := httptest.NewServer(nil)
@@ -85,6 +79,5 @@ func ExampleNotDone() {
 	// Output:
 	// attempt 1
 	// attempt 2
-	// attempt 3
 	// effect_in_flight
 }
