@@ -138,7 +138,10 @@ func TestMalformedRequestsNeverFailTheServer(t *testing.T) {
 	f := newFixture(t)
 	f.seedTwoQueues()
 	handler := http.StripPrefix(prefix, f.handler) // called directly, because a client refuses to send some of these headers
-	const rounds = 40
+	rounds := 15
+	if testspeed.All(t) {
+		rounds = 40
+	}
 	operations, accepted := f.specOperations(), 0
 	for _, op := range operations {
 		for i := 0; i < rounds && (i == 0 || op.path != "/openapi.json"); i++ {

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,6 +36,7 @@ func randomFamily(random *rand.Rand, depth int, options ...tree.Option) *tree.No
 }
 
 func TestAPlanNamesTheJobsThatStartOrAreCancelled(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	db := pgdb.Of(k.Store)

@@ -27,7 +27,11 @@ func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	command := commandUnderTest(t)
-	seeds := []uint64{11, 22, 25, 31, 41, 47, 54, 58, 69, 106, 147, 1002, 1005, 1014, 1019, 1026, 2000, 2002, 2003, 2010, 7014}
+	seeds := []uint64{47, 54, 1005, 1026, 2003, 2010, 7014}
+	all := testspeed.All(t)
+	if all {
+		seeds = append(seeds, 11, 22, 25, 31, 41, 58, 69, 106, 147, 1002, 1014, 1019, 2000, 2002)
+	}
 	used := make([][]string, len(seeds))
 	for i, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -36,10 +40,10 @@ func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 		})
 	}
 	t.Cleanup(func() {
-		if slices.ContainsFunc(used, func(names []string) bool { return names == nil }) { // a seed has failed, or -run has left it out
-			return
+		isPartial := slices.ContainsFunc(used, func(names []string) bool { return names == nil }) // a seed has failed, or -run has left it out
+		if all && !isPartial {
+			assert.Subset(t, slices.Concat(used...), repertoire(), "add a seed; make test-ledger shows what each uses")
 		}
-		assert.Subset(t, slices.Concat(used...), repertoire(), "add a seed; make test-ledger shows what each uses")
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/operator/view"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,10 +33,14 @@ type history struct {
 
 func historyPipelines() []string { return []string{"orders", "report", "trend"} }
 
-// COPPICE_CONSOLE_SEEDS plays more than two histories.
+// COPPICE_CONSOLE_SEEDS sets the number of histories.
 func TestRandomHistoriesLookAsTheCommandPrintsThem(t *testing.T) {
 	path := buildCommand(t)
-	seeds, _ := strconv.Atoi(cmp.Or(os.Getenv("COPPICE_CONSOLE_SEEDS"), "2"))
+	byDefault := "1"
+	if testspeed.All(t) {
+		byDefault = "2"
+	}
+	seeds, _ := strconv.Atoi(cmp.Or(os.Getenv("COPPICE_CONSOLE_SEEDS"), byDefault))
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			s := newNightlySite(t, "orders")

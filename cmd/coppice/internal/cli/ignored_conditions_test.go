@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,6 +29,7 @@ func newSparingFixture(t *testing.T) (f *fixture, cause string) {
 }
 
 func TestAnActionThatDestroysRefusesWhatItWouldIgnore(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, cause := newSparingFixture(t)
 	before, _ := f.effects()

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -31,6 +32,7 @@ func (f *fixture) scheduleDetail(name string) view.ScheduleDetail {
 }
 
 func TestScheduleCommands(t *testing.T) { //nolint:tparallel // the subtests share a database
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	for name, test := range map[string]func(*testing.T, *fixture){

@@ -14,10 +14,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestStatusShowsAFailedStepOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFeeders(t)
 	f.define("orders", "fetch")
