@@ -123,7 +123,7 @@ func NewBackfillPlan(name string, b scheduletype.Backfill) ScheduleBackfill {
 	note("partly_done", b.PartlyDone,
 		"left out, because the run did some work and cannot be continued; a rerun repeats that work, so skip any step that must not run twice", rerun)
 	note("withheld", b.WithheldPeriods, "left out, because an operator dismissed or completed a job, or an undo did not complete; "+
-		`"coppice tree rerun" repeats a run that has no dismissed job, and a trigger with the same params runs all steps that are not once-only, `+
+		"a rerun of its tree repeats a run that has no dismissed job, and a trigger with the same params runs all steps that are not once-only, "+
 		"if you allow the finding decided", giveUp(b.WithheldPeriods))
 	note("given_up", b.GivenUp, "left out as given up; to run such a period after all, name it alone instead of in a range, "+
 		"and ask for a rerun if it has dead letters", "")
