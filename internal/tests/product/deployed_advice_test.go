@@ -65,7 +65,7 @@ func (d *deployment) suggestions(refused commandLine, out output) (all []advice)
 // and then one of them is applied. It reports whether that changed anything.
 func (d *deployment) takeAdvice(refused commandLine, out output) bool {
 	accepted := func(c commandLine, out output) bool {
-		if out.code != 0 {
+		if out.code != 0 && !strings.Contains(out.stdout, "has to wait: failure job") { // it then works once that job has ended
 			d.logCommand(c, out)
 			d.breachf(adviceWorks, "%v suggests %v, which exits with %d", refused, c, out.code)
 		}

@@ -163,7 +163,7 @@ func (l *scheduleLedger) compareCounts() {
 	l.requiref(int(got.MissingPeriods) == len(l.listedMissing) && int(got.FailedPeriods) == len(failed),
 		"%s counts %d missing and %d failed periods, but has %v and %v", l.def.Name, got.MissingPeriods, got.FailedPeriods, l.listedMissing, failed)
 	if l.backfill != nil && (got.Backfill == nil || !got.Backfill.FinishedAt.IsZero()) {
-		l.requiref(len(l.backfill.owed) == 0, "the backfill has left out %v", l.backfill.owed)
+		l.requiref(len(l.backfill.owed) == 0, "the backfill has left out %v: %+v", l.backfill.owed, got.Backfill)
 		l.backfill = nil
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -211,8 +212,9 @@ func (l *scheduleLedger) makeUpMissing() {
 	l.requiref(l.backfill == nil && !l.hasLiveRun(), "%s still has work after the retry", l.def.Name)
 	l.step(func() bool {
 		l.backfill = l.askBackfill(schedule.BackfillOptions{Missing: true, Allow: allStopsText()}, l.missingKeys())
-		out := l.command("schedule", "backfill", l.def.Name, "--missing", "--yes")
-		l.requiref(out.code == 0, "the backfill failed")
+		out := l.command("schedule", "backfill", l.def.Name, "--missing", "--yes", "--allow", allStopsText())
+		// A period that is partly done fails the command. Whether one was left out rightly is checked below.
+		l.requiref(out.code == 0 || strings.Contains(out.stderr, "(partly_done)"), "the backfill failed")
 		return true
 	})
 	l.finishWork()
