@@ -50,7 +50,8 @@ func (d *deployment) suggestions(refused commandLine, out output) (all []advice)
 			cancelFirst = match[1]
 		}
 		for _, match := range suggestedCommand.FindAllStringSubmatch(line, -1) {
-			if c := commandLine(mapped(strings.Fields(match[1]), fill.Replace)); c.name() != "bulk watch" { // which would wait for the programs
+			// A watch would wait for the programs, and only a person knows the first period of a range.
+			if c := commandLine(mapped(strings.Fields(match[1]), fill.Replace)); c.name() != "bulk watch" && !slices.Contains(c, "FIRST") {
 				add(c, cancelFirst)
 			}
 		}
