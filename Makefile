@@ -148,7 +148,7 @@ bench-short: ## check the benchmarks at small sizes: a few minutes
 bench-clients: ## compare the Python and TypeScript workers with Celery and BullMQ: under ten minutes
 	$(MAKE) bench BENCH="--workload clients,cores,memory --peer coppice,celery,bullmq $(BENCH)"
 
-bench-costs: ## measure what each option costs: about twenty minutes; BENCH="limit tx" selects cases
+bench-costs: ## measure what each option costs: 20 to 45 minutes; BENCH="limit tx" selects cases
 	cd bench && go build -o out/ . && out/bench costs --json out/results.json $(BENCH)
 
 bench-footprint: ## compare what Coppice and River add to an application: upgraded modules, memory at startup and binary size
