@@ -34,7 +34,9 @@ func readCases(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, intents []Intent) (
 	if err := r.locate(ctx, intents); err != nil || len(r.cases) == 0 {
 		return nil, err
 	}
-	for _, read := range []func(context.Context) error{r.readSchedules, r.readRecords, r.readRequests, r.readRuns, r.readSteps, r.readStops} {
+	for _, read := range []func(context.Context) error{
+		r.readSchedules, r.readRecords, r.readRequests, r.readRuns, r.readIdleRuns, r.readSteps, r.readStops,
+	} {
 		if err := read(ctx); err != nil {
 			return nil, err
 		}
@@ -189,9 +191,21 @@ func (r *reader) readRecords(ctx context.Context) error {
 	})
 }
 
-// readRequests reads the work that has been asked for (rule 3).
+// readRequests reads the work that has been asked for (rule 3). It precedes readRuns, so that one of the two sees a request that starts
+// meanwhile. Requests do not count at a [Turn].
 func (r *reader) readRequests(ctx context.Context) error {
-	cases := pgdb.Without(r.cases, func(c *runCase) bool { return c.Period.Kind == "" })
+	return r.readPending(ctx, func(c *runCase) bool { return c.Turn == nil })
+}
+
+// readIdleRuns reads the part of the pending work that counts at a [Turn]: which unfinished runs only wait for needs. Most periods have none.
+func (r *reader) readIdleRuns(ctx context.Context) error {
+	return r.readPending(ctx, func(c *runCase) bool {
+		return c.Turn != nil && slices.ContainsFunc(c.runs, func(r *run) bool { return r.state == period.Running })
+	})
+}
+
+func (r *reader) readPending(ctx context.Context, wanted func(*runCase) bool) error {
+	cases := pgdb.Without(r.cases, func(c *runCase) bool { return c.Period.Kind == "" || !wanted(c) })
 	pending, err := standing.ReadPending(ctx, r.db, r.tx, pgdb.Column(cases, func(c *runCase) string { return c.Schedule }),
 		pgdb.Column(cases, func(c *runCase) period.Period { return c.Period }))
 	for i, work := range pending {

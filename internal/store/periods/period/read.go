@@ -209,5 +209,8 @@ func (s Step) Inputs() (names []string) {
 
 // Steps returns the steps of runs, by root and ID.
 func Steps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) ([]Step, error) {
+	if len(roots) == 0 {
+		return nil, nil
+	}
 	return collect(ctx, db, tx, (*Step).targets, stepsSQL, pgdb.Bigints(roots))
 }

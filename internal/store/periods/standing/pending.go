@@ -66,6 +66,9 @@ const pendingSQL = `SELECT u.n - 1, w.* FROM unnest($1::text[], $2::text[], $3::
 // ReadPending returns the pending work of each period, in one statement. periods[i] is a period of schedules[i]. A caller that is carrying
 // out a request finds that request too.
 func ReadPending(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedules []string, periods []period.Period) ([][]PendingWork, error) {
+	if len(periods) == 0 {
+		return nil, nil
+	}
 	args := []any{
 		schedules,
 		pgdb.Column(periods, func(p period.Period) string { return string(p.Kind) }),
