@@ -53,7 +53,7 @@ func jobCases() []Case {
 		{Name: "job/lost", Title: "`OnLost(LostDeadLetter)`", Jobs: noOps, with: onJobs(tree.OnLost(tree.LostDeadLetter))},
 		{Name: "job/signals", Title: "A signal starts each job, against an insert", Jobs: 1_500, with: signals, without: singleInserts},
 		{
-			Name: "job/schedules", Title: "1,500 schedules due at once, against inserts", Jobs: 1_500,
+			Name: "job/schedules", Title: "1,500 schedules that each backfill one period, against inserts", Jobs: 1_500,
 			with: schedules, without: singleInserts,
 		},
 	}
