@@ -66,10 +66,12 @@ const open = (localConcurrency) => async (task) => {
       })));
       return () => boss.offWork(queue);
     },
-    // There is no call to list what failed; its table is documented.
+    // There is no call to list what failed; its table is documented. With keys, large calls are much slower: 500 jobs a call were the
+    // fastest of 200 to 10,000, and without keys 10,000 were.
     restore: async () => {
+      const size = task.dedup ? 500 : 10_000;
       for (let restored = 0; ; ) {
-        const rows = await sql("SELECT id FROM pgboss.job WHERE name = $1 AND state = 'failed' LIMIT 10000", [queue]);
+        const rows = await sql("SELECT id FROM pgboss.job WHERE name = $1 AND state = 'failed' LIMIT $2", [queue, size]);
         if (rows.length === 0) return restored;
         restored += (await boss.retry(queue, rows.map((row) => row.id))).affected;
       }
