@@ -64,6 +64,15 @@ func TestAWaitingRunIsInProgressForItsOwnPeriod(t *testing.T) {
 			n.requireDays("other", "1 3 4 2 3")
 			n.requireFinished()
 		},
+		"it stops a backfill at that period's turn": func(n *neighbors) {
+			n.addReport(schedule.Definition{Missed: schedule.MissedSkip})
+			n.tickAt(march(1, 12))
+			n.succeeds(n.Backfill(n.t.Context(), "s", schedule.BackfillOptions{Periods: "2099-03-01", Rerun: true}, ann()))
+			n.triggerMarch("s", 1, "")
+			n.runAll()
+			require.EqualValues(n.t, 1, n.get().RunsStarted)
+			require.Contains(n.t, n.get().Backfill.Warning, "the finding pending has stopped 2099-03-01 when it was to start")
+		},
 		"a tick is skipped for a trigger, unless that came too early": func(n *neighbors) {
 			n.addReport(schedule.Definition{})
 			n.travel(march(1, 1))
