@@ -169,9 +169,11 @@ func (r *run) request(line string) {
 	}
 }
 
-// awaitBulks polls with a cheap statement, because the number of polls depends on the machine's load.
+// awaitBulks polls with a cheap statement, because the number of polls depends on the machine's load. A cancellation is done once
+// it has marked its last trees, so the wait also covers their cascade.
 func (r *run) awaitBulks() {
-	const unfinished = `SELECT count(*) FROM (SELECT finished_at FROM coppice.bulks UNION ALL SELECT finished_at FROM coppice.job_bulks
+	const unfinished = `SELECT count(*) + (SELECT count(*) FROM coppice.jobs WHERE closing IS NOT NULL)
+		FROM (SELECT finished_at FROM coppice.bulks UNION ALL SELECT finished_at FROM coppice.job_bulks
 		UNION ALL SELECT finished_at FROM coppice.rerun_bulks) b WHERE finished_at IS NULL`
 	polls := time.Tick(25 * time.Millisecond)
 	for r.uncounted.QueryInt(unfinished) > 0 {
