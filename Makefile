@@ -165,7 +165,7 @@ bench-console: ## time the console's pages at ROWS (ten million), and drains bes
 	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) COPPICE_CONSOLE_SCHEDULES=1000 go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
 # A version manager's wrapper of python3 would count as the client's time.
-bench-operations: $(TYPESCRIPT_BUILD) ## measure the CPU time of every operation at ITEMS (2000) and a tenth of that: six minutes; RUN selects cases; needs Linux, npm and python3
+bench-operations: $(TYPESCRIPT_BUILD) ## measure the CPU time of every operation at ITEMS (2000) and a tenth of that: 5 to 20 minutes; RUN selects cases; needs Linux, npm and python3
 	COPPICE_ALL=1 COPPICE_OPERATIONS_ITEMS=$(or $(ITEMS),2000) COPPICE_OPERATIONS_UNRELATED=$(or $(UNRELATED),50000) \
 		COPPICE_CLIENTS_PYTHON=$$(python3 -c 'import sys; print(sys.executable)') \
 		go test -count 1 -v -vet=off -timeout 90m -run 'TestOperations/$(RUN)' ./internal/tests/opsbench
