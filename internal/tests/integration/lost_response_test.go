@@ -30,16 +30,21 @@ type cutConn struct {
 	left *atomic.Int64 // negative: it never breaks
 }
 
+// Read applies the limit when the bytes arrive. After a slow write, pgx leaves a read waiting, which began before the limit was set.
 func (c cutConn) Read(b []byte) (int, error) {
-	left := c.left.Load()
-	if left < 0 {
-		return c.Conn.Read(b)
-	}
-	if left == 0 {
+	if c.left.Load() == 0 {
 		_ = c.Close()
 		return 0, errCut
 	}
-	n, err := c.Conn.Read(b[:min(int64(len(b)), left)])
+	n, err := c.Conn.Read(b)
+	left := c.left.Load()
+	if left < 0 {
+		return n, err
+	}
+	if int64(n) > left {
+		_ = c.Close()
+		n, err = int(left), errCut
+	}
 	c.left.Add(-int64(n))
 	return n, err
 }
