@@ -83,8 +83,9 @@ test-ledger: ## play SEEDS random scenarios of pipelines, from the seed FIRST if
 	COPPICE_SEED=$(FIRST) COPPICE_LEDGER_SEEDS=$(SEEDS) COPPICE_LEDGER_SCRIPT='$(abspath $(SCRIPT))' \
 		$(GO_TEST) -vet=off -count 1 -v -timeout 0 -parallel $(TESTS) -run $(if $(SCRIPT),TestSavedScripts,TestNewSeeds) ./internal/tests/ledger
 
+# On two cores, the command's tests alone take an hour.
 test-full: ## the same under the race detector
-	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 60m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 3h -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
 list-packages: ## print the folders with tests among PACKAGES, or among the variable that LIST names
 	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(or $(LIST),PACKAGES)) | sed "s|^$$(go list -m)|.|"
