@@ -114,7 +114,7 @@ func (s *deadModelJob) cancelIfMissing() {
 
 // end takes a job out of the live table.
 func (c *deadModel) end(s *deadModelJob, as tree.State, trace bool) {
-	s.State, s.Closing, s.Kept, s.aged = as, false, false, false
+	s.State, s.Closing, s.aged = as, false, false
 	if !trace {
 		s.State = ""
 	}
@@ -440,6 +440,7 @@ func (c *deadModel) compare(t *rapid.T) {
 		want := *c.jobs[row.ID]
 		want.as, want.policy, want.tolerate, want.ratio, want.aged, want.seq = "", "", 0, 0, false, 0
 		want.requires, want.step, want.missing, want.noSignal, want.excused = false, false, false, false, 0
+		want.Kept = want.Kept && want.State == tree.Dead // a keep outlasts a retry, but only a dead letter shows it
 		if want != row {
 			require.Equal(t, want, row)
 		}

@@ -194,7 +194,11 @@ func (m *model) refused(t *rapid.T, f *conflicts, d *drawn, plan *tree.Plan, bel
 	}
 	var held *storetype.DuplicateError
 	require.ErrorAs(t, err, &held)
-	require.Equal(t, storetype.DuplicateError{Path: plan.Path(f.node), Key: d.jobs[f.node].Key, ID: f.held[f.node], Waits: m.above(below, f.held[f.node]), Behind: m.behind(f.held[f.node], below)}, *held)
+	holder := f.held[f.node]
+	require.Equal(t, storetype.DuplicateError{
+		Path: plan.Path(f.node), Key: d.jobs[f.node].Key, ID: holder, Waits: m.above(below, holder), Behind: m.behind(holder, below),
+		Stalled: held.Stalled && holder != 0 && m.jobs[holder].State == tree.Waiting, // the model does not track stall times
+	}, *held)
 	return true
 }
 

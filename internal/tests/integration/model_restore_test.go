@@ -203,7 +203,7 @@ func (c *deadModel) restore(ids []tree.ID, o deadletter.RestoreOptions) *deadlet
 	}
 	for id := range back {
 		if s := c.jobs[id]; back[id] {
-			s.State, s.Kept, s.aged = tree.Ready, false, false
+			s.State, s.aged = tree.Ready, false
 			if s.Finalizer && (s.Pending > 0 || s.step || !s.tolerated()) {
 				s.State = tree.Waiting
 				want.Waiting++
