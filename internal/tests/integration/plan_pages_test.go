@@ -89,6 +89,7 @@ func requirePages(t *testing.T, k *storetest.Fixture, queries map[string]query) 
 			if a.counts {
 				mode = "force_custom_plan" // the generic plan costs more, so the server does not use it
 			}
+			k.PagesWithMode(sent, mode) // a connection's first call of a function also reads hundreds of catalog pages
 			for sql, pages := range k.PagesWithMode(sent, mode) {
 				require.Less(t, pages, 400, "pages of %s", sql)
 			}
