@@ -46,13 +46,13 @@ func TestDownstreamRunsOnTheHomeNodeOfACluster(t *testing.T) {
 	plain := run("tree rerun %d --skip b,c --dry-run", root).ok()
 	require.Contains(t, plain, "It skips b, c.")
 	require.Contains(t, plain, "outdates 3 steps of other runs; --downstream")
-	require.Contains(t, run("tree rerun %d --downstream --skip down:b,down:c --dry-run", root).ok(), "down 2025-03-02: a; skips b, c")
+	require.Contains(t, run("tree rerun %d --downstream --skip down:b,down:c --allow paused --dry-run", root).ok(), "down 2025-03-02: a; skips b, c")
 	for _, flags := range []string{"", "--yes --canary 1", "--yes --skip down:d", "--yes --skip b,"} {
 		require.Equal(t, 2, run("tree rerun %d --downstream %s", root, flags).code, flags)
 	}
 
 	for _, command := range []string{fmt.Sprintf("tree rerun %d --from a --downstream", root), backfill + " --rerun"} {
-		done := readJSON[view.Downstream](run("%s --yes --json", command))
+		done := readJSON[view.Downstream](run("%s --allow paused --yes --json", command))
 		require.EqualValues(t, 6, done.Steps)
 		work()
 		require.Contains(t, run("bulk show %d", done.Bulk.ID).ok(), "2 completed")
