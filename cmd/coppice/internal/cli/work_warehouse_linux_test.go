@@ -20,7 +20,7 @@ func TestWarehouseNightUsesFewConnections(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	d := &pipelineDir{newFixture(t), t.TempDir()}
-	assert.LessOrEqual(t, d.runWarehouseNight("", 40), 25)
+	assert.LessOrEqual(t, d.runWarehouseNight("", 40), 16+1+10, "its pool, LISTEN and the connections outside the pool")
 }
 
 func TestWarehouseNightFinishesOnASmallServer(t *testing.T) {

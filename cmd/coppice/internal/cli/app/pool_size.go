@@ -11,7 +11,7 @@ const (
 	minPoolSize = 4
 	maxPoolSize = 20 // otherwise pgx allows one connection for each CPU
 	// workerPoolSize does not depend on the queues, because a program holds no connection while it runs. With the connections
-	// outside its pool, a worker has at most 25.
+	// outside its pool, a worker has at most 27.
 	workerPoolSize = 16
 )
 
