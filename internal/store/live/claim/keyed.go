@@ -37,7 +37,7 @@ type keyedClaim struct {
 	*operation
 	free       int // free slots at the start
 	examine    int // maximum number of keyed jobs for the next round
-	unparked   unparkedQueues
+	unparked   *unparkedQueues
 	shortRound bool // a round has returned fewer jobs than it wanted
 	backlog    int  // jobs that parkBacklogSQL has parked in the last round
 

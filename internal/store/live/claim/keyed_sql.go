@@ -38,8 +38,9 @@ const (
 	limitedPrefetch = `SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
 		/ ` + queueWorkers + ` FROM admitted WHERE admit`
 	// needsSlot is true if no job of limit l may be prefetched or handed over in queue $1: a rate limits when jobs start, and
-	// the capacity may be due to the jobs that are parked in another queue (jobs_limit_parked).
+	// the capacity may be due to the jobs that are parked in another queue (jobs_limit_parked), or that this claim has unparked there.
 	needsSlot = `(l.rate IS NOT NULL
+		OR l.key IN (SELECT unnest(nullif(current_setting('coppice.offered', true), '')::text[]))
 		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND ` + jobsql.ParkedForLimit + ` OFFSET 0)
 		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND ` + jobsql.ParkedForLimit + ` OFFSET 0))`
 )

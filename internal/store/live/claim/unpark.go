@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -36,7 +37,7 @@ const unparkNext = `unlocked AS MATERIALIZED (
 ), freed AS (
 	UPDATE {s}.jobs j SET parked = false, unparked_at = clock_timestamp() FROM unlocked l
 	WHERE j.id = ANY (ARRAY[l.id])
-	RETURNING j.queue, j.kind, j.round, j.limit_key
+	RETURNING j.queue, j.kind, j.round, j.limit_key, j.followed
 ), locked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT j.queue, ` + jobsql.UnparkKeys + `
@@ -57,6 +58,9 @@ SELECT DISTINCT queue, false FROM freed UNION ALL SELECT queue, true FROM locked
 // its first job (jobs_group). For a limit, it is as many jobs per queue as there is capacity for, at least one, excluding
 // jobs blocked by their group (jobs_limit_parked). In a fair queue, those of the shares whose turn it is come first. For a tree, see
 // toUnparkOfTree.
+//
+// Jobs that it unparks in other queues still wait for their limits. It adds those limits to the list $3, and records the list for
+// needsSlot. A last row returns the list, with null.
 const unparkSQL = `WITH taken AS MATERIALIZED (
 	DELETE FROM {s}.marks m WHERE m.queue = $1::text AND m.id = ANY (array(
 		SELECT id FROM (
@@ -98,7 +102,10 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 		GROUP BY j.priority, j.run_at, j.id ORDER BY bool_or(j.in_turn) DESC, j.priority, j.run_at, j.id LIMIT l.jobs) p
 	UNION
 	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (` + toUnparkOfTree + `) n
-), ` + unparkNext
+), ` + unparkNext + `
+UNION ALL SELECT set_config('coppice.offered', ARRAY(
+	SELECT limit_key FROM freed WHERE queue <> $1::text AND limit_key IS NOT NULL AND NOT followed
+	UNION SELECT unnest($3::text::text[]))::text, true), NULL`
 
 const (
 	// couldStart is true if job j is parked although it could start, and its queue has no unparked ready job of the
@@ -130,19 +137,25 @@ type unparkedQueues struct {
 	woken map[string]bool // jobs were unparked
 	// locked holds the queues with jobs that were locked and so got a new request. They are not woken, since two such
 	// queues would wake each other forever.
-	locked map[string]bool
+	locked  map[string]bool
+	offered string // the list that unparkSQL has recorded, as the text of an array
 }
 
-func newUnparkedQueues() unparkedQueues { return unparkedQueues{map[string]bool{}, map[string]bool{}} }
+func newUnparkedQueues() *unparkedQueues {
+	return &unparkedQueues{woken: map[string]bool{}, locked: map[string]bool{}, offered: "{}"}
+}
 
-func (u unparkedQueues) scan(rows pgx.Rows) error {
-	var queue string
-	var locked bool
-	_, err := pgx.ForEachRow(rows, []any{&queue, &locked}, func() error {
-		if locked {
-			u.locked[queue] = true
-		} else {
-			u.woken[queue] = true
+func (u *unparkedQueues) scan(rows pgx.Rows) error {
+	var value string
+	var locked pgtype.Bool
+	_, err := pgx.ForEachRow(rows, []any{&value, &locked}, func() error {
+		switch {
+		case !locked.Valid:
+			u.offered = value
+		case locked.Bool:
+			u.locked[value] = true
+		default:
+			u.woken[value] = true
 		}
 		return nil
 	})
@@ -151,14 +164,14 @@ func (u unparkedQueues) scan(rows pgx.Rows) error {
 
 // others returns the woken queues in ascending order, except the one whose requests were consumed: its workers were
 // notified of those.
-func (u unparkedQueues) others(queue string) []string {
+func (u *unparkedQueues) others(queue string) []string {
 	delete(u.woken, queue)
 	return slices.Sorted(maps.Keys(u.woken))
 }
 
 // unparkStep consumes a queue's unpark requests.
-func unparkStep(db *pgdb.DB, queue string, limit int32, into unparkedQueues) pgdb.Step {
-	return pgdb.Step{SQL: db.SQL(unparkSQL), Args: []any{queue, limit}, Rows: into.scan}
+func unparkStep(db *pgdb.DB, queue string, limit int32, into *unparkedQueues) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(unparkSQL), Args: []any{queue, limit, into.offered}, Rows: into.scan}
 }
 
 // PassOnCapacity offers the group and limit capacity freed by a queue's jobs to other queues, and returns the queues to

@@ -46,6 +46,38 @@ func TestLimitedJobsArePrefetchedOnlyIfOthersDoNotNeedThem(t *testing.T) {
 	}
 }
 
+func TestCapacityThatAClaimOffersToAnotherQueueIsNotPrefetched(t *testing.T) {
+	t.Parallel()
+	for name, behindOneGroup := range map[string]int{"in the first round": 0, "in a later round": 200} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			db, w := pgdb.Of(k.Store), k.Worker()
+			claimFrom := func(queue string, freeSlots int) []claim.Claim {
+				request := claim.Request{WorkerID: w, Queue: queue, WorkKinds: []string{"task"}, Limit: 10, FreeSlots: freeSlots}
+				got, _, err := claim.Jobs(t.Context(), db, request, claim.Hints{Keyed: true})
+				require.NoError(t, err)
+				return got.Jobs
+			}
+			require.NoError(t, claim.SetLimit(t.Context(), db, "shared", claim.Limit{MaxRunning: 1}, storetest.Actor()))
+			k.MustInsert(storetest.Tasks(1, tree.Limit("shared"), tree.Queue("busy"))...)
+			running := claimFrom("busy", 10)
+			waiting := k.MustInsert(storetest.Tasks(1, tree.Limit("shared"), tree.Queue("idle"))...)
+			require.Empty(t, claimFrom("idle", 10))
+			k.MustInsert(append(
+				storetest.Tasks(behindOneGroup, tree.Group("g"), tree.Queue("busy")),
+				storetest.Tasks(1, tree.Limit("shared"), tree.Queue("busy"))...)...)
+			k.MustSettle(w, storetest.Completed(&running[0]))
+
+			const noFreeSlot = -1
+			for _, job := range claimFrom("busy", noFreeSlot) {
+				require.Empty(t, job.Keys.Limit)
+			}
+			require.Equal(t, waiting, storetest.IDsOf(claimFrom("idle", 10)))
+		})
+	}
+}
+
 func TestKeyedClaimReportsWhetherJobsAreWaiting(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)

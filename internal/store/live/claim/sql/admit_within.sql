@@ -76,6 +76,7 @@ WITH capacity AS MATERIALIZED (
 	WHERE CASE WHEN j.parked_for_group THEN (SELECT true FROM "coppice".jobs WHERE group_key = j.group_key AND (blocked_on IS NOT NULL) AND strpos(meta::text, '"coppice.open_ms"') = 0 LIMIT 1) END HAVING count(*) > 0
 ), limited AS MATERIALIZED (
 	SELECT l.key, l.rate, $8::boolean AND (l.rate IS NOT NULL
+		OR l.key IN (SELECT unnest(nullif(current_setting('coppice.offered', true), '')::text[]))
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)) AS needs_slot, greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647

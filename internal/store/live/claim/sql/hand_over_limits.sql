@@ -10,6 +10,7 @@ WITH vacated AS MATERIALIZED (
 			ELSE l.max_running - (SELECT count(*) FROM (
 				SELECT FROM "coppice".jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
 		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity FROM "coppice".limits l WHERE l.key = v.key AND NOT (l.rate IS NOT NULL
+		OR l.key IN (SELECT unnest(nullif(current_setting('coppice.offered', true), '')::text[]))
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)) OFFSET 0) l
 		CROSS JOIN LATERAL (

@@ -3,6 +3,7 @@ SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) 
 	coalesce(f.priority, 0::smallint), coalesce(f.run_at, now()), coalesce(f.id, 0), f.limit_key IS NOT NULL,
 	EXISTS (SELECT FROM "coppice".marks m WHERE m.queue = $1::text),
 	q.limited, EXISTS (SELECT FROM "coppice".limits l WHERE l.key = f.limit_key AND (l.rate IS NOT NULL
+		OR l.key IN (SELECT unnest(nullif(current_setting('coppice.offered', true), '')::text[]))
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)
 		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)) OFFSET 0),
 	(SELECT greatest(count(*), 1) FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues)) = 1,

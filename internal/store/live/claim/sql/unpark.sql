@@ -125,7 +125,7 @@ WITH taken AS MATERIALIZED (
 ), freed AS (
 	UPDATE "coppice".jobs j SET parked = false, unparked_at = clock_timestamp() FROM unlocked l
 	WHERE j.id = ANY (ARRAY[l.id])
-	RETURNING j.queue, j.kind, j.round, j.limit_key
+	RETURNING j.queue, j.kind, j.round, j.limit_key, j.followed
 ), locked AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT j.queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL)
@@ -141,3 +141,6 @@ WITH taken AS MATERIALIZED (
 	GROUP BY f.queue
 )
 SELECT DISTINCT queue, false FROM freed UNION ALL SELECT queue, true FROM locked
+UNION ALL SELECT set_config('coppice.offered', ARRAY(
+	SELECT limit_key FROM freed WHERE queue <> $1::text AND limit_key IS NOT NULL AND NOT followed
+	UNION SELECT unnest($3::text::text[]))::text, true), NULL
