@@ -27,10 +27,10 @@ func TestFixedSeedsUseEveryActionAndKeepTheProperties(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	command := commandUnderTest(t)
-	seeds := []uint64{47, 54, 1005, 1026, 2003, 2010, 7014}
+	seeds := []uint64{54, 2003, 7014}
 	all := testspeed.All(t)
 	if all {
-		seeds = append(seeds, 11, 22, 25, 31, 41, 58, 69, 106, 147, 1002, 1014, 1019, 2000, 2002)
+		seeds = append(seeds, 11, 22, 25, 31, 41, 47, 58, 69, 106, 147, 1002, 1005, 1014, 1019, 1026, 2000, 2002, 2010)
 	}
 	used := make([][]string, len(seeds))
 	for i, seed := range seeds {

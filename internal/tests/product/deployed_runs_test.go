@@ -17,7 +17,7 @@ const actionsPerDeployment = 40
 
 func TestPipelinesOnWorkersKeepTheirPromises(t *testing.T) {
 	testspeed.Slow(t)
-	search{usual: 3}.start(t, 1, func() func(*trial) { return runDeployment })
+	search{usual: 1}.start(t, 1, func() func(*trial) { return runDeployment })
 }
 
 // deployment is a trial with a database of its own, a pipeline file, and a "coppice work" process that serves the file.

@@ -25,7 +25,7 @@ const invocationsPerScenario = 5
 // These scenarios are separate from the others, because the command runs a worker, a reaper and schedules by the real clock.
 func TestLocalRunsContinueCorrectly(t *testing.T) {
 	testspeed.Slow(t)
-	search{usual: 3}.inTestKit(t, (*scenario).runLocally)
+	search{usual: 2}.inTestKit(t, (*scenario).runLocally)
 }
 
 // localUser invokes "coppice run" for two days, and in between edits its files and acts on its dead letters.

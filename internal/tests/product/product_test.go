@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestFeaturesWorkTogether(t *testing.T) {
-	search{short: 1, usual: 15}.inTestKit(t, (*scenario).combineFeatures)
+	search{short: 1, usual: seedsPerVariant}.inTestKit(t, (*scenario).combineFeatures)
 }
 
 // search runs the scenarios of consecutive seeds.
