@@ -58,7 +58,7 @@ const changedSettings = ` FROM pg_settings WHERE source = 'session' AND name !~ 
 
 // ownSettings lists the settings, without their prefix, in which Coppice's statements pass values to later ones and to triggers.
 // pg_settings does not show them. A test checks that the list is complete.
-const ownSettings = `allow_undone,completing,except,keyed,later_part,` +
+const ownSettings = `allow_undone,completing,except,keyed,later_part,offered,` +
 	`replacing,sender,vacated,whole_trees`
 
 // restoreSettingsSQL gives the settings the values in the object $1, or else their defaults.
