@@ -66,6 +66,7 @@ func TestNewSeeds(t *testing.T) { //nolint:tparallel // its own seeds use all pr
 }
 
 func TestSavedScripts(t *testing.T) {
+	t.Parallel()
 	pattern := os.Getenv("COPPICE_LEDGER_SCRIPT")
 	if pattern == "" {
 		testspeed.Slow(t)
@@ -77,6 +78,7 @@ func TestSavedScripts(t *testing.T) {
 	command := commandUnderTest(t)
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
+			t.Parallel()
 			text, err := os.ReadFile(path)
 			require.NoError(t, err)
 			out := replaySaved(t, command, strings.Split(string(text), "\n"))
