@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testutil/testrelease"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 )
@@ -52,7 +51,6 @@ type upgrade struct {
 }
 
 func TestUpgradeAfterTheFileOfTheLastRelease(t *testing.T) {
-	testspeed.Long(t)
 	t.Parallel()
 	release := testrelease.Command(t)
 	want := wantedCatalog(t, "coppice")
@@ -185,7 +183,6 @@ func TestFileRefusesLiveWorkersBeforeItsFirstVersion(t *testing.T) {
 }
 
 func TestPlainGooseRefusesLiveWorkers(t *testing.T) {
-	testspeed.Long(t)
 	t.Parallel()
 	release := testrelease.Command(t)
 	a := newApplication(t, "goose", "coppice")

@@ -97,7 +97,7 @@ func registerInvoices(handlers *engine.Registry) {
 const outageFrom = 180_700
 
 func TestPagedJobHasAnExactTotalThroughKillsAndALateOutage(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	const calls = 200_000
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

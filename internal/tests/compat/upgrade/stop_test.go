@@ -40,7 +40,7 @@ type stop struct {
 }
 
 func TestTheUpgradeShutsOutTheProgramsOfTheLastRelease(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	old := programs{coppice: testrelease.Command(t)}
 	sleeper := filepath.Join(t.TempDir(), "sleeper")
